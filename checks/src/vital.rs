@@ -3,7 +3,7 @@
 use swarm_model::vitals::{Channel, Part, Vital};
 use swarm_model::{Confidence, Finding, Findings, Flow, Role, Subject};
 
-pub(crate) fn restate<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut Finding {
+pub(crate) fn report_broken_vital<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut Finding {
     let finding = out.report(
         vital.part.subject(),
         vital.part.failure(),

@@ -1,9 +1,9 @@
 use std::iter;
 use std::net::IpAddr;
 use swarm_facts::app::{App, Endpoint, HostSetting};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
-use swarm_model::remedies::app_naming::own_name;
+use swarm_model::remedies::app_naming::use_own_hostname;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -45,7 +45,7 @@ struct Destination {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let affected = first_per_service(&members, |member| find_foreign_addresses(member, ctx));
 
     for (member, first, rest) in affected {
@@ -66,7 +66,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let finding = out
             .report(member.subject(), summary, member.evidence(setting))
             .confidence(first.destination.confidence)
-            .remedy(own_name(member, &host_settings, ctx));
+            .remedy(use_own_hostname(member, &host_settings, ctx));
         if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
             finding.with(member.addresses(app));
         }

@@ -1,8 +1,8 @@
 use std::iter;
 use swarm_facts::app::{Endpoint, HostSetting};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use swarm_model::remedies::app_naming::own_name;
+use swarm_model::remedies::app_naming::use_own_hostname;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -46,7 +46,7 @@ fn find_loopback_endpoints<'m>(
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let affected = first_per_service(&members, |member| find_loopback_endpoints(member, ctx));
 
     for (member, (endpoint, host_setting), rest) in affected {
@@ -76,7 +76,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.with(member.evidence(&host_setting.setting));
         }
         finding.with_all(listed_with(member, &HostScope::Loopback));
-        finding.remedy(own_name(member, &host_settings, ctx));
+        finding.remedy(use_own_hostname(member, &host_settings, ctx));
     }
     Ok(())
 }

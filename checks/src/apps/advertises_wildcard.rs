@@ -1,8 +1,8 @@
 use std::iter;
 use swarm_facts::app::{Endpoint, HostSetting};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use swarm_model::remedies::app_naming::{own_name, own_number};
+use swarm_model::remedies::app_naming::{set_server_number, use_own_hostname};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -31,7 +31,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let affected = first_per_service(&members, |member| {
         advertised_with(member, &HostScope::AnyAddress)
     });
@@ -57,9 +57,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
 
         finding.remedy(if is_zookeeper(member) {
-            own_number(member, endpoint.what.trim_start_matches("server."))
+            set_server_number(member, endpoint.what.trim_start_matches("server."))
         } else {
-            own_name(member, &host_settings, ctx)
+            use_own_hostname(member, &host_settings, ctx)
         });
     }
     Ok(())

@@ -1,7 +1,7 @@
 use swarm_facts::app::{Requirement, Setting};
 use swarm_facts::service::Service;
-use swarm_model::apps::app_member::{Member, members};
-use swarm_model::remedies::app_address::configure;
+use swarm_model::apps::app_member::{Member, app_members};
+use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::remedy::shell_quote;
 use swarm_model::service_edit::edit_command;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Step};
@@ -33,7 +33,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         let Some(spec) = member.spec else { continue };
         for requirement in &member.config.requirements {
             let Some(AddressChoice {
@@ -61,7 +61,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 finding.with(member.addresses(app));
             }
 
-            let mut remedy = configure(member.service, "advertises", fix, variables);
+            let mut remedy = configure_app_address(member.service, "advertises", fix, variables);
             if let Some(option) = option_to_add_argument(requirement, member, spec) {
                 remedy.steps = vec![Step::update_by_hand(
                     member.service,

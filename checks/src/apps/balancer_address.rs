@@ -1,7 +1,7 @@
 use swarm_facts::app::Requirement;
-use swarm_model::apps::app_member::members;
+use swarm_model::apps::app_member::app_members;
 use swarm_model::phrase::joined;
-use swarm_model::remedies::app_address::configure;
+use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -29,7 +29,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let Some(sentinel) = members.iter().find(|member| member.config.is_sentinel) else {
         return Ok(());
     };
@@ -65,7 +65,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let finding = out.report(member.subject(), summary, member.evidence(setting));
             let vips = joined(primary.vips.iter().map(|(_, vip)| vip));
             finding.with(member.shown(format!("{}: VIP {vips}", primary.name)));
-            finding.remedy(configure(member.service, "announces", fix, &[]));
+            finding.remedy(configure_app_address(member.service, "announces", fix, &[]));
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::app::{Endpoint, HostSetting};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
-use swarm_model::remedies::app_naming::{number, own_name, own_number};
+use swarm_model::remedies::app_naming::{own_server_number, set_server_number, use_own_hostname};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 
 check! {
@@ -41,7 +41,7 @@ struct ForeignBind<'m> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let affected = first_per_service(&members, |member| find_foreign_binds(member, ctx));
 
     // The finding describes a member's first foreign bind, and the remedy corrects all of them.
@@ -166,8 +166,8 @@ fn settings_to_correct<'m>(
 
 fn choose_remedy(member: &Member<'_>, settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Remedy {
     // A ZooKeeper server binds the entry that its server number selects, so the number may be what is wrong.
-    match number(member) {
-        Some(server_number) => own_number(member, server_number),
-        None => own_name(member, settings, ctx),
+    match own_server_number(member) {
+        Some(server_number) => set_server_number(member, server_number),
+        None => use_own_hostname(member, settings, ctx),
     }
 }

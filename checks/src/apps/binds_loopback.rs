@@ -3,9 +3,9 @@ use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_facts::container::Netns;
 use swarm_facts::host::Listener;
 use swarm_facts::{Gap, Sourced};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
-use swarm_model::remedies::app_naming::own_name;
+use swarm_model::remedies::app_naming::use_own_hostname;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -34,7 +34,7 @@ check! {
 const MAX_PROBES_SHOWN: usize = 6;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let affected = first_per_service(&members, |member| find_loopback_endpoints(member, ctx));
 
     for (member, (endpoint, host_setting), rest) in affected {
@@ -75,7 +75,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.with(Evidence::value(netns, shown));
         }
         finding.with_all(probe_evidence(member));
-        finding.remedy(own_name(member, &host_settings, ctx));
+        finding.remedy(use_own_hostname(member, &host_settings, ctx));
     }
     Ok(())
 }

@@ -2,9 +2,9 @@ use std::net::IpAddr;
 use swarm_facts::app::{App, Endpoint};
 use swarm_facts::container::Container;
 use swarm_facts::{Gap, Host};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
-use swarm_model::remedies::app_address::configure;
+use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -32,7 +32,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in members(ctx, out)
+    for member in app_members(ctx, out)
         .iter()
         .filter(|member| member.is_clustered())
     {
@@ -54,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                            choose it by the name of an interface: their order is not fixed";
                 out.report(member.subject(), summary, socket)
                     .with(member.addresses(app))
-                    .remedy(configure(
+                    .remedy(configure_app_address(
                         member.service,
                         "listens at",
                         member.config.addressing.option().unwrap_or(fix),

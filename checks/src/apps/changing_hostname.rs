@@ -1,5 +1,5 @@
 use swarm_facts::app::Requirement;
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::app_naming;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
@@ -26,7 +26,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         let (Some(data), Some(spec)) = (data_folder_named_by_hostname(member), member.spec) else {
             continue;
         };
@@ -52,7 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             spec.name, mount.source, mount.target
         );
 
-        let hostname = ServiceChange::Hostname(app_naming::name(member));
+        let hostname = ServiceChange::Hostname(app_naming::choose_hostname(member));
         let description = format!(
             "set a hostname; {} has a folder for each earlier one, whose name keeps its data",
             mount.target

@@ -1,6 +1,6 @@
-use swarm_model::apps::app_member::members;
-use swarm_model::remedies::app_address::configure;
-use swarm_model::vitals::membership::{Sign, Standing, last_sign, standing};
+use swarm_model::apps::app_member::app_members;
+use swarm_model::remedies::app_address::configure_app_address;
+use swarm_model::vitals::membership::{Sign, Standing, last_sign, member_standing};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -31,7 +31,10 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in members(ctx, out).iter().filter(|member| !member.is_nifi()) {
+    for member in app_members(ctx, out)
+        .iter()
+        .filter(|member| !member.is_nifi())
+    {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
@@ -39,7 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
 
-        let is_overdue = standing(member, app, ctx) == Standing::NotJoined { is_late: true };
+        let is_overdue = member_standing(member, app, ctx) == Standing::NotJoined { is_late: true };
         if !is_overdue {
             if let Some(gap) = member.gap(ctx) {
                 out.inconclusive(member.subject(), gap);
@@ -59,7 +62,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         )
         .confidence(Confidence::Medium)
         .known_error(&sign)
-        .remedy(configure(
+        .remedy(configure_app_address(
             member.service,
             "has in its cluster",
             &sign.remedy(),

@@ -2,8 +2,8 @@ use std::net::IpAddr;
 use swarm_facts::TaskState;
 use swarm_facts::app::{HostSetting, Origin};
 use swarm_facts::service::Service;
-use swarm_model::apps::app_member::{Member, first_per_service, members};
-use swarm_model::remedies::app_naming::own_name;
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
+use swarm_model::remedies::app_naming::use_own_hostname;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -28,7 +28,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     if members.is_empty() {
         return Ok(());
     }
@@ -43,7 +43,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let settings: Vec<&HostSetting> = std::iter::once(first).chain(rest).collect();
         out.report(member.subject(), summary, member.evidence(&first.setting))
-            .remedy(own_name(member, &settings, ctx));
+            .remedy(use_own_hostname(member, &settings, ctx));
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 use swarm_facts::service::PublishedPort;
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
 use swarm_model::remedies::nifi::{web_server, working_identity};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
@@ -28,7 +28,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     for (member, port, _) in first_per_service(&members, |member| find_closed_port(member, ctx)) {
         let summary = format!(
             "the published port {} of {} is probably closed, because NiFi listens only at the address of its hostname",

@@ -1,6 +1,6 @@
 use swarm_facts::app::Requirement;
-use swarm_model::apps::app_member::members;
-use swarm_model::remedies::app_address::configure;
+use swarm_model::apps::app_member::app_members;
+use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -27,7 +27,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         for requirement in &member.config.requirements {
             let Requirement::Multicast {
                 setting,
@@ -49,7 +49,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let fix = fix.replace("NAME", member.service);
             out.report(member.subject(), summary, member.evidence(setting))
                 .confidence(Confidence::Medium)
-                .remedy(configure(
+                .remedy(configure_app_address(
                     member.service,
                     "uses to find its peers",
                     &fix,

@@ -1,11 +1,11 @@
 use swarm_catalogue::{ErrorMatch, Kind};
 use swarm_facts::app::App;
 use swarm_model::KnownRemedy as _;
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::app_naming::certified_name;
 use swarm_model::vitals::membership::{
-    NODE_LIST, Standing, is_new, logged_by_nifi, standing, uncertified,
+    NODE_LIST, Standing, is_new, logged_by_nifi, member_standing, probe_with_wrong_certificate,
 };
 use swarm_model::{
     CheckContext, CheckResult, Findings, Remedy, ServiceChange, Severity, Step, Target,
@@ -46,7 +46,7 @@ struct Symptom {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     for member in members.iter().filter(|member| member.is_nifi()) {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
@@ -137,7 +137,7 @@ fn report_failed_start(
     out: &mut Findings<'_>,
 ) -> bool {
     let service = member.service;
-    if let Some(probe) = uncertified(member, app) {
+    if let Some(probe) = probe_with_wrong_certificate(member, app) {
         let name = probe.name();
         let listed = join_names(&probe.certified_instead);
         let summary = format!(
@@ -152,7 +152,8 @@ fn report_failed_start(
         return true;
     }
 
-    let has_not_started = standing(member, app, ctx) == Standing::NotStarted { is_late: true };
+    let has_not_started =
+        member_standing(member, app, ctx) == Standing::NotStarted { is_late: true };
     if has_not_started {
         let minutes = app.running_seconds.unwrap_or_default() / 60;
         let summary = format!(

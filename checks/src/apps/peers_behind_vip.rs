@@ -1,5 +1,5 @@
 use swarm_facts::app::{Origin, Requirement, Setting};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::app_naming::{self, replace_host};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, ServiceChange, Step, Target};
@@ -38,7 +38,7 @@ struct BrokenList<'m> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         let behind_vip = member
             .spec
             .is_some_and(|spec| !spec.dnsrr && !spec.vips.is_empty());
@@ -87,7 +87,7 @@ fn step_to_fix(member: &Member<'_>, change: Option<ServiceChange>) -> Step {
             return step!(
                 "apps/list-unique-hostnames",
                 Target::AnyManager,
-                hostname = app_naming::name(member),
+                hostname = app_naming::choose_hostname(member),
                 name
             );
         }

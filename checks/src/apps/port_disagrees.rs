@@ -3,7 +3,7 @@ use swarm_facts::container::Netns;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Gap, Sourced};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
@@ -34,7 +34,7 @@ const MAX_SOCKETS_SHOWN: usize = 6;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         let Some((endpoint, app_port)) = member
             .config
             .endpoints

@@ -1,6 +1,6 @@
 use swarm_catalogue::{ErrorMatch, Kind, first_sign};
 use swarm_facts::app::{HttpProbe, Reply};
-use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
@@ -48,7 +48,7 @@ struct Refusal<'a> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     for (member, refusal, _) in first_per_service(&members, first_refusal) {
         let Refusal {
             probe,

@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::app::WEB_SERVER;
-use swarm_model::apps::app_member::members;
+use swarm_model::apps::app_member::app_members;
 use swarm_model::apps::workload::base_name;
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
@@ -35,7 +35,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         if !member.needs_session_affinity() {
             continue;
         }

@@ -1,6 +1,6 @@
 use swarm_facts::app::{Malformed, Origin};
-use swarm_model::apps::app_member::{Member, members};
-use swarm_model::remedies::app_address::{edit_mounted, restart};
+use swarm_model::apps::app_member::{Member, app_members};
+use swarm_model::remedies::app_address::{edit_mounted, restart_tasks_step};
 use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
@@ -27,7 +27,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         for malformed in &member.config.malformed {
             let setting = &malformed.setting;
             let key = (member.service, setting.name.clone());
@@ -60,7 +60,7 @@ fn steps_to_correct(
     if let Some(meant) = &malformed.meant
         && let Some(edit) = edit_mounted(member, setting, meant, ctx)
     {
-        return vec![edit, restart(member.service)];
+        return vec![edit, restart_tasks_step(member.service)];
     }
 
     let step = match (&setting.origin, &malformed.meant) {

@@ -1,5 +1,5 @@
 use swarm_facts::app::{Origin, Setting};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
 use swarm_model::remedies::app_naming;
 use swarm_model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Step, Target};
@@ -29,7 +29,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let members = members(ctx, out);
+    let members = app_members(ctx, out);
     let mut reported = Vec::new();
     for (index, member) in members.iter().enumerate() {
         let common_hostname = find_common_hostname(member);
@@ -142,16 +142,16 @@ fn has_several_replicas(member: &Member<'_>) -> bool {
 fn choose_remedy(member: &Member<'_>, twin: Option<&Member<'_>>, setting: &Setting) -> Remedy {
     let candidates: Vec<&Member<'_>> = [twin, Some(member)].into_iter().flatten().collect();
     for candidate in &candidates {
-        if let Some(number) = app_naming::number(candidate)
+        if let Some(number) = app_naming::own_server_number(candidate)
             && number != setting.value
         {
-            return app_naming::own_number(candidate, number);
+            return app_naming::set_server_number(candidate, number);
         }
     }
 
     let to_change = candidates
         .into_iter()
-        .find(|candidate| app_naming::name(candidate) != setting.value)
+        .find(|candidate| app_naming::choose_hostname(candidate) != setting.value)
         .unwrap_or(member);
     let step = step_to_make_unique(to_change, setting);
     remedy!(
@@ -177,7 +177,7 @@ fn step_to_make_unique(member: &Member<'_>, setting: &Setting) -> Step {
     }
 
     if setting.name == "hostname" {
-        let change = ServiceChange::Hostname(app_naming::name(member));
+        let change = ServiceChange::Hostname(app_naming::choose_hostname(member));
         return Step::update(service, "give each task a unique hostname", vec![change]);
     }
     if !is_variable_name(&setting.name) {
@@ -207,7 +207,7 @@ fn step_to_make_unique(member: &Member<'_>, setting: &Setting) -> Step {
 }
 
 fn name_after_hostname(member: &Member<'_>, setting: &Setting) -> Vec<ServiceChange> {
-    let name = app_naming::name(member);
+    let name = app_naming::choose_hostname(member);
     // Keep a prefix such as the `rabbit@` of RabbitMQ's node names.
     let value = match setting.value.split_once('@') {
         Some((user, _)) => format!("{user}@{name}"),

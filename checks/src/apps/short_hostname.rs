@@ -1,5 +1,5 @@
 use swarm_facts::app::{Requirement, Setting};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::app_naming;
 use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
@@ -30,7 +30,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         if reported.contains(&member.service) {
             continue;
         }
@@ -96,7 +96,7 @@ fn report_long_names(member: &Member<'_>, setting: &Setting, out: &mut Findings<
         name: setting.name.clone(),
         value: "false".into(),
     };
-    let hostname = ServiceChange::Hostname(app_naming::name(member));
+    let hostname = ServiceChange::Hostname(app_naming::choose_hostname(member));
     out.report(member.subject(), summary, member.evidence(setting))
         .remedy(
             remedy!(
@@ -124,7 +124,7 @@ fn report_dns_discovery(
         member.name()
     );
 
-    let name = app_naming::name(member);
+    let name = app_naming::choose_hostname(member);
     let first = name.replace("{{.Task.Slot}}", "1");
     out.report(member.subject(), summary, member.evidence(setting))
         .remedy(

@@ -4,9 +4,9 @@ use swarm_facts::app::App;
 use swarm_facts::network::Network;
 use swarm_facts::service::Task;
 use swarm_facts::{Gap, Sourced, TaskState};
-use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
-use swarm_model::remedies::app_address::configure;
+use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -46,7 +46,7 @@ struct Peer<'a> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported: Vec<Subject> = Vec::new();
-    for member in &members(ctx, out) {
+    for member in &app_members(ctx, out) {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
@@ -73,7 +73,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         out.report(subject, summary, member.shown(format!("its log: {line}")))
             .with(peer.evidence)
             .confidence(Confidence::Medium)
-            .remedy(configure(service, "advertises", fix, &[]));
+            .remedy(configure_app_address(service, "advertises", fix, &[]));
     }
     Ok(())
 }

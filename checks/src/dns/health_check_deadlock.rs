@@ -8,7 +8,9 @@ use swarm_model::paths::ClientService;
 use swarm_model::paths::startup::start_time;
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::shell_quote;
-use swarm_model::tasks::exit_output::{exited, is_unresolved_in, unhealthy};
+use swarm_model::tasks::exit_output::{
+    failed_health_check, find_exited_container, is_unresolved_in,
+};
 use swarm_model::tasks::health_output::Cause;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
@@ -195,7 +197,7 @@ impl<'a> Waiting<'a> {
         let killed: Vec<&Task> = ctx
             .tasks_of(service)
             .filter(|task| {
-                unhealthy(task) || (has_health_check && task.state == TaskState::Complete)
+                failed_health_check(task) || (has_health_check && task.state == TaskState::Complete)
             })
             .collect();
         let task = match killed.iter().max_by_key(|task| task.since) {
@@ -207,7 +209,7 @@ impl<'a> Waiting<'a> {
             None => return None,
         };
 
-        let output = exited(ctx, |container| {
+        let output = find_exited_container(ctx, |container| {
             killed.iter().any(|task| task.id == container.task)
         })
         // A health check that cannot run fails with or without the names.

@@ -5,7 +5,7 @@ use swarm_catalogue::programs::{ApiClient, PROGRAMS};
 use swarm_facts::service::Service;
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::remedy::shell_quote;
-use swarm_model::tasks::exit_output::explained;
+use swarm_model::tasks::exit_output::explain_last_lines;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
     Subject, Target,
@@ -85,7 +85,7 @@ fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mu
         let mut known = client
             .repeated
             .chunks(1)
-            .filter_map(|line| explained(line, Writer::Running, ctx.errors));
+            .filter_map(|line| explain_last_lines(line, Writer::Running, ctx.errors));
         let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
             continue;
         };

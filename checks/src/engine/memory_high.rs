@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
@@ -59,7 +59,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .with_all(
             process
                 .started
-                .map(|at| Evidence::value(engine, format!("started at {}", minute(at)))),
+                .map(|at| Evidence::value(engine, format!("started at {}", format_minute(at)))),
         )
         .with(Evidence::value(
             memory,

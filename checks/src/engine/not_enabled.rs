@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_model::engine_history::idle_since_boot;
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step,
 };
@@ -61,7 +61,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         out.report(host, summary, evidence)
             .with(Evidence::absent(
                 engine,
-                format!("dockerd has not run since the boot at {}", minute(booted)),
+                format!(
+                    "dockerd has not run since the boot at {}",
+                    format_minute(booted)
+                ),
             ))
             .severity(Severity::Error)
             .remedy(

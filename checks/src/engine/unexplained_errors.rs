@@ -8,7 +8,7 @@ use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::conditions::Layer;
 use swarm_model::freshness;
-use swarm_model::phrase::{counted, second};
+use swarm_model::phrase::{counted, format_second};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject,
 };
@@ -345,7 +345,7 @@ fn report(
 
 fn describe_occurrences(group: &Group<'_>) -> String {
     let format_time =
-        |time: Option<Timestamp>| time.map_or_else(|| "an unknown time".to_owned(), second);
+        |time: Option<Timestamp>| time.map_or_else(|| "an unknown time".to_owned(), format_second);
     if group.count == 1 {
         return format!("1 line at {}", format_time(group.last.at));
     }

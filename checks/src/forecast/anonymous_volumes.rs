@@ -7,7 +7,7 @@ use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
-use swarm_model::tasks::task_slots::{never_started, not_replaced, slots};
+use swarm_model::tasks::task_slots::{never_started, not_replaced, wanted_slots};
 use swarm_model::{ServiceChange, shell_quote};
 
 pub(super) fn lost_with_task(
@@ -37,7 +37,7 @@ pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
     }
 
     // If swarm keeps creating tasks for a slot, its volumes are lost anyway. So only slots that it has given up count.
-    let slots = slots(service, outlook.ctx);
+    let slots = wanted_slots(service, outlook.ctx);
     let given_up = slots
         .iter()
         .filter(|slot| slot.running().is_none() && slot.current().is_none());

@@ -10,7 +10,7 @@ use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::placement::has_to_run;
 use swarm_model::service_change::update_command;
-use swarm_model::tasks::local_data::{LocalData, holders, holders_before_outage};
+use swarm_model::tasks::local_data::{LocalData, data_holders, holders_before_outage};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
 
@@ -281,7 +281,7 @@ fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a 
             return earlier;
         }
     }
-    holders(service, outlook.ctx)
+    data_holders(service, outlook.ctx)
 }
 
 /// If the service returns to its original node, the data that it wrote elsewhere during the outage stays behind.
@@ -291,7 +291,7 @@ fn note_on_data_since_outage(
     outlook: &Outlook<'_>,
 ) -> Option<String> {
     let data = LocalData::kept_by(service)?;
-    let stand_in = *holders(service, outlook.ctx).first()?;
+    let stand_in = *data_holders(service, outlook.ctx).first()?;
     let original = *holders_for_plan(service, outlook).first()?;
     let returns =
         original.id != stand_in.id && fate.moved.iter().all(|node| node.id == original.id);

@@ -3,9 +3,9 @@
 //! Source: moby `daemon/libnetwork/drivers/bridge/internal/iptabler/iptabler.go`; Docker docs "Docker with iptables".
 
 use super::{Loss, LossKind, Site, Unread};
-use crate::host::firewall::policy::named_in;
-use crate::host::firewall::remedy::turns_away;
-use crate::host::firewall::rule_owner::render;
+use crate::host::firewall::policy::values_in_rule;
+use crate::host::firewall::remedy::drops_or_rejects;
+use crate::host::firewall::rule_owner::render_rule;
 use std::net::IpAddr;
 use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
 
@@ -29,7 +29,7 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
             let summary = format!(
                 "after a restart of dockerd on {}, the rule `{}` would no longer guard containers, because it is not in DOCKER-USER",
                 site.name,
-                render(&location)
+                render_rule(&location)
             );
             return Ok(Some(Loss::new(LossKind::Opening, &site.name, summary)));
         }
@@ -71,9 +71,9 @@ fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
         )
     });
     let names_port_or_address = names_original_port
-        || !named_in::<u16>(table, rule, &Field::DestinationPort).is_empty()
-        || !named_in::<IpAddr>(table, rule, &Field::Source).is_empty()
-        || !named_in::<IpAddr>(table, rule, &Field::Destination).is_empty();
+        || !values_in_rule::<u16>(table, rule, &Field::DestinationPort).is_empty()
+        || !values_in_rule::<IpAddr>(table, rule, &Field::Source).is_empty()
+        || !values_in_rule::<IpAddr>(table, rule, &Field::Destination).is_empty();
 
     // The engine's own drop rules name only interfaces, and never come before its jumps. Any other rule is the user's.
     let is_above_engine =
@@ -82,7 +82,8 @@ fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
     let is_selective = names_port_or_address || (is_above_engine && has_conditions);
 
     let jumps_to_user_chain = jump_target(rule).is_some_and(|to| !to.starts_with("DOCKER"));
-    (turns_away(table, rule) && is_selective) || (jumps_to_user_chain && names_port_or_address)
+    (drops_or_rejects(table, rule) && is_selective)
+        || (jumps_to_user_chain && names_port_or_address)
 }
 
 fn jump_target(rule: &Rule) -> Option<&str> {

@@ -6,7 +6,7 @@ use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
 use swarm_model::placement::Constraint;
 use swarm_model::service_change::update_command;
-use swarm_model::tasks::local_data::successor;
+use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{Repair, ServiceChange, shell_quote};
 
 pub(super) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
@@ -50,7 +50,7 @@ pub(super) fn lost_with_entry(id: &NodeId, outlook: &Outlook<'_>) -> Vec<Loss> {
     let Ok(Some(old)) = outlook.ctx.node(id) else {
         return Vec::new();
     };
-    let new_entry = successor(old, outlook.ctx).and_then(|node| outlook.node_after(&node.id));
+    let new_entry = rejoined_entry(old, outlook.ctx).and_then(|node| outlook.node_after(&node.id));
 
     let mut losses = Vec::new();
     for (label, value) in &old.labels {

@@ -7,7 +7,7 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Availability, NodeId};
 use swarm_model::CheckContext;
-use swarm_model::placement::{has_to_run, satisfies};
+use swarm_model::placement::{has_to_run, satisfies_constraints};
 
 /// A plan, with the facts before it and after it.
 pub(crate) struct Outlook<'a> {
@@ -217,7 +217,8 @@ impl<'a> Outlook<'a> {
         let id = task.node.as_ref()?;
         let before = self.ctx.node(id).ok()??;
         let after = self.node_after(id)?;
-        let still_fits = satisfies(&self.service_after(service).placement.constraints, after);
+        let still_fits =
+            satisfies_constraints(&self.service_after(service).placement.constraints, after);
 
         // Any update resumes one that was paused, and so replaces the tasks of older versions.
         let is_outdated = task.unplaced_template != service.unplaced_template;
@@ -229,7 +230,8 @@ impl<'a> Outlook<'a> {
 
         let keeps_tasks =
             |node: &Node| node.availability != Availability::Drain && node.state != NodeState::Down;
-        let was_kept = keeps_tasks(before) && satisfies(&service.placement.constraints, before);
+        let was_kept =
+            keeps_tasks(before) && satisfies_constraints(&service.placement.constraints, before);
         let is_kept = keeps_tasks(after) && still_fits;
         if after != before && was_kept && !is_kept {
             return Some(Stop::Eviction);

@@ -7,10 +7,10 @@ use super::displaced_rules::lost_guard;
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use crate::host::firewall::forwarding::Forwarding;
 use crate::host::firewall::policy::{
-    admits_single_hosts, all_rules, hosts_named, is_egress_policy, named_in, singles_out_traffic,
-    stranger_in,
+    admits_single_hosts, all_rules, hosts_named, is_egress_policy, singles_out_traffic,
+    stranger_in, values_in_rule,
 };
-use crate::host::firewall::remedy::turns_away;
+use crate::host::firewall::remedy::drops_or_rejects;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
@@ -138,7 +138,7 @@ fn find_openings(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Un
                 .opening_from_containers(&forwarding)
                 .or_else(|| comparison.opening_to_banned_host(&forwarding)),
         );
-        if let Ok(Some((_, subnet))) = gateway_bridge::working(host) {
+        if let Ok(Some((_, subnet))) = gateway_bridge::working_gateway_bridge(host) {
             openings.extend(comparison.opening_to_containers(&forwarding, subnet));
         }
     }
@@ -184,7 +184,7 @@ impl<'a> Comparison<'a> {
             let (table, rule) = edit
                 .apply(before, &mut after)
                 .ok_or_else(|| before.undecidable("where the rule goes"))?;
-            let named = named_in(table, rule, &Field::DestinationPort);
+            let named = values_in_rule(table, rule, &Field::DestinationPort);
             ports.extend(if named.is_empty() {
                 SAMPLE_PORTS.to_vec()
             } else {
@@ -192,7 +192,7 @@ impl<'a> Comparison<'a> {
             });
             original_ports.extend(original_port_in(rule));
             // A remedy names a single sender only if that is a node.
-            nodes.extend(named_in::<IpAddr>(table, rule, &Field::Source));
+            nodes.extend(values_in_rule::<IpAddr>(table, rule, &Field::Source));
         }
 
         Ok(Self {
@@ -326,11 +326,11 @@ impl<'a> Comparison<'a> {
     /// A rule for all containers can overtake one that keeps them from a single destination.
     fn opening_to_banned_host(&self, forwarding: &Forwarding) -> Option<String> {
         let [outgoing, ..] = forwarding.outward();
-        let bans = all_rules(self.before).filter(|(table, rule)| turns_away(table, rule));
+        let bans = all_rules(self.before).filter(|(table, rule)| drops_or_rejects(table, rule));
 
         for (table, rule) in bans.take(MAX_BANS) {
-            let destination = named_in::<IpAddr>(table, rule, &Field::Destination).pop();
-            let port = named_in::<u16>(table, rule, &Field::DestinationPort).pop();
+            let destination = values_in_rule::<IpAddr>(table, rule, &Field::Destination).pop();
+            let port = values_in_rule::<u16>(table, rule, &Field::DestinationPort).pop();
             let tcp = Packet {
                 destination: destination.unwrap_or(outgoing.destination),
                 destination_port: port.or(outgoing.destination_port),

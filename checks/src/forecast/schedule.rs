@@ -11,8 +11,8 @@ use swarm_facts::service::{Resources, RestartCondition, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{NodeId, TaskState};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::{fits_platform, has_to_run, is_open, satisfies};
-use swarm_model::tasks::task_slots::{Slot, slots};
+use swarm_model::placement::{accepts_tasks, fits_platform, has_to_run, satisfies_constraints};
+use swarm_model::tasks::task_slots::{Slot, wanted_slots};
 
 /// Why a task gets no other node. If nodes fail for different reasons, the later variant counts, because that node came closer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,7 +91,7 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
     };
     let mut replaced = 0;
 
-    for slot in slots(present, outlook.ctx) {
+    for slot in wanted_slots(present, outlook.ctx) {
         let Some(task) = slot.running().or_else(|| slot.current()) else {
             continue;
         };
@@ -180,12 +180,12 @@ fn candidate_nodes<'a>(
     outlook: &'a Outlook<'a>,
     stays: impl Fn(&Task, &Service) -> bool,
 ) -> Candidates<'a> {
-    let open = outlook.nodes.iter().filter(|node| is_open(node));
+    let open = outlook.nodes.iter().filter(|node| accepts_tasks(node));
     let mut candidates: Candidates<'a> =
         open.map(|node| (&node.id, Candidate::new(node))).collect();
 
     for service in outlook.ctx.known_services() {
-        for slot in slots(service, outlook.ctx) {
+        for slot in wanted_slots(service, outlook.ctx) {
             let Some(task) = slot.running().or_else(|| slot.current()) else {
                 continue;
             };
@@ -313,7 +313,7 @@ impl<'a> Candidate<'a> {
     /// Why this node cannot take another task of the service.
     fn obstacle(&self, service: &Service) -> Option<Obstacle> {
         let placement = &service.placement;
-        if !satisfies(&placement.constraints, self.node) {
+        if !satisfies_constraints(&placement.constraints, self.node) {
             return Some(Obstacle::Constraints);
         }
         if !fits_platform(&placement.platforms, self.node) {

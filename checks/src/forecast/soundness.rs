@@ -10,7 +10,7 @@ use swarm_model::Condition::{
     Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit,
 };
 use swarm_model::phrase::join_names;
-use swarm_model::placement::satisfies;
+use swarm_model::placement::satisfies_constraints;
 use swarm_model::{
     Check, CheckContext, Condition, Finding, Findings, Meta, Role, Severity, Subject,
 };
@@ -151,7 +151,7 @@ fn add_service_errors(
     let has_node = |service: &Service, nodes: &[Node]| {
         nodes
             .iter()
-            .any(|node| satisfies(&service.placement.constraints, node))
+            .any(|node| satisfies_constraints(&service.placement.constraints, node))
     };
     if has_node(before, outlook.ctx.snapshot.nodes.items()) && !has_node(after, &outlook.nodes) {
         let summary = format!(

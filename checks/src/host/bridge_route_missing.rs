@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
+use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working_gateway_bridge};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -25,7 +25,8 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((_, address)) = working(host)?.filter(|(bridge, _)| bridge.running) else {
+    let Some((_, address)) = working_gateway_bridge(host)?.filter(|(bridge, _)| bridge.running)
+    else {
         return Ok(());
     };
     let routes = host.routes.get()?;

@@ -2,13 +2,13 @@ use super::firewall::forward_remedy::{Obstacle, publish_again};
 use super::firewall::forwarding::{Forwarding, address_on_bridge};
 use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
-use super::firewall::rule_owner::{RuleOwner, removal, render};
+use super::firewall::rule_owner::{RuleOwner, removal_command, render_rule};
 use std::collections::BTreeSet;
 use swarm_facts::firewall::{
     Direction, Flow, Outcome, Packet, Ruleset, evaluate, evaluate_on_bridge,
 };
 use swarm_facts::{Host, Sourced};
-use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::networks::gateway_bridge::{GATEWAY, working_gateway_bridge};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::StatedLoss;
 use swarm_model::{
@@ -65,7 +65,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             {
                 let reason = format!(
                     "dockerd is not running; it adds its forwarding rules when it starts ({})",
-                    render(&location)
+                    render_rule(&location)
                 );
                 return Err(firewall.not_applicable(reason));
             }
@@ -85,7 +85,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 return report_outgoing_block(&obstacle, verb, packet, &forwarding, ctx, out);
             }
             Outcome::Redirected { location, how } => {
-                let reason = format!("`{how}` in {} redirects {traffic}", render(&location));
+                let reason = format!("`{how}` in {} redirects {traffic}", render_rule(&location));
                 return Err(firewall.undecidable(reason));
             }
             Outcome::Undetermined {
@@ -95,7 +95,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             } => {
                 let reason = format!(
                     "whether {traffic} is forwarded depends on {depends_on} in {}",
-                    render(&location)
+                    render_rule(&location)
                 );
                 return Err(firewall.undecidable(reason));
             }
@@ -118,7 +118,7 @@ fn report_outgoing_block(
     let firewall = host.firewall.get()?;
     let traffic = describe_traffic(packet);
     let owner = RuleOwner::on(host, location);
-    let rule = render(location);
+    let rule = render_rule(location);
     let summary = format!("{} on {} {verb} {traffic}: {rule}", owner.name(), host.name);
     let shown = Evidence::value(firewall, format!("{traffic}: {rule}"));
     let remedy = obstacle.let_out(packet.flow);
@@ -169,7 +169,7 @@ fn report_drop_on_bridge(
     };
 
     let traffic = describe_traffic(packet);
-    let rule = render(&location);
+    let rule = render_rule(&location);
     let summary = format!(
         "a table of the family bridge on {} drops {traffic}: {rule}",
         host.name
@@ -227,7 +227,7 @@ fn report_single_tasks(
     firewall: &Sourced<Ruleset>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let Some((_, subnet)) = working(host)? else {
+    let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(());
     };
     if !forwarding.may_differ(&firewall.value, subnet) {
@@ -258,7 +258,7 @@ fn report_single_tasks(
             }
 
             let owner = RuleOwner::on(host, &location);
-            let rule = render(&location);
+            let rule = render_rule(&location);
             let summary = format!(
                 "{} on {} blocks traffic between task {} ({addr}) and the outside: {rule}",
                 owner.name(),
@@ -340,7 +340,7 @@ fn report_block(
         diverts,
     } = block;
     let owner = RuleOwner::on(host, &location);
-    let rule = render(&location);
+    let rule = render_rule(&location);
     let node = &host.name;
     let listed = joined(ports.iter().map(Published::describe));
     let verb = match (diverts, rejects) {
@@ -365,7 +365,7 @@ fn report_block(
     let remedy = if lacks_engine_rule {
         publish_again(ports, host)
     } else if diverts {
-        remedy!("host/remove-redirect", host).running([removal(&location, firewall)])
+        remedy!("host/remove-redirect", host).running([removal_command(&location, firewall)])
     } else {
         obstacle.let_in(ports)
     };

@@ -1,6 +1,6 @@
 use super::firewall::engine_rules::{RuleBackend, rule_backend};
 use super::firewall::mesh::{MeshPath, Obstacle, is_engine_chain};
-use super::firewall::rule_owner::{removal, render};
+use super::firewall::rule_owner::{removal_command, render_rule};
 use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::balancer::Sandbox;
@@ -224,9 +224,12 @@ fn describe_obstacle(obstacle: &Obstacle<'_>, port: &str) -> String {
             )
         }
         Obstacle::Diverted(location, addr) => {
-            format!("port {port} is redirected to {addr}: {}", render(location))
+            format!(
+                "port {port} is redirected to {addr}: {}",
+                render_rule(location)
+            )
         }
-        Obstacle::Dropped(location) => format!("published port {port}: {}", render(location)),
+        Obstacle::Dropped(location) => format!("published port {port}: {}", render_rule(location)),
     }
 }
 
@@ -275,7 +278,7 @@ impl Cause<'_> {
             Self::Rules(Obstacle::Dropped(location)) => {
                 format!(
                     "the packets are dropped before a rule of dockerd accepts them: {}",
-                    render(location)
+                    render_rule(location)
                 )
             }
         }
@@ -306,7 +309,8 @@ impl Cause<'_> {
             Self::Rules(Obstacle::Diverted(location, _))
                 if !is_engine_chain(&location.chain.name) =>
             {
-                remedy!("host/remove-diverting-rule", host).running([removal(location, rules)])
+                remedy!("host/remove-diverting-rule", host)
+                    .running([removal_command(location, rules)])
             }
             Self::Rules(Obstacle::Dropped(_)) if engine == Some(WRONG_ORDER) => {
                 let text = "upgrade the engine to 28.0.1 or later";

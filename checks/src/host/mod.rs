@@ -93,4 +93,4 @@ pub const CHECKS: &[&BuiltIn] = &[
     &vxlan_missing::CHECK,
 ];
 
-pub use firewall::telling::telling_rules;
+pub use firewall::telling::notable_rules;

@@ -3,7 +3,7 @@ use swarm_facts::Host;
 use swarm_facts::errno::EADDRNOTAVAIL;
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::GOSSIP_PORT;
-use swarm_model::links::reachability::{Reach, by_peer, note_untested};
+use swarm_model::links::reachability::{Reach, note_untested, probes_by_peer};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -35,7 +35,7 @@ const FEW_PORTS: usize = 4096;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
-    let Some(reach) = by_peer(probes).into_iter().find(lacks_port) else {
+    let Some(reach) = probes_by_peer(probes).into_iter().find(lacks_port) else {
         note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
         return Ok(());
     };

@@ -1,7 +1,7 @@
 use swarm_facts::join::RootCa;
 use swarm_facts::swarm::Certificate;
 use swarm_facts::{Host, Timestamp};
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
@@ -65,11 +65,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn describe_validity(name: &str, certificate: &Certificate, now: Timestamp) -> String {
-    let from = minute(certificate.not_before);
-    let to = minute(certificate.not_after);
+    let from = format_minute(certificate.not_before);
+    let to = format_minute(certificate.not_after);
     format!(
         "the {name} certificate is valid from {from} to {to}; the clock of this host shows {}",
-        minute(now)
+        format_minute(now)
     )
 }
 
@@ -77,10 +77,13 @@ fn find_validity_problem(certificate: &Certificate, now: Timestamp) -> Option<St
     if certificate.not_before > now {
         Some(format!(
             "is not valid before {}",
-            minute(certificate.not_before)
+            format_minute(certificate.not_before)
         ))
     } else if certificate.not_after < now {
-        Some(format!("expired at {}", minute(certificate.not_after)))
+        Some(format!(
+            "expired at {}",
+            format_minute(certificate.not_after)
+        ))
     } else {
         None
     }

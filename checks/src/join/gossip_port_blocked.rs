@@ -1,7 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::GOSSIP_PORT;
-use swarm_model::links::reachability::{describe_outcome, tested};
+use swarm_model::links::reachability::{describe_outcome, ensure_tested};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -29,7 +29,7 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let manager = super::manager(join)?;
-    tested(
+    ensure_tested(
         join,
         (manager.addr.ip(), GOSSIP_PORT).into(),
         &manager.gossip,

@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_facts::join::{Manager, Resolution};
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::MANAGER_PORT;
-use swarm_model::links::reachability::{describe_outcome, tested};
+use swarm_model::links::reachability::{describe_outcome, ensure_tested};
 use swarm_model::members::join_failure::desktop_manager;
 use swarm_model::remedies::join_token::name_a_manager;
 use swarm_model::remedies::retry_join::retry_join;
@@ -51,7 +51,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if manager.port == Outcome::Open {
         return Ok(());
     }
-    tested(join, manager.addr, &manager.port)?;
+    ensure_tested(join, manager.addr, &manager.port)?;
 
     let port = manager.addr.port();
     let shown = format!("{port}/tcp {}, 7946/tcp {}", manager.port, manager.gossip);

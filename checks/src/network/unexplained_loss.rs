@@ -1,4 +1,4 @@
-use crate::vital::restate;
+use crate::vital::report_broken_vital;
 use swarm_facts::Host;
 use swarm_model::vitals::{Health, Part};
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -33,7 +33,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|vital| vital.health == Health::Broken)
     {
         if let Part::Link { to, .. } = &vital.part {
-            restate(vital, out).remedy(remedy!("network/capture-on-both", to, from = host.name));
+            report_broken_vital(vital, out).remedy(remedy!(
+                "network/capture-on-both",
+                to,
+                from = host.name
+            ));
         }
     }
 

@@ -1,4 +1,4 @@
-use super::tasks::exit::{Exit, find_exited_container};
+use super::tasks::exit::{Exit, find_container_of_tasks};
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
@@ -6,10 +6,10 @@ use swarm_model::phrase::{because, join_names, times};
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
-use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
+use swarm_model::tasks::exit_output::{Explained, failed_health_check, is_killed};
 use swarm_model::tasks::health_output::{Cause, HealthOutput, health_output};
 use swarm_model::tasks::state::Phase;
-use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
+use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, wanted_slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Depth, Evidence, Finding, Findings, Remedy,
@@ -85,7 +85,7 @@ struct CrashLoop<'a> {
 
 impl<'a> CrashLoop<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
-        let slots = slots(service, ctx);
+        let slots = wanted_slots(service, ctx);
         let is_down = is_down_for_good(service, &slots, ctx);
         let looping: Vec<Vec<&Task>> = slots
             .iter()
@@ -100,10 +100,10 @@ impl<'a> CrashLoop<'a> {
             .chain(looping.iter().flatten())
             .copied()
             .collect();
-        let crashed = find_exited_container(&all_exits, ctx);
+        let crashed = find_container_of_tasks(&all_exits, ctx);
         let is_stopped_by_health_check = last.state == TaskState::Complete
             && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = if unhealthy(last) || is_stopped_by_health_check {
+        let health = if failed_health_check(last) || is_stopped_by_health_check {
             health_output(&exits, crashed, ctx)
         } else {
             None
@@ -154,7 +154,7 @@ impl<'a> CrashLoop<'a> {
             finding.depth = finding.depth.max(Depth::Meaning);
         }
         // The program worked until its health check was changed, so its dependencies are not to blame.
-        if unhealthy(self.last) && self.exit.began_with(&Changed::HealthCheck) {
+        if failed_health_check(self.last) && self.exit.began_with(&Changed::HealthCheck) {
             finding.role.shows = &[Condition::Healthy];
         }
 
@@ -166,7 +166,10 @@ impl<'a> CrashLoop<'a> {
     /// Shows the memory limit or the health check, if one of them may have killed the task.
     fn add_kill_evidence(&self, finding: &mut Finding, services: &Sourced<Vec<Service>>) {
         let Self { service, last, .. } = *self;
-        if service.limits.memory_bytes > 0 && last.exit_code == Some(KILLED) && !unhealthy(last) {
+        if service.limits.memory_bytes > 0
+            && last.exit_code == Some(KILLED)
+            && !failed_health_check(last)
+        {
             let mib = service.limits.memory_bytes >> 20;
             finding.with(Evidence::value(
                 services,
@@ -179,7 +182,7 @@ impl<'a> CrashLoop<'a> {
 
         if let Some(health) = &self.health {
             finding.with(health.evidence.clone());
-        } else if unhealthy(last)
+        } else if failed_health_check(last)
             && let [_, command @ ..] = &service.health_test[..]
         {
             // The output of the health check is on another node, so show its command.
@@ -215,7 +218,7 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn fails_health_check(&self) -> bool {
-        self.is_stopped_by_health_check || unhealthy(self.last)
+        self.is_stopped_by_health_check || failed_health_check(self.last)
     }
 
     fn headline(&self) -> String {
@@ -360,7 +363,7 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
         .collect();
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
     // Two tasks that fail their health check prove as much as one task that fails it twice.
-    let several_are_unhealthy = last.iter().filter(|task| unhealthy(task)).count() > 1;
+    let several_are_unhealthy = last.iter().filter(|task| failed_health_check(task)).count() > 1;
     several_are_unhealthy
         || (is_restarting && Exit::new(service, &last, |_| false, ctx).will_repeat())
 }
@@ -491,7 +494,7 @@ fn general_remedy(
 ) -> Remedy {
     let name = &service.name;
     let stop = remedy!("service/stop-crashing", Target::AnyManager, service = name);
-    if unhealthy(task) {
+    if failed_health_check(task) {
         let wait = step!("service/give-start-period", Target::AnyManager, name);
         if is_node_examined {
             return stop.then([wait]);
@@ -519,7 +522,8 @@ fn general_remedy(
         }
         Some(0) => step!("service/stay-in-foreground", Target::AnyManager, name),
         _ if is_node_examined
-            && exit_output::exited(ctx, |ended| ended.service == service.id).is_none() =>
+            && exit_output::find_exited_container(ctx, |ended| ended.service == service.id)
+                .is_none() =>
         {
             step!("service/read-missed-lines", Target::AnyManager, name)
         }

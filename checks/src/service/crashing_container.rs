@@ -7,7 +7,9 @@ use swarm_model::KnownRemedy as _;
 use swarm_model::engine_history::engine_starts;
 use swarm_model::freshness;
 use swarm_model::phrase::because;
-use swarm_model::tasks::exit_output::{exit_output, exited, explained, last_lines};
+use swarm_model::tasks::exit_output::{
+    exit_output, explain_last_lines, find_exited_container, last_lines,
+};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
@@ -100,14 +102,14 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let Exits { count, last } = *exits;
-    let container = exited(ctx, |exited| exited.service.as_str() == id);
+    let container = find_exited_container(ctx, |exited| exited.service.as_str() == id);
     let service = find_service_name(id, host, container.map(|(_, exited)| exited.name.as_str()));
 
     // The last lines of a killed program do not say why it ended.
     let is_killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
     let crashed = if is_killed { None } else { container };
-    let cause =
-        crashed.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
+    let cause = crashed
+        .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
 
     let quoted = match crashed {
         Some((_, exited)) if cause.is_none() => exit_output(exited),

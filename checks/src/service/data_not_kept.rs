@@ -106,7 +106,7 @@ fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
         let volume = format!("{service}-{container}");
         let mount = format!(
             "source={volume},{}",
-            swarm_catalogue::quote::field("target", folder)
+            swarm_catalogue::quote::csv_field("target", folder)
         );
         let remedy = remedy!(
             "service/rescue-files",

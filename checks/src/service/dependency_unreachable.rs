@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Trace, client_services, report};
+use swarm_model::paths::{PathFailure, Trace, client_services, report_path_failure};
 use swarm_model::vitals::Part;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
@@ -72,7 +72,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .or_insert(out.found.len());
         let is_new = index == out.found.len();
         if is_new {
-            let finding = report(trace, fault, ctx, out).severity(severity);
+            let finding = report_path_failure(trace, fault, ctx, out).severity(severity);
             add_details(finding, trace, ctx);
         } else if client != trace.client_service.name {
             out.found[index].also_affects(Subject::Service(trace.client_service.name.to_owned()));

@@ -5,9 +5,9 @@ use swarm_facts::host::Listener;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, TaskState};
 use swarm_model::conditions::{Condition, Role};
-use swarm_model::paths::listening::{self, ListenerMismatch, deaf};
-use swarm_model::tasks::exit_output::{is_error, unhealthy};
-use swarm_model::tasks::health_output::{Cause, command_line};
+use swarm_model::paths::listening::{self, ListenerMismatch, find_listener_mismatch};
+use swarm_model::tasks::exit_output::{failed_health_check, is_error};
+use swarm_model::tasks::health_output::{Cause, health_command_line};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
@@ -128,7 +128,7 @@ fn add_running_failures<'a>(
                     format!(
                         "listening in {}: {}",
                         container.name,
-                        listening::shown(&netns.listeners)
+                        listening::describe_sockets(&netns.listeners)
                     ),
                 ),
             ],
@@ -225,7 +225,9 @@ impl Failing<'_> {
 
     fn count_killed_tasks(&self, ctx: &CheckContext<'_>) -> usize {
         self.service.map_or(0, |service| {
-            ctx.tasks_of(service).filter(|task| unhealthy(task)).count()
+            ctx.tasks_of(service)
+                .filter(|task| failed_health_check(task))
+                .count()
         })
     }
 
@@ -285,7 +287,7 @@ impl Failing<'_> {
         let listeners = self.listeners?;
         let loopbacks: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
 
-        let Some(why) = deaf(listeners, &loopbacks, port) else {
+        let Some(why) = find_listener_mismatch(listeners, &loopbacks, port) else {
             // A socket accepts one loopback address, so a refused check has tried only the other.
             let tried_only_ipv6 = host == "localhost" && has_failure(self.output, Error::Refused);
             return (tried_only_ipv6 && is_repeated).then(|| self.explain_ipv6_localhost(port));
@@ -293,13 +295,13 @@ impl Failing<'_> {
 
         let remedy = match &why {
             ListenerMismatch::Elsewhere(addrs) => {
-                let program = listening::owner(listeners, port);
+                let program = listening::listening_program(listeners, port);
                 let remedy =
                     listening::listen_everywhere(self.name, self.service, program, port, ctx);
                 let is_only_advice = remedy.steps.iter().all(|step| step.commands().is_empty());
                 // A program that listens on one address of its container has taken it from the hostname.
                 let listens_on_hostname = !addrs.iter().any(IpAddr::is_loopback);
-                let expands_variables = !command_line(self.test).contains('\'');
+                let expands_variables = !health_command_line(self.test).contains('\'');
                 if is_only_advice && listens_on_hostname && expands_variables {
                     replace_in_health_check(self, host, "$HOSTNAME")
                 } else {
@@ -396,7 +398,7 @@ fn report(
 }
 
 fn replace_in_health_check(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
-    let command = command_line(failing.test);
+    let command = health_command_line(failing.test);
     let change = command
         .contains(old)
         .then(|| ServiceChange::HealthCommand(command.replace(old, new)));

@@ -4,9 +4,9 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::freshness;
 use swarm_model::phrase::{because, join_names};
-use swarm_model::remedies::roll_back::reverts;
+use swarm_model::remedies::roll_back::describe_rollback;
 use swarm_model::remedy::shell_quote;
-use swarm_model::tasks::task_slots::{lacks_image, nodes_of, slots};
+use swarm_model::tasks::task_slots::{lacks_image, nodes_of, wanted_slots};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
 };
@@ -261,7 +261,7 @@ impl<'a> PullFailure<'a> {
             Target::AnyManager,
             old = without_digest(old),
             name = service.name,
-            reverts = reverts(service)
+            reverts = describe_rollback(service)
         ))
     }
 }
@@ -272,7 +272,7 @@ fn without_digest(image: &str) -> &str {
 
 fn tasks_without_image<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     let mut tasks = Vec::new();
-    for slot in slots(service, ctx) {
+    for slot in wanted_slots(service, ctx) {
         tasks.extend(slot.current().filter(|task| is_stalled(task)));
         tasks.extend(slot.refused(ctx));
     }

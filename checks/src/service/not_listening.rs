@@ -3,7 +3,7 @@ use swarm_catalogue::claim::Writer;
 use swarm_facts::connection::Client;
 use swarm_model::paths::{ClientService, client_services};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::tasks::exit_output::{Explained, explained, last_error};
+use swarm_model::tasks::exit_output::{Explained, explain_last_lines, last_error};
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Depth, Findings, Remedy, Subject, Target,
@@ -59,7 +59,7 @@ fn report_halted_program<'a>(
     out: &mut Findings<'_>,
 ) {
     let ClientService { name, service, .. } = *client_service;
-    let cause = explained(&client.errors, Writer::Running, ctx.errors);
+    let cause = explain_last_lines(&client.errors, Writer::Running, ctx.errors);
     let known_reason = cause
         .as_ref()
         .zip(service)

@@ -4,7 +4,7 @@ use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::tasks::purpose::{Purpose, has_clients, purpose, was_meant_to_go_on};
-use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
+use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
@@ -57,7 +57,7 @@ fn may_lack_tasks(service: &Service, ctx: &CheckContext<'_>) -> bool {
     }
     let may_have_empty_slot = service
         .replicas
-        .is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
+        .is_none_or(|wanted| (wanted_slots(service, ctx).len() as u64) < wanted);
     may_have_empty_slot
         && ctx.age_of(service.updated) > UPDATE_GRACE
         && purpose(service, ctx) != Purpose::Repeat

@@ -3,7 +3,7 @@ use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
-use swarm_model::port_option::{added_at, free_port, replace};
+use swarm_model::port_option::{free_port, publish_add_value_at, replace_port_commands};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target,
 };
@@ -104,10 +104,10 @@ fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Reme
         .map(PortInMesh::specified)
         .collect();
     let old = port.specified();
-    let commands = replace(
+    let commands = replace_port_commands(
         port.service,
         &old,
-        Some(added_at(&old, free)),
+        Some(publish_add_value_at(&old, free)),
         &service_ports,
     );
     remedy!(

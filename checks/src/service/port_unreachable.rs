@@ -6,7 +6,7 @@ use swarm_facts::link::Outcome;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Host, Sourced};
 use swarm_model::paths::ClientService;
-use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere};
+use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch, listen_everywhere};
 use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::phrase::join_names;
 use swarm_model::vitals::{Health, Part, PortFailure, TriedPort};
@@ -92,7 +92,7 @@ fn is_plain_container_listening(probe: &PortProbe, ctx: &CheckContext<'_>) -> bo
     };
 
     ctx.age_of(client.started) >= SET_UP_TIME
-        && deaf(&client.listeners, &[probe.addr.ip()], target_port).is_none()
+        && find_listener_mismatch(&client.listeners, &[probe.addr.ip()], target_port).is_none()
 }
 
 /// Reports a proxy in a plain container if it listens, but its own node cannot reach its published port.

@@ -6,7 +6,7 @@ use swarm_model::phrase::join_names;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::settling::Settling;
 use swarm_model::tasks::state::Phase;
-use swarm_model::tasks::task_slots::{nodes_of, seconds_since, slots};
+use swarm_model::tasks::task_slots::{nodes_of, seconds_since, wanted_slots};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject,
     Target,
@@ -119,7 +119,7 @@ fn report<'a>(
 }
 
 fn last_ended_task<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<&'a Task> {
-    slots(service, ctx)
+    wanted_slots(service, ctx)
         .iter()
         .filter(|slot| slot.running().is_none())
         .find_map(|slot| slot.ended().next())

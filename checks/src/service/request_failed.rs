@@ -2,14 +2,14 @@ mod backends;
 mod entrance;
 mod public;
 
-use super::serving::{Hypothesis, unrouted};
+use super::serving::{Hypothesis, explain_missing_route};
 use swarm_facts::connection::request::{Exchange, Reply};
 use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
 use swarm_model::links::detour::Detour;
 use swarm_model::paths::{ClientService, client_services};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::requests::{Outcome, Visit, describe, unsent, visits};
+use swarm_model::requests::{Outcome, Visit, describe_exchange, unsent_requests, visits};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Role, Severity, Subject,
     Target,
@@ -74,7 +74,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 fn report_unsent(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    for (url, source) in unsent(ctx) {
+    for (url, source) in unsent_requests(ctx) {
         if !matches!(url.why, GapReason::NotAsked { .. }) {
             let what = format!("no request was sent for {}: {}", url.site, url.why);
             let gap = Gap {
@@ -255,7 +255,7 @@ impl<'a, 'c> Case<'a, 'c> {
         } else {
             request.routing.as_ref()
         };
-        unrouted(self.proxy()?, self.visit.url.as_ref()?, routing, self.ctx)
+        explain_missing_route(self.proxy()?, self.visit.url.as_ref()?, routing, self.ctx)
     }
 
     /// A site that was only discovered is exempt, because its start page may well require a login.
@@ -305,8 +305,11 @@ impl<'a, 'c> Case<'a, 'c> {
     ) -> &'f mut Finding {
         let request = self.visit.sent.request;
         let to_evidence = |exchange: &Exchange| {
-            self.visit
-                .evidence(format!("GET at {} {}", exchange.addr, describe(exchange)))
+            self.visit.evidence(format!(
+                "GET at {} {}",
+                exchange.addr,
+                describe_exchange(exchange)
+            ))
         };
 
         let finding = out.report(subject, summary, to_evidence(&request.front));

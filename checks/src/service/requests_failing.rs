@@ -1,4 +1,4 @@
-use super::serving::{Symptom, find_lead, follow_failure, servers};
+use super::serving::{Symptom, find_lead, follow_failure, servers_of};
 use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
@@ -136,7 +136,7 @@ fn follow_to_culprit<'a, 'c>(
     };
     let culprit = *chain.last()?;
 
-    let mut servers = servers(culprit, ctx);
+    let mut servers = servers_of(culprit, ctx);
     if let Some(service) = culprit.service {
         servers.push(Server::of(service, &[], ctx));
     }
@@ -171,7 +171,7 @@ fn find_backend<'a, 'c>(
         return Some(upstream);
     }
 
-    let backends: Vec<_> = servers(logger, ctx)
+    let backends: Vec<_> = servers_of(logger, ctx)
         .into_iter()
         .filter_map(to_workload)
         .collect();

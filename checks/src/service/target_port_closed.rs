@@ -9,7 +9,8 @@ use swarm_model::apps::app_member::visible_members;
 use swarm_model::networks::mesh_ports::Certainty;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{
-    ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets,
+    ListenerMismatch, describe_sockets, find_listener_mismatch, listen_everywhere,
+    listening_program, sockets,
 };
 use swarm_model::paths::startup::start_time;
 use swarm_model::port_option::ports_of;
@@ -148,7 +149,8 @@ fn may_open_on_demand(
     netns: &Netns,
     addr: IpAddr,
 ) -> bool {
-    let mismatch = |port: &PublishedPort| deaf(&netns.listeners, &[addr], port.target);
+    let mismatch =
+        |port: &PublishedPort| find_listener_mismatch(&netns.listeners, &[addr], port.target);
     if matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_))) {
         return false;
     }
@@ -194,7 +196,10 @@ fn check_plain_container(
     let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
     let evidence = Evidence::value(
         clients,
-        format!("listening in {name}: {}", shown(&client.listeners)),
+        format!(
+            "listening in {name}: {}",
+            describe_sockets(&client.listeners)
+        ),
     );
 
     let finding = out
@@ -239,7 +244,7 @@ fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool 
 
 impl Delivery<'_> {
     fn mismatch_at(&self, target: u16) -> Option<ListenerMismatch> {
-        deaf(&self.netns.listeners, &[self.addr], target)
+        find_listener_mismatch(&self.netns.listeners, &[self.addr], target)
     }
 
     /// Returns `None` if the task listens on the target port, or has a good reason not to.
@@ -343,7 +348,7 @@ impl Delivery<'_> {
             ListenerMismatch::OtherPorts(open_ports) => self.retarget(open_ports, ctx),
             ListenerMismatch::Elsewhere(_) => {
                 remedy_for_nifi(service, target, ctx).unwrap_or_else(|| {
-                    let program = owner(&self.netns.listeners, target);
+                    let program = listening_program(&self.netns.listeners, target);
                     listen_everywhere(service, self.specification(ctx), program, target, ctx)
                 })
             }

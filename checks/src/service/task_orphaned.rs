@@ -2,8 +2,8 @@ use swarm_facts::container::Container;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::taken_at_once;
-use swarm_model::placement::is_open;
-use swarm_model::tasks::exit_output::unhealthy;
+use swarm_model::placement::accepts_tasks;
+use swarm_model::tasks::exit_output::failed_health_check;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
@@ -53,7 +53,7 @@ fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Check
         for old in ctx.tasks_of(service).filter(|task| is_unwanted(task)) {
             let on_open_node = nodes
                 .iter()
-                .any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
+                .any(|node| old.node.as_ref() == Some(&node.id) && accepts_tasks(node));
             let Some(new) = ctx
                 .tasks_of(service)
                 .find(|new| replaces(new, old, service, ctx))
@@ -116,7 +116,7 @@ fn is_orphan(container: &Container, ctx: &CheckContext<'_>) -> bool {
 fn has_ended(task: &Task) -> bool {
     matches!(task.state, TaskState::Complete | TaskState::Failed)
         && task.exit_code.is_some()
-        && !unhealthy(task)
+        && !failed_health_check(task)
 }
 
 /// Whether a task runs that the managers want to stop.

@@ -8,7 +8,7 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
+use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Depth, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
@@ -99,7 +99,7 @@ fn group_rejections_by_cause<'a>(
     ctx: &CheckContext<'a>,
 ) -> BTreeMap<String, Rejections<'a>> {
     let mut by_cause = BTreeMap::new();
-    for slot in slots(service, ctx) {
+    for slot in wanted_slots(service, ctx) {
         let refused = slot.refused(ctx);
         for &task in &refused {
             if !lacks_image(task)

@@ -9,7 +9,7 @@ use swarm_facts::connection::with_joined_values;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::service::Service;
 use swarm_model::apps::traefik::{
-    Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw,
+    Flaw, Proxy, WrongOption, flaw_without_swarm, label_flaw, network_flaw, proxy_flaw,
 };
 use swarm_model::networks::network_names::{names_are_known, network_name};
 use swarm_model::service_value::ServiceValue;
@@ -160,7 +160,8 @@ fn find_label_flaw<'a>(
     } else {
         container_labels.collect()
     };
-    flaw(labels.clone(), unseen_labels.into_iter()).or_else(|| proxy_flaw(labels, &providers.swarm))
+    label_flaw(labels.clone(), unseen_labels.into_iter())
+        .or_else(|| proxy_flaw(labels, &providers.swarm))
 }
 
 fn find_network_flaw(

@@ -1,7 +1,7 @@
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{SignedDuration, TaskState};
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
@@ -97,8 +97,8 @@ fn has_settled(service: &Service, tasks: &[&Task], ctx: &CheckContext<'_>) -> bo
 
 fn could_take_over(other: &Node, current: &Node, service: &Service) -> bool {
     other.id != current.id
-        && is_open(other)
-        && satisfies(&service.placement.constraints, other)
+        && accepts_tasks(other)
+        && satisfies_constraints(&service.placement.constraints, other)
         && other.platform == current.platform
 }
 

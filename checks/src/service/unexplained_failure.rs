@@ -1,5 +1,5 @@
 use super::serving::{Symptom, find_lead};
-use crate::vital::restate;
+use crate::vital::report_broken_vital;
 use swarm_model::paths::ClientService;
 use swarm_model::vitals::{Health, Part};
 use swarm_model::{CheckContext, CheckResult, Findings, Target};
@@ -33,7 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .workload_vitals()
         .filter(|vital| vital.health == Health::Broken)
     {
-        let finding = restate(vital, out);
+        let finding = report_broken_vital(vital, out);
         let Some(name) = responsible_workload(&vital.part) else {
             continue;
         };

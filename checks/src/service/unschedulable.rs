@@ -6,9 +6,9 @@ use swarm_facts::only;
 use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Availability, SignedDuration, TaskState};
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
-use swarm_model::tasks::task_slots::{seconds_since, slots};
+use swarm_model::tasks::task_slots::{seconds_since, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
@@ -56,7 +56,7 @@ fn check_pending_tasks<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let slots = slots(service, ctx);
+    let slots = wanted_slots(service, ctx);
     let waiting: Vec<&Task> = slots
         .iter()
         .filter_map(|slot| slot.current())
@@ -105,9 +105,9 @@ fn check_pending_tasks<'a>(
     for shown in std::mem::take(&mut diagnosis.nodes) {
         finding.with(Evidence::value(nodes, shown));
     }
-    let closed = nodes
-        .iter()
-        .filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
+    let closed = nodes.iter().filter(|node| {
+        satisfies_constraints(&service.placement.constraints, node) && !accepts_tasks(node)
+    });
     finding.on_nodes(closed.map(|node| node.name.clone()));
 
     let remedy = diagnosis.remedy(service);
@@ -153,7 +153,7 @@ fn check_global_service<'a>(
     let constraints = &service.placement.constraints;
     let matching: Vec<&Node> = nodes
         .iter()
-        .filter(|node| satisfies(constraints, node))
+        .filter(|node| satisfies_constraints(constraints, node))
         .collect();
     let is_swarm_drained = nodes
         .iter()
@@ -162,7 +162,7 @@ fn check_global_service<'a>(
             .iter()
             .any(|node| node.availability == Availability::Drain);
     let is_restricted = !constraints.is_empty() || is_swarm_drained;
-    if !is_restricted || matching.iter().any(|node| is_open(node)) {
+    if !is_restricted || matching.iter().any(|node| accepts_tasks(node)) {
         return Ok(());
     }
 
@@ -218,7 +218,7 @@ fn find_data_node<'a>(
             holders.extend(
                 nodes
                     .iter()
-                    .find(|node| node.name == host.name && is_open(node)),
+                    .find(|node| node.name == host.name && accepts_tasks(node)),
             );
         }
     }

@@ -5,8 +5,10 @@ use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_facts::{TaskState, Timestamp};
 use swarm_model::freshness;
-use swarm_model::remedies::roll_back::{has_way_back, reverts};
-use swarm_model::tasks::exit_output::{Explained, exited, explained, is_killed, last_lines};
+use swarm_model::remedies::roll_back::{describe_rollback, has_way_back};
+use swarm_model::tasks::exit_output::{
+    Explained, explain_last_lines, find_exited_container, is_killed, last_lines,
+};
 use swarm_model::tasks::state::Version;
 use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
@@ -100,9 +102,9 @@ impl<'a> FailedUpdate<'a> {
         let container = self
             .failed_task
             .filter(|task| !is_killed(task))
-            .and_then(|task| exited(ctx, |exited| exited.task == task.id));
-        let cause =
-            container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
+            .and_then(|task| find_exited_container(ctx, |exited| exited.task == task.id));
+        let cause = container
+            .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
         let cause = cause.as_ref();
 
         let name = &self.service.name;
@@ -197,7 +199,7 @@ impl<'a> FailedUpdate<'a> {
                 Target::AnyManager,
                 first,
                 name,
-                reverts = reverts(service)
+                reverts = describe_rollback(service)
             ),
             UpdateState::Paused => step!(
                 "service/deploy-what-worked",

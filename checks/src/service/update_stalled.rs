@@ -1,7 +1,7 @@
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 use swarm_model::phrase::join_names;
-use swarm_model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
+use swarm_model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
@@ -67,7 +67,7 @@ fn find_stall<'a>(
         .map(|task| seconds_since(task.since, ctx))
         .min()
         .unwrap_or(0);
-    let old_tasks = slots(service, ctx)
+    let old_tasks = wanted_slots(service, ctx)
         .iter()
         .filter_map(|slot| slot.running())
         .filter(|task| is_old(service, task))

@@ -2,7 +2,7 @@ use swarm_facts::NodeName;
 use swarm_facts::service::{Mount, Service, Task};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::placement::constrain;
-use swarm_model::tasks::task_slots::{Slot, nodes_of, slots};
+use swarm_model::tasks::task_slots::{Slot, nodes_of, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 check! {
@@ -38,7 +38,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else {
             continue;
         };
-        if let Some((before, now)) = slots(service, ctx).iter().find_map(find_move) {
+        if let Some((before, now)) = wanted_slots(service, ctx).iter().find_map(find_move) {
             report(service, volume, before, now, ctx, out);
         }
     }

@@ -1,7 +1,7 @@
 use super::{image_of, parsed_compose, subject_of};
-use swarm_catalogue::programs::{CachingProxy, PROGRAMS, has};
+use swarm_catalogue::programs::{CachingProxy, PROGRAMS, contains_word};
 use swarm_facts::stack::{Compose, StackService};
-use swarm_model::apps::stack_app::mounted;
+use swarm_model::apps::stack_app::readable_mounted_files;
 use swarm_model::apps::workload::base_name;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
@@ -44,11 +44,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(proxy) = PROGRAMS
             .caching_proxies
             .iter()
-            .find(|proxy| has(&proxy.images, image))
+            .find(|proxy| contains_word(&proxy.images, image))
         else {
             continue;
         };
-        let found = mounted(stack, service)
+        let found = readable_mounted_files(stack, service)
             .find_map(|file| Some((file, find_cached_host(&file.text.0, proxy, compose)?)));
         let Some((
             file,
@@ -113,7 +113,7 @@ fn hosts_resolved_once<'a>(line: &'a str, proxy: &CachingProxy) -> Vec<&'a str> 
         return Vec::new();
     };
     let is_resolved_again = rest.contains('$') || rest.contains(&proxy.again);
-    if !has(&proxy.directives, directive) || is_resolved_again {
+    if !contains_word(&proxy.directives, directive) || is_resolved_again {
         return Vec::new();
     }
 

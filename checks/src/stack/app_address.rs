@@ -1,6 +1,6 @@
 mod requirement;
 
-use super::{file_and_line, known_members, line, parsed_compose, subject_of};
+use super::{file_and_line, known_members, parsed_compose, quote_stack_line, subject_of};
 use requirement::{check_requirement, proposed_hostname};
 use swarm_facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use swarm_facts::stack::Compose;
@@ -151,7 +151,7 @@ fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_
             summarize(mistake, host, name),
             member.evidence(&host.setting),
         )
-        .with(line(member.stack, service.name.line))
+        .with(quote_stack_line(member.stack, service.name.line))
         .remedy(correct_host(member, host));
     }
 }
@@ -469,7 +469,7 @@ fn check_hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let binds_service_name = hostname.value == *name
         && !service.dnsrr
         && bound_hosts(member).any(|host| host.host == name);
-    let evidence = line(stack, hostname.line);
+    let evidence = quote_stack_line(stack, hostname.line);
 
     let finding = if is_shared {
         let summary = format!("all tasks of {name} have the hostname {}", hostname.value);

@@ -1,8 +1,10 @@
-use super::{constraints_of, file_and_line, line, parsed_compose, subject_of, surroundings};
+use super::{
+    constraints_of, file_and_line, parsed_compose, quote_stack_line, subject_of, surroundings,
+};
 use swarm_facts::stack::{Stack, StackMount, StackService, WithLine};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, Sourced};
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -36,7 +38,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     for service in &compose.services {
         let constraints = constraints_of(service);
-        let may_run_on = |node: &Node| is_open(node) && satisfies(&constraints, node);
+        let may_run_on =
+            |node: &Node| accepts_tasks(node) && satisfies_constraints(&constraints, node);
         let binds: Vec<_> = service
             .mounts
             .iter()
@@ -102,12 +105,16 @@ fn check_mount(
         "{name} mounts {path}, which does not exist on {}",
         host.name
     );
-    out.report(subject_of(service), summary, line(stack, mount.line))
-        .with(Evidence::absent(
-            known,
-            format!("no {path} on {}", host.name),
-        ))
-        .on_nodes([host.name.clone()])
-        .remedy(remedy);
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, mount.line),
+    )
+    .with(Evidence::absent(
+        known,
+        format!("no {path} on {}", host.name),
+    ))
+    .on_nodes([host.name.clone()])
+    .remedy(remedy);
     Ok(())
 }

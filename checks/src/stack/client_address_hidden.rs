@@ -1,5 +1,5 @@
-use super::{file_and_line, image_of, line, parsed_compose, subject_of};
-use swarm_model::apps::stack_app::mounted;
+use super::{file_and_line, image_of, parsed_compose, quote_stack_line, subject_of};
+use swarm_model::apps::stack_app::readable_mounted_files;
 use swarm_model::apps::workload::base_name;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
@@ -38,7 +38,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(port) = service.ports.first() else {
             continue;
         };
-        let found = mounted(stack, service)
+        let found = readable_mounted_files(stack, service)
             .find_map(|file| Some((file, find_outside_allow_rule(&file.text.0)?)));
         let Some((file, (number, range))) = found else {
             continue;
@@ -56,7 +56,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let finding = out.report(subject_of(service), summary, shown);
         finding
-            .with(line(stack, port.line))
+            .with(quote_stack_line(stack, port.line))
             .confidence(Confidence::Medium)
             .remedy(edit!(
                 "stack/see-clients",

@@ -1,4 +1,4 @@
-use super::{files, line, parsed_compose, subject_of};
+use super::{parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_catalogue::programs::{PROGRAMS, RemovedOption};
 use swarm_facts::app::version;
 use swarm_facts::stack::StackService;
@@ -47,19 +47,32 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 format!("{name} will not start because its version no longer has {option}");
             (
                 summary,
-                edit!("stack/remove-option", &files(stack), name, option, instead),
+                edit!(
+                    "stack/remove-option",
+                    &stack_file_names(stack),
+                    name,
+                    option,
+                    instead
+                ),
             )
         } else if service.always_restarts && ends_at_once(&service.command) {
             let summary =
                 format!("swarm will restart {name} forever because its command ends at once");
-            (summary, edit!("stack/run-once", &files(stack), name))
+            (
+                summary,
+                edit!("stack/run-once", &stack_file_names(stack), name),
+            )
         } else {
             continue;
         };
 
-        out.report(subject_of(service), summary, line(stack, service.name.line))
-            .confidence(Confidence::Medium)
-            .remedy(remedy);
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, service.name.line),
+        )
+        .confidence(Confidence::Medium)
+        .remedy(remedy);
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, surroundings};
+use super::{file_and_line, parsed_compose, quote_stack_line, surroundings};
 use swarm_facts::stack::Kind;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
@@ -48,17 +48,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             file.value
         );
         let next = format!("{}_v2", config.key.value);
-        out.report(Subject::Cluster, summary, line(stack, file.line))
-            .with(Evidence::value(
-                stack.surroundings.get()?,
-                format!("{name}: its content differs from {}", file.value),
-            ))
-            .remedy(edit!(
-                "stack/rename-config",
-                &file_and_line(stack, config.key.line),
-                key = config.key.value,
-                next
-            ));
+        out.report(
+            Subject::Cluster,
+            summary,
+            quote_stack_line(stack, file.line),
+        )
+        .with(Evidence::value(
+            stack.surroundings.get()?,
+            format!("{name}: its content differs from {}", file.value),
+        ))
+        .remedy(edit!(
+            "stack/rename-config",
+            &file_and_line(stack, config.key.line),
+            key = config.key.value,
+            next
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{as_pairs, files, image_of, line, parsed_compose, subject_of};
+use super::{as_pairs, image_of, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::stack::StackService;
 use swarm_model::apps::single_server::is_single_server;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -47,8 +47,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             service.replicas.line
         };
-        out.report(subject_of(service), summary, line(stack, number))
-            .remedy(edit!("stack/one-task", &files(stack), name));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        )
+        .remedy(edit!("stack/one-task", &stack_file_names(stack), name));
     }
     Ok(())
 }

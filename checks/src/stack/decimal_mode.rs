@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -33,13 +33,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{name} mounts a secret or config with mode: {0}, which is decimal and means 0{0:o}",
             mode.value
         );
-        out.report(subject_of(service), summary, line(stack, mode.line))
-            .remedy(edit!(
-                "stack/octal-mode",
-                &file_and_line(stack, mode.line),
-                name,
-                mode = mode.value
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, mode.line),
+        )
+        .remedy(edit!(
+            "stack/octal-mode",
+            &file_and_line(stack, mode.line),
+            name,
+            mode = mode.value
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -38,13 +38,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{name} has endpoint_mode dnsrr and publishes port {target} through the routing mesh, which the managers refuse"
         );
 
-        out.report(subject_of(service), summary, line(stack, port.line))
-            .remedy(edit!(
-                "stack/host-mode",
-                &file_and_line(stack, port.line),
-                name,
-                target
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, port.line),
+        )
+        .remedy(edit!(
+            "stack/host-mode",
+            &file_and_line(stack, port.line),
+            name,
+            target
+        ));
     }
     Ok(())
 }

@@ -1,10 +1,10 @@
-use super::{constraints_of, files, line, parsed_compose, subject_of};
+use super::{constraints_of, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Stack, StackService};
 use swarm_facts::swarm::Node;
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::workloads::Workload;
-use swarm_model::workloads::engine_access::{access, flaws};
+use swarm_model::workloads::engine_access::{flaws, needed_engine_access};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity};
 
 check! {
@@ -36,7 +36,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get();
 
     for service in &compose.services {
-        if let Some(access) = access(&Workload::planned(service))
+        if let Some(access) = needed_engine_access(&Workload::planned(service))
             && access.manager
         {
             match nodes {
@@ -57,9 +57,9 @@ fn check_against_nodes(
     out: &mut Findings<'_>,
 ) {
     let constraints = constraints_of(service);
-    let worker = nodes
-        .iter()
-        .find(|node| !node.wants_manager && is_open(node) && satisfies(&constraints, node));
+    let worker = nodes.iter().find(|node| {
+        !node.wants_manager && accepts_tasks(node) && satisfies_constraints(&constraints, node)
+    });
     let Some(worker) = worker else { return };
 
     let name = &service.name.value;
@@ -67,12 +67,16 @@ fn check_against_nodes(
         "{name} runs {program}, but may be scheduled on worker {}",
         worker.name
     );
-    out.report(subject_of(service), summary, line(stack, service.name.line))
-        .with(Evidence::value(
-            nodes,
-            format!("{}: role worker", worker.name),
-        ))
-        .remedy(constrain_to_managers(stack, name));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, service.name.line),
+    )
+    .with(Evidence::value(
+        nodes,
+        format!("{}: role worker", worker.name),
+    ))
+    .remedy(constrain_to_managers(stack, name));
 }
 
 /// Without the node list it is unknown whether the swarm has workers, so these findings are not errors.
@@ -84,7 +88,7 @@ fn check_constraints_alone(
 ) {
     let name = &service.name.value;
     let constraints = constraints_of(service);
-    let evidence = line(stack, service.name.line);
+    let evidence = quote_stack_line(stack, service.name.line);
 
     if !constraints.iter().any(|text| may_select_managers(text)) {
         let summary = format!("{name} runs {program}, but no constraint keeps it on managers");
@@ -115,5 +119,9 @@ fn may_select_managers(constraint: &str) -> bool {
 }
 
 fn constrain_to_managers(stack: &Sourced<Stack>, name: &str) -> Remedy {
-    edit!("stack/constrain-to-managers", &files(stack), name)
+    edit!(
+        "stack/constrain-to-managers",
+        &stack_file_names(stack),
+        name
+    )
 }

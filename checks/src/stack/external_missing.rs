@@ -1,4 +1,4 @@
-use super::{files, line, parsed_compose, surroundings};
+use super::{parsed_compose, quote_stack_line, stack_file_names, surroundings};
 use std::collections::BTreeSet;
 use swarm_facts::stack::{Compose, Kind, Stack, StackResource};
 use swarm_facts::{Gap, GapReason, Host, Source, Sourced};
@@ -62,9 +62,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let kind = resource.kind.as_str();
             let summary = format!("the external {kind} {name} {problem}");
             let remedy = remedy!("stack/create-external", Target::AnyManager, kind, name);
-            out.report(Subject::Cluster, summary, line(stack, resource.key.line))
-                .with(evidence)
-                .remedy(remedy.running([command]));
+            out.report(
+                Subject::Cluster,
+                summary,
+                quote_stack_line(stack, resource.key.line),
+            )
+            .with(evidence)
+            .remedy(remedy.running([command]));
         }
     }
     Ok(())
@@ -91,10 +95,10 @@ fn report_undefined(stack: &Sourced<Stack>, compose: &Compose, out: &mut Finding
                 )
             }
         };
-        out.report(Subject::Cluster, summary, line(stack, number))
+        out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
             .remedy(edit!(
                 "stack/define-object",
-                &files(stack),
+                &stack_file_names(stack),
                 kind = kind.as_str(),
                 name,
                 edit = text

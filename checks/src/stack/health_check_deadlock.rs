@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_facts::stack::StackService;
 use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -42,13 +42,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} never becomes healthy: its health check connects to {host}, a name that exists only while a task is healthy"
         );
-        out.report(subject_of(service), summary, line(stack, test.line))
-            .remedy(edit!(
-                "stack/health-check-at-loopback",
-                &file_and_line(stack, test.line),
-                name,
-                host
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, test.line),
+        )
+        .remedy(edit!(
+            "stack/health-check-at-loopback",
+            &file_and_line(stack, test.line),
+            name,
+            host
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
 use swarm_facts::stack::StackService;
@@ -38,7 +38,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let name = &service.name.value;
         let summary =
             format!("the health check of {name} calls {program}, which is not in its image");
-        let finding = out.report(subject_of(service), summary, line(stack, test.line));
+        let finding = out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, test.line),
+        );
         finding.confidence(Confidence::Medium).remedy(edit!(
             "stack/correct-health-check",
             &file_and_line(stack, test.line),

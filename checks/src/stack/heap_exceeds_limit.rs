@@ -1,4 +1,4 @@
-use super::{as_pairs, file_and_line, line, parsed_compose, subject_of};
+use super::{as_pairs, file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_model::apps::workload::java_heap;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -44,14 +44,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .env
             .get(variable)
             .map_or(service.name.line, |value| value.line);
-        out.report(subject_of(service), summary, line(stack, number))
-            .with(line(stack, service.limits.line))
-            .remedy(edit!(
-                "stack/raise-memory-limit",
-                &file_and_line(stack, service.limits.line),
-                name,
-                mib = mib(heap) * 3 / 2
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        )
+        .with(quote_stack_line(stack, service.limits.line))
+        .remedy(edit!(
+            "stack/raise-memory-limit",
+            &file_and_line(stack, service.limits.line),
+            name,
+            mib = mib(heap) * 3 / 2
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{file_and_line, is_on_host_network, line, parsed_compose, subject_of};
+use super::{file_and_line, is_on_host_network, parsed_compose, quote_stack_line, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -36,13 +36,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let summary = format!(
                 "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"
             );
-            out.report(subject_of(service), summary, line(stack, port.line))
-                .remedy(edit!(
-                    "stack/remove-published-port",
-                    &file_and_line(stack, port.line),
-                    name,
-                    target
-                ));
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, port.line),
+            )
+            .remedy(edit!(
+                "stack/remove-published-port",
+                &file_and_line(stack, port.line),
+                name,
+                target
+            ));
         } else if service.networks().count() > 1 {
             let summary = format!(
                 "{name} cannot start because it is on both the host network and another network"
@@ -52,8 +56,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 &file_and_line(stack, service.name.line),
                 name
             );
-            out.report(subject_of(service), summary, line(stack, service.name.line))
-                .remedy(remedy);
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, service.name.line),
+            )
+            .remedy(remedy);
         }
     }
     Ok(())

@@ -1,11 +1,13 @@
-use super::{constraints_of, files, image_of, line, parsed_compose, subject_of};
+use super::{
+    constraints_of, image_of, parsed_compose, quote_stack_line, stack_file_names, subject_of,
+};
 use std::collections::BTreeMap;
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
 use swarm_facts::swarm::Node;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::phrase::joined;
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
@@ -54,7 +56,7 @@ fn check_movable_service(
     let constraints = constraints_of(service);
     let eligible: Vec<&Node> = nodes
         .iter()
-        .filter(|node| is_open(node) && satisfies(&constraints, node))
+        .filter(|node| accepts_tasks(node) && satisfies_constraints(&constraints, node))
         .collect();
     if eligible.len() < 2 {
         return;
@@ -76,10 +78,19 @@ fn check_movable_service(
             "{name} may run on {} nodes, and a node without the external volume {volume} creates an empty local one",
             eligible.len()
         );
-        out.report(subject_of(service), summary, line(stack, number))
-            .with(candidates.clone())
-            .confidence(Confidence::Medium)
-            .remedy(edit!("stack/provide-volume", &files(stack), volume, name));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        )
+        .with(candidates.clone())
+        .confidence(Confidence::Medium)
+        .remedy(edit!(
+            "stack/provide-volume",
+            &stack_file_names(stack),
+            volume,
+            name
+        ));
     }
 
     if service.global || !is_stateful(image_of(service)) {
@@ -97,9 +108,17 @@ fn check_movable_service(
         "{name} keeps its data in the local volume {volume}, but may be scheduled on {} nodes",
         eligible.len()
     );
-    out.report(subject_of(service), summary, line(stack, mount.line))
-        .with(candidates)
-        .remedy(edit!("stack/constrain-to-data", &files(stack), name));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, mount.line),
+    )
+    .with(candidates)
+    .remedy(edit!(
+        "stack/constrain-to-data",
+        &stack_file_names(stack),
+        name
+    ));
 }
 
 /// Reports two programs that mount the same local volume and can never run on the same node.
@@ -122,15 +141,19 @@ fn check_shared_volumes(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
                 let summary = format!(
                     "{name} and {other} cannot share the local volume {volume} because they run on different nodes"
                 );
-                out.report(subject_of(service), summary, line(stack, mount.line))
-                    .severity(Severity::Warning)
-                    .remedy(edit!(
-                        "stack/share-volume",
-                        &files(stack),
-                        name,
-                        other,
-                        volume
-                    ));
+                out.report(
+                    subject_of(service),
+                    summary,
+                    quote_stack_line(stack, mount.line),
+                )
+                .severity(Severity::Warning)
+                .remedy(edit!(
+                    "stack/share-volume",
+                    &stack_file_names(stack),
+                    name,
+                    other,
+                    volume
+                ));
             }
         }
     }

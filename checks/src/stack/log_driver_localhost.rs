@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_facts::stack::Compose;
 use swarm_facts::{Gap, Host};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
@@ -55,14 +55,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "the log driver of {name} sends to localhost:{port}, which is {} on {}, but the routing mesh forwards only IPv4",
             entry.addr, host.name
         );
-        out.report(subject_of(service), summary, line(stack, server.line))
-            .with(Evidence::line(hosts, entry.number, entry.text.as_str()))
-            .confidence(Confidence::Medium)
-            .remedy(edit!(
-                "stack/log-to-ipv4",
-                &file_and_line(stack, server.line),
-                name
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, server.line),
+        )
+        .with(Evidence::line(hosts, entry.number, entry.text.as_str()))
+        .confidence(Confidence::Medium)
+        .remedy(edit!(
+            "stack/log-to-ipv4",
+            &file_and_line(stack, server.line),
+            name
+        ));
     }
     Ok(())
 }

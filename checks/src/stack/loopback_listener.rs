@@ -1,4 +1,4 @@
-use super::{files, line, parsed_compose, subject_of};
+use super::{parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::stack::StackService;
 use swarm_model::apps::loopback_servers::loopback_server;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
@@ -43,13 +43,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let summary =
             format!("{name} {wanted} but is unreachable from outside its container because {why}");
-        let finding = out.report(subject_of(service), summary, line(stack, number));
+        let finding = out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        );
         if !server.certain {
             finding.confidence(Confidence::Medium);
         }
         finding.remedy(edit!(
             "stack/listen-by-command",
-            &files(stack),
+            &stack_file_names(stack),
             name,
             fix = server.fix
         ));

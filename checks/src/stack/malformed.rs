@@ -1,4 +1,6 @@
-use super::{describe_line, file_and_line, is_offline, line, surroundings, unset_variables};
+use super::{
+    describe_line, file_and_line, is_offline, quote_stack_line, surroundings, unset_variables,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
@@ -319,9 +321,17 @@ fn report_files_outside_checkout(
         "the deployment needs {} {}{more}, which this host does not have",
         first.what, first.file.value
     );
-    let finding = out.report(Subject::Cluster, summary, line(stack, first.file.line));
+    let finding = out.report(
+        Subject::Cluster,
+        summary,
+        quote_stack_line(stack, first.file.line),
+    );
     finding
-        .with_all(others.iter().map(|other| line(stack, other.file.line)))
+        .with_all(
+            others
+                .iter()
+                .map(|other| quote_stack_line(stack, other.file.line)),
+        )
         .severity(Severity::Info);
 }
 
@@ -547,7 +557,7 @@ fn report<'f>(
         &file_and_line(stack, *number),
         edit = advice
     );
-    out.report(Subject::Cluster, summary, line(stack, *number))
+    out.report(Subject::Cluster, summary, quote_stack_line(stack, *number))
         .remedy(remedy)
 }
 

@@ -1,4 +1,4 @@
-use super::{files, line, parsed_compose, subject_of};
+use super::{parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -41,14 +41,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let name = &service.name.value;
         let summary =
             format!("{name} has {SETTING}=true but no memlock ulimit, so it exits at startup");
-        out.report(subject_of(service), summary, line(stack, lock.line))
-            .confidence(Confidence::Medium)
-            .remedy(edit!(
-                "stack/lock-memory",
-                &files(stack),
-                name,
-                setting = SETTING
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, lock.line),
+        )
+        .confidence(Confidence::Medium)
+        .remedy(edit!(
+            "stack/lock-memory",
+            &stack_file_names(stack),
+            name,
+            setting = SETTING
+        ));
     }
     Ok(())
 }

@@ -50,7 +50,7 @@ use swarm_facts::only;
 use swarm_facts::service::Service;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable, WithLine};
 use swarm_facts::{Gap, GapReason, Sourced};
-use swarm_model::apps::stack_app::{self, Member, files, line};
+use swarm_model::apps::stack_app::{self, Member, quote_stack_line, stack_file_names};
 use swarm_model::apps::workload::base_name;
 use swarm_model::workloads::{Rule, Workload};
 use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
@@ -126,7 +126,7 @@ fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
             let lines = flaw
                 .settings
                 .iter()
-                .map(|setting| line(stack, setting.line));
+                .map(|setting| quote_stack_line(stack, setting.line));
             let Some(finding) = out.report_all(subject, flaw.summary, lines) else {
                 continue;
             };
@@ -149,7 +149,7 @@ fn known_members<'a>(
     out: &mut Findings<'_>,
 ) -> Vec<Member<'a>> {
     let mut known = Vec::new();
-    for member in stack_app::members(stack, compose) {
+    for member in stack_app::stack_members(stack, compose) {
         match configuration_gap(&member, stack) {
             Some(gap) => out.inconclusive(subject_of(member.service), gap),
             None => known.push(member),

@@ -1,4 +1,4 @@
-use super::{deployed_services, files, line, parsed_compose, subject_of};
+use super::{deployed_services, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -41,17 +41,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{} is {now} and becomes {next} in the stack file, which the managers refuse",
             running.name
         );
-        out.report(subject_of(service), summary, line(stack, service.name.line))
-            .with(Evidence::value(
-                services,
-                format!("{}: {now}", running.name),
-            ))
-            .remedy(edit!(
-                "stack/keep-mode",
-                &files(stack),
-                name = service.name.value,
-                now
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, service.name.line),
+        )
+        .with(Evidence::value(
+            services,
+            format!("{}: {now}", running.name),
+        ))
+        .remedy(edit!(
+            "stack/keep-mode",
+            &stack_file_names(stack),
+            name = service.name.value,
+            now
+        ));
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 use super::{
-    file_and_line, known_members, line, network_keys, parsed_compose, severity_if_deployable,
-    subject_of,
+    file_and_line, known_members, network_keys, parsed_compose, quote_stack_line,
+    severity_if_deployable, subject_of,
 };
 use swarm_facts::Sourced;
 use swarm_facts::app::Setting;
@@ -116,7 +116,11 @@ fn check_configured_hosts(
     };
 
     let summary = format!("{name} connects to {host} ({place}), {what}");
-    let finding = out.report(subject_of(service), summary, line(stack, number));
+    let finding = out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, number),
+    );
     finding.remedy(remedy);
     // On an external network, a service of another stack may have the name.
     if !has_only_stack_networks(service, compose) {
@@ -159,14 +163,18 @@ fn check_log_server(
         "the log driver of {name} sends to {host}, but the engine cannot resolve service names: the tasks of {name} do not start, \
          or their messages are lost"
     );
-    out.report(subject_of(service), summary, line(stack, server.line))
-        .confidence(Confidence::Medium)
-        .remedy(edit!(
-            "stack/log-to-published-port",
-            &file_and_line(stack, server.line),
-            name,
-            edit = text
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, server.line),
+    )
+    .confidence(Confidence::Medium)
+    .remedy(edit!(
+        "stack/log-to-published-port",
+        &file_and_line(stack, server.line),
+        name,
+        edit = text
+    ));
 }
 
 /// Reports a peer of a clustered program if no service of the stack has that name.

@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, surroundings};
+use super::{file_and_line, parsed_compose, quote_stack_line, surroundings};
 use std::net::IpAddr;
 use swarm_facts::stack::Kind;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
@@ -56,14 +56,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let summary = format!(
                 "volume {name} mounts from {server}, a service name, which nodes cannot resolve"
             );
-            out.report(Subject::Cluster, summary, line(stack, number))
-                .with(line(stack, service.name.line))
+            out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
+                .with(quote_stack_line(stack, service.name.line))
                 .remedy(remedy());
         } else if known.servers.get(server) == Some(&false) {
             let summary = format!(
                 "volume {name} mounts from {server}, a name that this host does not resolve"
             );
-            out.report(Subject::Cluster, summary, line(stack, number))
+            out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
                 .with(Evidence::absent(
                     stack.surroundings.get()?,
                     format!("no address of {server}"),

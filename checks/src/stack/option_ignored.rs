@@ -1,4 +1,4 @@
-use super::{files, is_offline, line, parsed_compose, subject_of};
+use super::{is_offline, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::stack::{Compose, Ignored, Stack, StackService, WithLine};
@@ -157,7 +157,9 @@ fn report<'f>(
     out.report_all(
         subject,
         summary,
-        numbers.into_iter().map(|number| line(stack, number)),
+        numbers
+            .into_iter()
+            .map(|number| quote_stack_line(stack, number)),
     )
 }
 
@@ -172,5 +174,10 @@ fn remove_options(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ig
     } else {
         format!("remove them; instead {}", instead.join("; "))
     };
-    edit!("stack/correct-flaw", &files(stack), title, edit = text)
+    edit!(
+        "stack/correct-flaw",
+        &stack_file_names(stack),
+        title,
+        edit = text
+    )
 }

@@ -1,4 +1,4 @@
-use super::{describe_line, file_and_line, line, parsed_compose, subject_of};
+use super::{describe_line, file_and_line, parsed_compose, quote_stack_line, subject_of};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use swarm_facts::Host;
@@ -217,14 +217,22 @@ fn report(
                 describe_line(stack, other_line),
                 describe_line(stack, number)
             );
-            out.report(subject_of(service), summary, line(stack, other_line))
-                .with(line(stack, number))
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, other_line),
+            )
+            .with(quote_stack_line(stack, number))
         }
         Holder::Swarm => {
             let summary = format!(
                 "{name} publishes {what}, which the swarm uses: the routing mesh sends node-to-node connections to {name}"
             );
-            out.report(subject_of(service), summary, line(stack, number))
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, number),
+            )
         }
         Holder::Service(other) => {
             let shown = Evidence::value(
@@ -232,8 +240,12 @@ fn report(
                 format!("{other}: publishes {what}"),
             );
             let summary = format!("service {other} publishes {what}, which {name} also publishes");
-            out.report(subject_of(service), summary, line(stack, number))
-                .with(shown)
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, number),
+            )
+            .with(shown)
         }
         Holder::Program(owner, addr) => {
             let holder = match owner {
@@ -256,9 +268,13 @@ fn report(
                 host.listeners.get()?,
                 format!("{holder} listens on {addr}:{what}"),
             );
-            out.report(subject_of(service), summary, line(stack, number))
-                .with(shown)
-                .severity(severity_for_program(conflict, owner))
+            out.report(
+                subject_of(service),
+                summary,
+                quote_stack_line(stack, number),
+            )
+            .with(shown)
+            .severity(severity_for_program(conflict, owner))
         }
     };
 

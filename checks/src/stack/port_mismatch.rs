@@ -1,4 +1,4 @@
-use super::{file_and_line, image_of, known_members, line, parsed_compose, subject_of};
+use super::{file_and_line, image_of, known_members, parsed_compose, quote_stack_line, subject_of};
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
 use swarm_facts::host::Protocol;
@@ -76,15 +76,19 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
         ""
     };
     let summary = format!("{name} publishes {published}/tcp, but its program listens on {udp}/udp");
-    out.report(subject_of(service), summary, line(stack, port.line))
-        .remedy(edit!(
-            "stack/publish-udp-port",
-            &file_and_line(stack, port.line),
-            name,
-            published,
-            udp,
-            both
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, port.line),
+    )
+    .remedy(edit!(
+        "stack/publish-udp-port",
+        &file_and_line(stack, port.line),
+        name,
+        published,
+        udp,
+        both
+    ));
 }
 
 fn has_setting_for_port(member: &Member<'_>, port: u16) -> bool {
@@ -128,7 +132,11 @@ fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut
     let name = member.name();
     let published = joined(targets.iter());
     let summary = format!("{name} publishes port {published}, but its {what} listens on {port}");
-    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    let finding = out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, first.line),
+    );
     for setting in member
         .settings
         .entries

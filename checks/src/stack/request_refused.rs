@@ -1,4 +1,4 @@
-use super::{files, known_members, line, parsed_compose, subject_of};
+use super::{known_members, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::app::HostCheck;
 use swarm_facts::stack::{StackPort, WithLine};
 use swarm_model::apps::stack_app::Member;
@@ -53,13 +53,22 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let summary = format!("{name} publishes its port {target} as {outside}, {why}");
 
-        let finding = out.report(subject_of(member.service), summary, line(stack, port.line));
+        let finding = out.report(
+            subject_of(member.service),
+            summary,
+            quote_stack_line(stack, port.line),
+        );
         if !is_refused_for_port {
             finding
                 .severity(Severity::Warning)
                 .confidence(Confidence::Medium);
         }
-        finding.remedy(edit!("stack/proxy-host", &files(stack), name, outside));
+        finding.remedy(edit!(
+            "stack/proxy-host",
+            &stack_file_names(stack),
+            name,
+            outside
+        ));
     }
     Ok(())
 }

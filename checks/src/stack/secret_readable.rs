@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_facts::stack::{StackService, WithLine};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -41,14 +41,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} exits at startup because its key {key} ({option}) is readable by other users"
         );
-        out.report(subject_of(service), summary, line(stack, secret.line))
-            .remedy(edit!(
-                "stack/restrict-secret",
-                &file_and_line(stack, secret.line),
-                name,
-                key,
-                source
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, secret.line),
+        )
+        .remedy(edit!(
+            "stack/restrict-secret",
+            &file_and_line(stack, secret.line),
+            name,
+            key,
+            source
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{file_and_line, image_of, line, parsed_compose, subject_of};
+use super::{file_and_line, image_of, parsed_compose, quote_stack_line, subject_of};
 use swarm_facts::stack::StackService;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -45,13 +45,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 "an update of {name} starts the new task before the old one stops (order: start-first), but both need {what}"
             )
         };
-        out.report(subject_of(service), summary, line(stack, order.line))
-            .with(line(stack, number))
-            .remedy(edit!(
-                "stack/stop-first",
-                &file_and_line(stack, order.line),
-                name
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, order.line),
+        )
+        .with(quote_stack_line(stack, number))
+        .remedy(edit!(
+            "stack/stop-first",
+            &file_and_line(stack, order.line),
+            name
+        ));
     }
     Ok(())
 }

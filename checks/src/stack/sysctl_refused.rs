@@ -1,5 +1,5 @@
-use super::{file_and_line, is_on_host_network, line, parsed_compose, subject_of};
-use swarm_catalogue::programs::{PROGRAMS, has};
+use super::{file_and_line, is_on_host_network, parsed_compose, quote_stack_line, subject_of};
+use swarm_catalogue::programs::{PROGRAMS, contains_word};
 use swarm_facts::stack::{Compose, StackService};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -45,8 +45,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "every node rejects the tasks of {name}: {keys} can be set only on the node, not in a container"
         );
-        let finding = out.report(subject_of(service), summary, line(stack, first.line));
-        finding.with_all(refused.iter().skip(1).map(|key| line(stack, key.line)));
+        let finding = out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, first.line),
+        );
+        finding.with_all(
+            refused
+                .iter()
+                .skip(1)
+                .map(|key| quote_stack_line(stack, key.line)),
+        );
         finding.remedy(edit!(
             "stack/sysctl-on-nodes",
             &file_and_line(stack, first.line),
@@ -61,5 +70,5 @@ fn belongs_to_node(key: &str, service: &StackService, compose: &Compose) -> bool
     if key.starts_with("net.") {
         return is_on_host_network(service, compose);
     }
-    !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key)
+    !key.starts_with("fs.mqueue.") && !contains_word(&PROGRAMS.container_sysctls, key)
 }

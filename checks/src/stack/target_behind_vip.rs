@@ -1,6 +1,6 @@
 use super::{image_of, parsed_compose, subject_of};
 use swarm_facts::stack::{Compose, StackService};
-use swarm_model::apps::stack_app::mounted;
+use swarm_model::apps::stack_app::readable_mounted_files;
 use swarm_model::apps::workload::base_name;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -33,7 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|service| base_name(image_of(service)) == "prometheus");
     for service in collectors {
-        for file in mounted(stack, service) {
+        for file in readable_mounted_files(stack, service) {
             for (number, text) in (1..).zip(file.text.0.lines()) {
                 let Some((host, port, scraped)) = find_vip_target(text, compose) else {
                     continue;

@@ -1,5 +1,5 @@
-use super::{file_and_line, line, parsed_compose, subject_of};
-use swarm_catalogue::programs::{PROGRAMS, has};
+use super::{file_and_line, parsed_compose, quote_stack_line, subject_of};
+use swarm_catalogue::programs::{PROGRAMS, contains_word};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -62,8 +62,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             name,
             edit = text
         );
-        out.report(subject_of(service), summary, line(stack, number))
-            .remedy(remedy);
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        )
+        .remedy(remedy);
     }
     Ok(())
 }
@@ -99,7 +103,7 @@ fn is_known(word: &str) -> bool {
         || word.starts_with(|char: char| char.is_ascii_digit())
         || word.starts_with(".Service.Labels.")
         || PROGRAMS.template_fields.iter().any(starts_with_word)
-        || has(&PROGRAMS.template_words, word)
+        || contains_word(&PROGRAMS.template_words, word)
 }
 
 #[cfg(test)]

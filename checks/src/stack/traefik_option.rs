@@ -1,4 +1,4 @@
-use super::{as_pairs, files, image_of, line, parsed_compose, subject_of};
+use super::{as_pairs, image_of, parsed_compose, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::stack::{Stack, StackService};
 use swarm_model::apps::traefik::wrong_option;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
@@ -42,13 +42,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
         let number = find_line_of_option(option, service, stack).unwrap_or(service.name.line);
-        let finding = out.report(subject_of(service), summary, line(stack, number));
+        let finding = out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, number),
+        );
         if !wrong.certain {
             finding.confidence(Confidence::Medium);
         }
         finding.remedy(edit!(
             "stack/correct-traefik-option",
-            &files(stack),
+            &stack_file_names(stack),
             option,
             name,
             edit = wrong.fix

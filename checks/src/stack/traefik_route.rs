@@ -1,9 +1,12 @@
-use super::{as_pairs, files, image_of, line, network_keys, parsed_compose, subject_of};
+use super::{
+    as_pairs, image_of, network_keys, parsed_compose, quote_stack_line, stack_file_names,
+    subject_of,
+};
 use swarm_facts::Sourced;
 use swarm_facts::service::Service;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService};
 use swarm_model::apps::traefik::{
-    Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw,
+    Flaw, Proxy, docker_provider, flaw_without_swarm, label_flaw, network_flaw, proxy_flaw,
 };
 use swarm_model::networks::network_names::{names_are_known, network_name};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
@@ -70,7 +73,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 impl Providers {
     fn add_planned(&mut self, service: &StackService, compose: &Compose, stack: &Stack) {
         let env = as_pairs(&service.env);
-        let Some(provider) = provider(image_of(service), service.command.iter(), env) else {
+        let Some(provider) = docker_provider(image_of(service), service.command.iter(), env) else {
             return;
         };
 
@@ -92,7 +95,7 @@ impl Providers {
             .env
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
-        let Some(provider) = provider(&service.image, words, env) else {
+        let Some(provider) = docker_provider(&service.image, words, env) else {
             return;
         };
 
@@ -130,7 +133,7 @@ impl Providers {
             None
         };
 
-        match unread.or_else(|| flaw(labels, container_labels))? {
+        match unread.or_else(|| label_flaw(labels, container_labels))? {
             Flaw::OnContainers(_) if self.reads_containers => None,
             found => Some(found),
         }
@@ -152,7 +155,7 @@ fn report(
     let finding = out.report(
         subject_of(service),
         format!("{name} {}", found.text()),
-        line(stack, first.unwrap_or(service.name.line)),
+        quote_stack_line(stack, first.unwrap_or(service.name.line)),
     );
 
     // If no known proxy has the swarm provider, an unknown one may still serve the route.
@@ -177,7 +180,7 @@ fn report(
     };
     finding.remedy(edit!(
         "stack/correct-route",
-        &files(stack),
+        &stack_file_names(stack),
         name,
         edit = text
     ));

@@ -1,9 +1,9 @@
-use super::{constraints_of, file_and_line, line, parsed_compose, subject_of};
+use super::{constraints_of, file_and_line, parsed_compose, quote_stack_line, subject_of};
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Compose, Stack, StackService, WithLine};
 use swarm_facts::swarm::Node;
 use swarm_model::phrase::joined;
-use swarm_model::placement::{Constraint, closed_because, is_open, satisfies};
+use swarm_model::placement::{Constraint, accepts_tasks, closed_because, satisfies_constraints};
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings};
 
 check! {
@@ -76,12 +76,16 @@ fn check_constraint_keys(service: &StackService, stack: &Sourced<Stack>, out: &m
         "{name} cannot be scheduled because the constraint {} has an unknown key",
         text.value
     );
-    out.report(subject_of(service), summary, line(stack, text.line))
-        .remedy(edit!(
-            "stack/correct-constraint",
-            &file_and_line(stack, text.line),
-            name
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, text.line),
+    )
+    .remedy(edit!(
+        "stack/correct-constraint",
+        &file_and_line(stack, text.line),
+        name
+    ));
 }
 
 fn check_placement(
@@ -93,12 +97,12 @@ fn check_placement(
     let constraints = constraints_of(service);
     let matching: Vec<&Node> = nodes
         .iter()
-        .filter(|node| satisfies(&constraints, node))
+        .filter(|node| satisfies_constraints(&constraints, node))
         .collect();
     let open: Vec<&Node> = matching
         .iter()
         .copied()
-        .filter(|node| is_open(node))
+        .filter(|node| accepts_tasks(node))
         .collect();
     let name = &service.name.value;
     let obstacle = find_unmet_constraint(service, nodes, &matching, &open)
@@ -110,13 +114,13 @@ fn check_placement(
     let finding = out.report(
         subject_of(service),
         format!("{name} cannot be scheduled because {reason}"),
-        line(stack, number),
+        quote_stack_line(stack, number),
     );
     add_node_evidence(finding, service, nodes);
     finding.on_nodes(
         matching
             .iter()
-            .filter(|node| !is_open(node))
+            .filter(|node| !accepts_tasks(node))
             .map(|node| node.name.clone()),
     );
     finding.remedy(edit!(

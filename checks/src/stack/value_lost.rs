@@ -1,5 +1,6 @@
 use super::{
-    describe_line, file_and_line, files, line, parsed_compose, severity_if_deployable, subject_of,
+    describe_line, file_and_line, parsed_compose, quote_stack_line, severity_if_deployable,
+    stack_file_names, subject_of,
 };
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
@@ -91,7 +92,11 @@ fn check_quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findin
         None => "put the quotes around the whole entry: \"NAME=value\"".to_owned(),
     };
 
-    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    let finding = out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, first.line),
+    );
     // Some programs remove the quotes themselves.
     finding
         .severity(Severity::Warning)
@@ -124,7 +129,11 @@ fn check_trailing_spaces(stack: &Sourced<Stack>, service: &StackService, out: &m
     );
     let summary = format!("{name} gets {names} with trailing spaces from {file}");
 
-    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    let finding = out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, first.line),
+    );
     // Many programs remove the spaces themselves.
     finding
         .severity(Severity::Warning)
@@ -152,14 +161,18 @@ fn check_literal_values(stack: &Sourced<Stack>, service: &StackService, out: &mu
     );
     let summary =
         format!("{name} gets {names} literally from its env_file, including comments and ${{...}}");
-    out.report(subject_of(service), summary, line(stack, first.line))
-        .severity(Severity::Warning)
-        .confidence(Confidence::Medium)
-        .remedy(edit!(
-            "stack/plain-values",
-            &file_and_line(stack, first.line),
-            name
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, first.line),
+    )
+    .severity(Severity::Warning)
+    .confidence(Confidence::Medium)
+    .remedy(edit!(
+        "stack/plain-values",
+        &file_and_line(stack, first.line),
+        name
+    ));
 }
 
 /// The engine ignores a health check whose first word it does not know.
@@ -178,14 +191,18 @@ fn check_health_check_form(stack: &Sourced<Stack>, service: &StackService, out: 
         "{name} has no health check: test starts with {:?} instead of CMD, so the engine ignores it",
         first.value
     );
-    out.report(subject_of(service), summary, line(stack, first.line))
-        .severity(severity_if_deployable(stack))
-        .remedy(edit!(
-            "stack/health-check-form",
-            &file_and_line(stack, first.line),
-            name,
-            quoted = format!("{:?}", first.value)
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, first.line),
+    )
+    .severity(severity_if_deployable(stack))
+    .remedy(edit!(
+        "stack/health-check-form",
+        &file_and_line(stack, first.line),
+        name,
+        quoted = format!("{:?}", first.value)
+    ));
 }
 
 /// Variables such as `NAME = value`, whose name ends with a blank.
@@ -201,14 +218,18 @@ fn check_space_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut
         "{name} does not get the variable {}: the space before the = becomes part of its name",
         variable.trim_end()
     );
-    out.report(subject_of(service), summary, line(stack, setting.line))
-        .severity(severity_if_deployable(stack))
-        .remedy(edit!(
-            "stack/correct-environment",
-            &file_and_line(stack, setting.line),
-            name,
-            variable = variable.trim_end()
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, setting.line),
+    )
+    .severity(severity_if_deployable(stack))
+    .remedy(edit!(
+        "stack/correct-environment",
+        &file_and_line(stack, setting.line),
+        name,
+        variable = variable.trim_end()
+    ));
 }
 
 /// A variable that has the path of a secret where its image expects the secret.
@@ -234,9 +255,13 @@ fn check_secret_paths(stack: &Sourced<Stack>, service: &StackService, out: &mut 
         name,
         variable
     );
-    out.report(subject_of(service), summary, line(stack, setting.line))
-        .severity(severity_if_deployable(stack))
-        .remedy(remedy);
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, setting.line),
+    )
+    .severity(severity_if_deployable(stack))
+    .remedy(remedy);
 }
 
 /// Passwords and hashes whose parts docker takes for variables.
@@ -260,7 +285,7 @@ fn check_single_dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
         let summary = format!(
             "docker cuts the {what} on {place}: it reads what follows a single $ as a variable"
         );
-        out.report(subject, summary, line(stack, variable.line))
+        out.report(subject, summary, quote_stack_line(stack, variable.line))
             .remedy(edit!(
                 "stack/double-dollars",
                 &file_and_line(stack, variable.line),
@@ -292,10 +317,14 @@ fn check_colon_entries(stack: &Sourced<Stack>, service: &StackService, out: &mut
         "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );
     let finding = out
-        .report(subject_of(service), summary, line(stack, setting.line))
+        .report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, setting.line),
+        )
         .severity(severity_if_deployable(stack));
     for (_, other) in lost.iter().filter(|(entry, _)| *entry != first).take(4) {
-        finding.with(line(stack, other.line));
+        finding.with(quote_stack_line(stack, other.line));
     }
     let fixed = first.replacen(':', "=", 1);
     finding.remedy(edit!(
@@ -362,9 +391,18 @@ fn check_template_in_command(
     );
     let number = find_line_of_template(template, service, stack).unwrap_or(service.name.line);
     let template = format!("{{{{{template}}}}}");
-    let remedy = edit!("stack/pass-in-variable", &files(stack), name, template);
-    out.report(subject_of(service), summary, line(stack, number))
-        .remedy(remedy);
+    let remedy = edit!(
+        "stack/pass-in-variable",
+        &stack_file_names(stack),
+        name,
+        template
+    );
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(stack, number),
+    )
+    .remedy(remedy);
 }
 
 /// In a global service the slot is the node ID, so a list such as `es1,es2` names no task.
@@ -407,14 +445,18 @@ fn check_slot_of_global_service(
         let summary = format!(
             "{list} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
         );
-        out.report(subject_of(service), summary, line(stack, templated.line))
-            .with(line(stack, setting.line))
-            .remedy(edit!(
-                "stack/match-task-names",
-                &files(stack),
-                name,
-                slot = SLOT
-            ));
+        out.report(
+            subject_of(service),
+            summary,
+            quote_stack_line(stack, templated.line),
+        )
+        .with(quote_stack_line(stack, setting.line))
+        .remedy(edit!(
+            "stack/match-task-names",
+            &stack_file_names(stack),
+            name,
+            slot = SLOT
+        ));
         return;
     }
 }

@@ -1,4 +1,4 @@
-use super::{describe_line, line, parsed_compose, surroundings, unset_variables};
+use super::{describe_line, parsed_compose, quote_stack_line, surroundings, unset_variables};
 use std::collections::BTreeSet;
 use swarm_facts::Sourced;
 use swarm_facts::dotenv::DotenvFlaw;
@@ -163,7 +163,9 @@ fn report(
     let mut first_uses = unset.to_vec();
     first_uses.dedup_by_key(|variable| &variable.name);
     let lines: BTreeSet<u32> = first_uses.iter().map(|variable| variable.line).collect();
-    let mut lines = lines.into_iter().map(|number| line(stack, number));
+    let mut lines = lines
+        .into_iter()
+        .map(|number| quote_stack_line(stack, number));
     let Some(first) = lines.next() else {
         return Ok(());
     };

@@ -1,4 +1,4 @@
-use super::{deployed_services, file_and_line, line, parsed_compose};
+use super::{deployed_services, file_and_line, parsed_compose, quote_stack_line};
 use swarm_facts::service::{Mount, Service};
 use swarm_facts::stack::{Kind, StackResource};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
@@ -58,7 +58,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "volume {name} keeps its old options on the nodes that have it: {key} is {old}, not {new}"
         );
         let next = format!("{}_v2", volume.key.value);
-        out.report(Subject::Cluster, summary, line(stack, number))
+        out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
             .with(Evidence::value(
                 services,
                 format!("{} mounts {name} with {key}: {old}", service.name),

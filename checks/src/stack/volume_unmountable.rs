@@ -1,4 +1,4 @@
-use super::{file_and_line, line, parsed_compose};
+use super::{file_and_line, parsed_compose, quote_stack_line};
 use std::net::IpAddr;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
@@ -87,7 +87,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let finding = out.report(
             Subject::Cluster,
             format!("volume {name} cannot be mounted because {problem}"),
-            line(stack, number),
+            quote_stack_line(stack, number),
         );
         if !certain {
             finding

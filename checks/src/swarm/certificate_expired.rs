@@ -1,9 +1,9 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::swarm::{Certificate, LocalState};
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::data_root::root;
+use swarm_model::data_root::data_root_of;
 use swarm_model::engine::copied_log::{component_error, is_copy};
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::rejoin::join_target;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
@@ -147,12 +147,12 @@ fn report_if_invalid(
     let summary = if certificate.not_after < now {
         format!(
             "the {name} certificate expired at {}",
-            minute(certificate.not_after)
+            format_minute(certificate.not_after)
         )
     } else if certificate.not_before > now {
         format!(
             "the {name} certificate is not valid before {}",
-            minute(certificate.not_before)
+            format_minute(certificate.not_before)
         )
     } else {
         return false;
@@ -160,9 +160,9 @@ fn report_if_invalid(
 
     let shown = format!(
         "valid from {} to {}; the clock of this host shows {}",
-        minute(certificate.not_before),
-        minute(certificate.not_after),
-        minute(now)
+        format_minute(certificate.not_before),
+        format_minute(certificate.not_after),
+        format_minute(now)
     );
     let finding = out.report(host, summary, Evidence::value(seen, shown));
     if let Ok(info) = host.info.get()
@@ -199,7 +199,7 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     if is_manager && is_alone {
         return remedy!("swarm/renew-only-manager", host).then([Step::RenewCertificate {
             node: node.into(),
-            root: root(host),
+            root: data_root_of(host),
             flags: init_flags(host),
         }]);
     }

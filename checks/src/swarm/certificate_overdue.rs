@@ -1,7 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::log::{Level, Line};
 use swarm_facts::swarm::LocalState;
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -53,12 +53,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!(
         "the node certificate has used {:.0} % of its lifetime and expires at {}, but should have been renewed by 80 %",
         100.0 * spent / lifetime,
-        minute(certificate.not_after)
+        format_minute(certificate.not_after)
     );
     let shown = format!(
         "valid from {} to {}",
-        minute(certificate.not_before),
-        minute(certificate.not_after)
+        format_minute(certificate.not_before),
+        format_minute(certificate.not_after)
     );
     let finding = out.report(host, summary, Evidence::value(seen, shown));
     if let Ok(log) = host.log.get()

@@ -9,7 +9,7 @@ use swarm_model::KnownRemedy as _;
 use swarm_model::engine::copied_log::{component_error, is_copy, is_locked};
 use swarm_model::members::join_failure::{is_about_raft, join_failure};
 use swarm_model::members::state_files::damaged_file;
-use swarm_model::phrase::{because, innermost, minute};
+use swarm_model::phrase::{because, format_minute, innermost_error};
 use swarm_model::{CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Remedy, Step};
 
 check! {
@@ -111,7 +111,10 @@ fn report<'f>(
         None if error.is_empty() => {
             "the swarm component does not run, and dockerd reports no error for it".to_owned()
         }
-        None => format!("the swarm component does not run: {}", innermost(error)),
+        None => format!(
+            "the swarm component does not run: {}",
+            innermost_error(error)
+        ),
     };
     out.report(host, summary, evidence)
         .known_error(&cause)
@@ -189,8 +192,8 @@ fn report_start_with_wrong_clock(
 
     let shown = format!(
         "valid from {} to {}",
-        minute(valid.not_before),
-        minute(valid.not_after)
+        format_minute(valid.not_before),
+        format_minute(valid.not_after)
     );
     let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
     out.report(host, summary, evidence).with(Evidence::value(certificate, shown)).remedy(start_later(

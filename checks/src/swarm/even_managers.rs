@@ -1,5 +1,5 @@
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_model::members::node_entries::replacement;
+use swarm_model::members::node_entries::replacing_entry;
 use swarm_model::phrase::{counted, joined};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -30,7 +30,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A stale manager entry is removed first, which changes the number.
     if managers
         .iter()
-        .any(|node| replacement(node, nodes).is_some())
+        .any(|node| replacing_entry(node, nodes).is_some())
     {
         return Ok(());
     }

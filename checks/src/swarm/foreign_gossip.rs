@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::links::gossip::gossip_keys::undecrypted;
+use swarm_model::links::gossip::gossip_keys::undecryptable_sender;
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -44,7 +44,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .lines
         .iter()
         .filter(|line| seconds_ago(line, ctx.snapshot.taken) <= COUNTING_WINDOW.as_secs_f64())
-        .filter_map(|line| Some((undecrypted(&line.message)?, line)))
+        .filter_map(|line| Some((undecryptable_sender(&line.message)?, line)))
         .filter(|(addr, _)| !known.contains(addr))
         .collect();
     let Some((_, last)) = foreign.last() else {

@@ -7,7 +7,7 @@ use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::{LocalState, SwarmState};
 use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 use swarm_model::KnownRemedy as _;
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::members::join_failure::{
     JoinFailure, is_about_raft, join_failure, unknown_failure,
 };
@@ -266,7 +266,7 @@ fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
     let is_open = |reach: &Reach<'_>| {
         reach.peer.addr == target.ip() && reach.tcp(target.port()) == Some(&Outcome::Open)
     };
-    by_peer(host.probes.items()).iter().any(is_open)
+    probes_by_peer(host.probes.items()).iter().any(is_open)
 }
 
 /// This node's address in the manager's network, if the managers failed to reach it at a different one.

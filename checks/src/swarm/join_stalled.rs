@@ -3,7 +3,9 @@ use swarm_facts::log::Log;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, GapReason, Host, SignedDuration};
 use swarm_model::engine::copied_log::component_error;
-use swarm_model::members::join_evidence::{add_evidence, message, progress};
+use swarm_model::members::join_evidence::{
+    add_evidence, describe_join_progress, message_with_error,
+};
 use swarm_model::members::join_failure::{JoinFailure, is_about_raft, join_failure};
 use swarm_model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
 use swarm_model::remedies::retry_join::retry_join;
@@ -144,7 +146,9 @@ fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
 fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
     let trouble = match failure {
         Some(failure) => Some(format!(": {}", failure.story)),
-        None => join.error.map(|line| format!(": {}", message(line))),
+        None => join
+            .error
+            .map(|line| format!(": {}", message_with_error(line))),
     };
     let without = match join.reached {
         Some((step, _)) if step >= JoinStep::CertificateReceived => {
@@ -152,7 +156,11 @@ fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
         }
         _ => "",
     };
-    format!("{}{without}{}", progress(join), trouble.unwrap_or_default())
+    format!(
+        "{}{without}{}",
+        describe_join_progress(join),
+        trouble.unwrap_or_default()
+    )
 }
 
 /// Whether the last join of the node ended well.

@@ -9,9 +9,9 @@ use swarm_model::links::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder,
     routable_address, uplink_address,
 };
-use swarm_model::members::moved_manager::supplanted;
+use swarm_model::members::moved_manager::supplanted_manager;
 use swarm_model::members::moved_worker::moved_workers;
-use swarm_model::members::node_entries::{is_former_self, replacement};
+use swarm_model::members::node_entries::{is_former_self, replacing_entry};
 use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
@@ -258,7 +258,7 @@ fn has_other_check(
     // `swarm/stale-manager-entry` reports an entry that a host left behind.
     let nodes = ctx.snapshot.nodes.items();
     let entry = nodes.iter().find(|node| node.id == manager.node_id);
-    let is_replaced = entry.is_some_and(|node| replacement(node, nodes).is_some());
+    let is_replaced = entry.is_some_and(|node| replacing_entry(node, nodes).is_some());
     if is_replaced || is_former_self(manager, host)? {
         return Ok(true);
     }
@@ -267,7 +267,7 @@ fn has_other_check(
     let addr = manager.addr.ip();
     Ok(is_beside_own(host, addr)?
         || is_hidden_by_bridge(host, addr)?
-        || supplanted(host) == Some(addr))
+        || supplanted_manager(host) == Some(addr))
 }
 
 fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {

@@ -1,7 +1,7 @@
 use swarm_facts::swarm::Node;
 use swarm_model::members::managers::Managers;
 use swarm_model::members::moved_manager::unlisted_caller;
-use swarm_model::members::node_entries::replacement;
+use swarm_model::members::node_entries::replacing_entry;
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Target};
 
 check! {
@@ -36,7 +36,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let nodes = ctx.snapshot.nodes.get()?;
     // stale-manager-entry reports an entry that a rejoined node left behind.
-    if manager.reachable || manager.leader || replacement(node, nodes).is_some() {
+    if manager.reachable || manager.leader || replacing_entry(node, nodes).is_some() {
         return Ok(());
     }
 

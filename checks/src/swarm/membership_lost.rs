@@ -3,7 +3,7 @@ use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::members::departure::Departure;
-use swarm_model::phrase::{counted, minute};
+use swarm_model::phrase::{counted, format_minute};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity, Step,
     Target, freshness,
@@ -153,7 +153,7 @@ fn report_departure(
     }
 
     let name = &host.name;
-    let at = line.at.map(minute).unwrap_or_default();
+    let at = line.at.map(format_minute).unwrap_or_default();
     let nodes = counted(abandoned, "node");
     let (summary, severity) = match managers {
         Some(_) => (

@@ -1,7 +1,7 @@
 use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, NodeName, Sourced};
-use swarm_model::members::node_entries::{is_promoted, replacement};
+use swarm_model::members::node_entries::{is_promoted, replacing_entry};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
 use swarm_model::{
@@ -51,7 +51,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         node.name, node.id, node.message
     );
     let evidence = Evidence::value(nodes, shown);
-    if let Some(present) = replacement(node, nodes) {
+    if let Some(present) = replacing_entry(node, nodes) {
         // stale-manager-entry reports a manager's entry.
         if node.manager.is_none() {
             report_stale_entry(node, present, nodes, evidence, ctx, out);

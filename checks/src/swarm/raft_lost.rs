@@ -1,5 +1,5 @@
 use swarm_facts::{Host, SignedDuration, Timestamp};
-use swarm_model::phrase::second;
+use swarm_model::phrase::format_second;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 /// How long a certificate is valid before it was issued.
@@ -66,8 +66,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let summary = format!(
         "this manager's raft log was lost: it created an empty swarm at {}, although its certificate is from {}",
-        second(created),
-        second(certified_at)
+        format_second(created),
+        format_second(certified_at)
     );
     out.report(
         host,
@@ -79,10 +79,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         format!(
             "of node {}, issued {}, written {}",
             node_certificate.common_name,
-            second(issued),
+            format_second(issued),
             node_certificate
                 .written
-                .map_or_else(|| "unknown".into(), second)
+                .map_or_else(|| "unknown".into(), format_second)
         ),
     ))
     .with(Evidence::value(

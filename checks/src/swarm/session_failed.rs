@@ -5,7 +5,7 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::RemoteManager;
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::phrase::innermost;
+use swarm_model::phrase::innermost_error;
 use swarm_model::remedies::rejoin::{join_target, role_name, was_manager};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
@@ -107,7 +107,7 @@ fn report(
             let found = found
                 .with("managers", names)
                 .with("times", times.to_string())
-                .with("why", innermost(error));
+                .with("why", innermost_error(error));
             (
                 found.cause(),
                 remedy_for_refusal(kind, host, ctx),
@@ -117,7 +117,7 @@ fn report(
         None => {
             let summary = format!(
                 "the session with {names} failed {times} times within a minute: {}",
-                innermost(error)
+                innermost_error(error)
             );
             (
                 summary,
@@ -129,7 +129,7 @@ fn report(
 
     let finding = out.report(host, summary, evidence);
     if first_sign(&REFUSALS, error).is_none_or(|(_, found)| found.row.cause.contains("{times}")) {
-        finding.counts_lines(innermost(error));
+        finding.counts_lines(innermost_error(error));
     }
     finding
         .on_nodes(
@@ -321,7 +321,7 @@ fn rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 
 #[cfg(test)]
 mod tests {
-    use super::{innermost, next_failure_within, parse_go_duration};
+    use super::{innermost_error, next_failure_within, parse_go_duration};
     use std::collections::BTreeMap;
     use swarm_facts::log::{Level, Line, Program};
 
@@ -344,9 +344,9 @@ mod tests {
     #[test]
     fn takes_the_layers_off_an_error() {
         let error = r#"rpc error: code = Unavailable desc = connection error: desc = "transport: dial: timeout""#;
-        assert_eq!(innermost(error), "transport: dial: timeout");
+        assert_eq!(innermost_error(error), "transport: dial: timeout");
         assert_eq!(
-            innermost("session initiation timed out"),
+            innermost_error("session initiation timed out"),
             "session initiation timed out"
         );
     }

@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_model::members::node_entries::{is_former_self, replacement};
+use swarm_model::members::node_entries::{is_former_self, replacing_entry};
 use swarm_model::remedies::remove_node::remove_node;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
@@ -46,7 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     for node in nodes.iter().filter(|node| node.manager.is_some()) {
-        let Some(present) = replacement(node, nodes) else {
+        let Some(present) = replacing_entry(node, nodes) else {
             continue;
         };
 

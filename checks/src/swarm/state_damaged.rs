@@ -3,7 +3,7 @@ use swarm_facts::log::Log;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, GapReason, Host, Sourced};
 use swarm_model::engine::copied_log::{component_error, has_served, is_copy};
-use swarm_model::members::state_files::{StateFile, crash, damaged_file, start_error};
+use swarm_model::members::state_files::{StateFile, damaged_file, file_behind_crash, start_error};
 use swarm_model::remedies::state_files::replace_state_file;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings};
 
@@ -76,7 +76,7 @@ fn report_from_log(
     }
 
     let log = host.log.get()?;
-    if let Some((file, line)) = crash(log) {
+    if let Some((file, line)) = file_behind_crash(log) {
         let program = if file == StateFile::Containerd {
             "containerd"
         } else {

@@ -1,4 +1,4 @@
-use swarm_model::members::node_entries::replacement;
+use swarm_model::members::node_entries::replacing_entry;
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -29,7 +29,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> = nodes
         .iter()
-        .filter(|node| node.manager.is_some() && replacement(node, nodes).is_none())
+        .filter(|node| node.manager.is_some() && replacing_entry(node, nodes).is_none())
         .collect();
     if managers.len() <= MAX_MANAGERS {
         return Ok(());

@@ -1,4 +1,4 @@
-use crate::vital::restate;
+use crate::vital::report_broken_vital;
 use swarm_model::vitals::{Health, Part};
 use swarm_model::{CheckContext, CheckResult, Findings, Target};
 
@@ -35,7 +35,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             Part::Node(node) => node.into(),
             _ => Target::AnyManager,
         };
-        restate(vital, out).remedy(remedy!("swarm/read-engine-log", place));
+        report_broken_vital(vital, out).remedy(remedy!("swarm/read-engine-log", place));
     }
 
     // The check cannot pass if this fact could not be read.

@@ -135,6 +135,6 @@ pub struct CachingProxy {
     pub fix: String,
 }
 
-pub fn has(list: &[String], word: &str) -> bool {
+pub fn contains_word(list: &[String], word: &str) -> bool {
     list.iter().any(|entry| entry == word)
 }

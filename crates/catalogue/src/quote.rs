@@ -51,7 +51,7 @@ pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
 }
 
 /// Formats a `key=value` for an option such as `--mount-add`, which docker parses as a line of CSV.
-pub fn field(key: &str, value: &str) -> String {
+pub fn csv_field(key: &str, value: &str) -> String {
     if value.contains([',', '"', '\n']) {
         format!("\"{key}={}\"", value.replace('"', "\"\""))
     } else {
@@ -61,7 +61,7 @@ pub fn field(key: &str, value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{field, shell_quote};
+    use super::{csv_field, shell_quote};
 
     #[test]
     fn an_argument_with_shell_characters_is_quoted() {
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn a_comma_starts_no_further_field() {
         assert_eq!(
-            field("target", "/a,source=/\"b"),
+            csv_field("target", "/a,source=/\"b"),
             r#""target=/a,source=/""b""#
         );
     }

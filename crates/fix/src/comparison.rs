@@ -8,7 +8,7 @@ use swarm_facts::inventory::MountKind;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, NodeName, Snapshot, TaskState, Timestamp, UpdateState};
-use swarm_model::tasks::local_data::{LocalData, holders};
+use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
@@ -201,8 +201,8 @@ impl Comparison {
             return None;
         }
 
-        let earlier = holders(old, before);
-        let now = *holders(find_service(name, after.snapshot)?, after).first()?;
+        let earlier = data_holders(old, before);
+        let now = *data_holders(find_service(name, after.snapshot)?, after).first()?;
         let is_touched = self.updated.contains(name)
             || earlier
                 .iter()

@@ -11,7 +11,7 @@ use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, NodeId, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
-use swarm_model::placement::satisfies;
+use swarm_model::placement::satisfies_constraints;
 
 const RUNNING_CONTAINERS: &str = "/containers/json";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -195,7 +195,7 @@ impl RestartedManager<'_> {
 fn has_possible_node(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let nodes = ctx.snapshot.nodes.items().iter();
     nodes
-        .filter(|node| satisfies(&service.placement.constraints, node))
+        .filter(|node| satisfies_constraints(&service.placement.constraints, node))
         .any(|node| !is_lost(node))
 }
 

@@ -3,7 +3,7 @@
 use swarm_facts::{Fact, Host};
 
 /// The data root, from the path of the state file.
-pub fn root(host: &Host) -> String {
+pub fn data_root_of(host: &Host) -> String {
     let source = match &host.swarm_state {
         Fact::Seen(seen) => &seen.source,
         Fact::Unseen(gap) => &gap.source,

@@ -37,23 +37,23 @@ pub fn times(number: impl Display) -> String {
 }
 
 /// `2026-03-05 21:12 UTC`.
-pub fn minute(at: Timestamp) -> String {
+pub fn format_minute(at: Timestamp) -> String {
     at.strftime("%Y-%m-%d %H:%M UTC").to_string()
 }
 
 /// `2026-03-05 21:12:07 UTC`.
-pub fn second(at: Timestamp) -> String {
+pub fn format_second(at: Timestamp) -> String {
     at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 /// The innermost error of nested gRPC errors.
-pub fn innermost(error: &str) -> &str {
+pub fn innermost_error(error: &str) -> &str {
     let inner = error.rsplit("desc = ").next().unwrap_or(error);
     inner.trim_matches(['"', '\\', ' '])
 }
 
 /// A size with its unit.
-pub fn bytes(bytes: u64) -> String {
+pub fn format_bytes(bytes: u64) -> String {
     const ONE_MIB: u64 = 1 << 20;
     const TEN_GIB: u64 = 10 << 30;
 

@@ -111,7 +111,7 @@ fn covers(text: &str, addr: IpAddr) -> bool {
     }
 }
 
-pub fn satisfies(constraints: &[String], node: &Node) -> bool {
+pub fn satisfies_constraints(constraints: &[String], node: &Node) -> bool {
     constraints
         .iter()
         .all(|text| Constraint::parse(text).is_none_or(|constraint| constraint.holds(node)))
@@ -123,7 +123,7 @@ pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<Serv
     for constraint in &service.placement.constraints {
         let allows_any = nodes
             .iter()
-            .any(|node| satisfies(std::slice::from_ref(constraint), node));
+            .any(|node| satisfies_constraints(std::slice::from_ref(constraint), node));
         if !nodes.is_empty() && !allows_any {
             changes.push(ServiceChange::ConstraintGone(constraint.clone()));
         }
@@ -133,7 +133,7 @@ pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<Serv
 }
 
 /// Whether the node takes new tasks.
-pub fn is_open(node: &Node) -> bool {
+pub fn accepts_tasks(node: &Node) -> bool {
     node.availability == Availability::Active && node.state == NodeState::Ready
 }
 
@@ -175,8 +175,8 @@ fn normalize_architecture(name: &str) -> &str {
 
 /// Whether a task of a global service has to be on the node.
 pub fn has_to_run(service: &Service, node: &Node) -> bool {
-    is_open(node)
-        && satisfies(&service.placement.constraints, node)
+    accepts_tasks(node)
+        && satisfies_constraints(&service.placement.constraints, node)
         && fits_platform(&service.placement.platforms, node)
 }
 

@@ -13,7 +13,7 @@ use swarm_facts::service::PublishedPort;
 ///
 /// `--publish-rm` also removes other ports with the same target. Restoring them takes a second update, because docker skips
 /// `--publish-add` for a port that the service had before the update.
-pub fn replace(
+pub fn replace_port_commands(
     service: &str,
     old: &PublishedPort,
     new: Option<String>,
@@ -22,7 +22,7 @@ pub fn replace(
     let add = new
         .map(|new| format!(" --publish-add {new}"))
         .unwrap_or_default();
-    let mut options = vec![format!("--publish-rm {}{add}", removed(old))];
+    let mut options = vec![format!("--publish-rm {}{add}", publish_rm_value(old))];
     options.extend(add_all(removed_with(old, service_ports)));
     options
         .iter()
@@ -45,7 +45,7 @@ pub(crate) fn removed_with(
 /// The options that publish these ports; `None` without any.
 pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<String> {
     let options: Vec<String> = ports
-        .map(|port| format!("--publish-add {}", added(&port)))
+        .map(|port| format!("--publish-add {}", publish_add_value(&port)))
         .collect();
     (!options.is_empty()).then(|| options.join(" "))
 }
@@ -70,7 +70,7 @@ pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
 }
 
 /// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
-pub fn removed(port: &PublishedPort) -> String {
+pub fn publish_rm_value(port: &PublishedPort) -> String {
     match (mode_field(port), protocol_field(port)) {
         ("", "") => port.target.to_string(),
         (mode, protocol) => format!("{mode}target={}{protocol}", port.target),
@@ -78,15 +78,15 @@ pub fn removed(port: &PublishedPort) -> String {
 }
 
 /// The value of `--publish-add`, in the short syntax for TCP through the routing mesh.
-pub fn added(port: &PublishedPort) -> String {
+pub fn publish_add_value(port: &PublishedPort) -> String {
     match (mode_field(port), protocol_field(port)) {
         ("", "") => format!("{}:{}", port.published, port.target),
-        _ => added_at(port, port.published),
+        _ => publish_add_value_at(port, port.published),
     }
 }
 
 /// The value of `--publish-add` with another published port, which may be a placeholder.
-pub fn added_at(port: &PublishedPort, published: impl Display) -> String {
+pub fn publish_add_value_at(port: &PublishedPort, published: impl Display) -> String {
     format!(
         "{}published={published},target={}{}",
         mode_field(port),
@@ -120,7 +120,9 @@ pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
 }
 
 /// The ports that services publish.
-pub fn published(services: &[swarm_facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
+pub fn published_port_numbers(
+    services: &[swarm_facts::service::Service],
+) -> impl Iterator<Item = u16> + Clone {
     services
         .iter()
         .flat_map(|service| &service.ports)
@@ -160,8 +162,8 @@ mod tests {
                 target: 53,
                 ingress,
             };
-            assert_eq!(removed(&port), old);
-            assert_eq!(added(&port), new);
+            assert_eq!(publish_rm_value(&port), old);
+            assert_eq!(publish_add_value(&port), new);
         }
     }
 }

@@ -211,13 +211,13 @@ impl ServiceChange {
                     ingress: *ingress,
                 };
                 if *ingress {
-                    return format!("--publish-rm {}", port_option::removed(&old));
+                    return format!("--publish-rm {}", port_option::publish_rm_value(&old));
                 }
                 let new = PublishedPort { target: *to, ..old };
                 format!(
                     "--publish-rm {} --publish-add {}",
-                    port_option::removed(&old),
-                    port_option::added(&new)
+                    port_option::publish_rm_value(&old),
+                    port_option::publish_add_value(&new)
                 )
             }
         }

@@ -3,7 +3,7 @@
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
 use crate::service_value::QUOTED_WORD;
-use swarm_catalogue::quote::field;
+use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{ConfigFile, Service};
 
 /// The option of `docker service update` that applies `(old, new)` replacements to the command.
@@ -79,7 +79,10 @@ pub(crate) fn edit_config_as(
 ) -> [String; 2] {
     let old = shell_quote(&config.name);
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
-    let swap = format!("--config-rm {old} --config-add {}", mounted(name, config));
+    let swap = format!(
+        "--config-rm {old} --config-add {}",
+        config_add_value(name, config)
+    );
     let options = [&[swap], flags].concat().join(" ");
 
     // A service does not show whether its config is a template, so the command looks up the old driver. An empty one means none.
@@ -120,16 +123,16 @@ pub(crate) fn next_name(name: &str) -> String {
 }
 
 /// The value of `--config-add` that mounts a config as this file.
-pub fn mounted(name: &str, file: &ConfigFile) -> String {
+pub fn config_add_value(name: &str, file: &ConfigFile) -> String {
     shell_quote(&format!(
         "source={name},{}{}",
-        field("target", &file.path),
-        rights(file)
+        csv_field("target", &file.path),
+        owner_and_mode_fields(file)
     ))
 }
 
 /// The fields that keep the owner and the mode of a config, each after a comma.
-pub fn rights(file: &ConfigFile) -> String {
+pub fn owner_and_mode_fields(file: &ConfigFile) -> String {
     let mut fields = String::new();
     for (key, id) in [("uid", &file.uid), ("gid", &file.gid)] {
         if !id.is_empty() && id != "0" {

@@ -2,7 +2,7 @@
 
 use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
-use crate::links::reachability::{Reach, by_peer};
+use crate::links::reachability::{Reach, probes_by_peer};
 use crate::members::managers::old_entries;
 use crate::{CheckContext, Condition, Finding, Subject};
 use std::collections::BTreeMap;
@@ -254,7 +254,7 @@ fn unlogged_return(host: &Host) -> Option<Return> {
         .peek()?
         .iter()
         .find(|network| network.ingress)?;
-    let answering = by_peer(host.probes.peek()?)
+    let answering = probes_by_peer(host.probes.peek()?)
         .into_iter()
         .filter(|reach| answers_as_member(reach, host))
         .count();
@@ -293,7 +293,7 @@ fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     }
 
     let gossip = gossip_since_start(log);
-    let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
+    let mut peers = probes_by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
     peers.retain(|reach| answers_as_member(reach, host));
 
     let mut returns = Vec::new();
@@ -438,7 +438,7 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
         .find(|line| line.message == "agent: session failed")
         .is_some_and(|first| first.age(now) < REPORT_LIMIT.as_secs());
 
-    let mut others = by_peer(host.probes.peek()?);
+    let mut others = probes_by_peer(host.probes.peek()?);
     others.retain(|reach| reach.peer.manager_port.is_some());
     let (just_gone, remaining): (Vec<_>, Vec<_>) = others.iter().partition(|reach| {
         match gossip
@@ -467,7 +467,7 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
 }
 
 fn all_peers_answer(host: &Host) -> bool {
-    by_peer(host.probes.items())
+    probes_by_peer(host.probes.items())
         .iter()
         .all(|reach| answers_as_member(reach, host))
 }

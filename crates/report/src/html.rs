@@ -15,7 +15,7 @@ use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_model::Severity;
 use swarm_model::phrase::and_more;
-use swarm_terminal::text::{count, markup, utc};
+use swarm_terminal::text::{count, escape_markup, utc};
 use swarm_terminal::writer::Symbol;
 
 const STYLE: &str = include_str!("html/style.css");
@@ -33,7 +33,7 @@ pub struct Html {
 
 impl Format for Html {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let host = markup(diagnosis.header.host.as_str());
+        let host = escape_markup(diagnosis.header.host.as_str());
         let diagnosis = &*crate::parts::names::with_node_names(diagnosis);
         let Headline {
             symbol,
@@ -71,7 +71,7 @@ impl Format for Html {
         writeln!(
             out,
             r#"<p class="verdict {tone}"><strong>{verdict}</strong>{}</p>"#,
-            markup(&rest)
+            escape_markup(&rest)
         )?;
         write_tiles(diagnosis, out)?;
         write_facts(diagnosis, self.age, out)?;
@@ -164,7 +164,10 @@ fn write_facts(
 
 fn render_fact(label: &str, value: Option<&str>) -> Option<String> {
     let value = value.filter(|value| !value.is_empty())?;
-    Some(format!("<bdi>{}</bdi>", markup(&format!("{label}{value}"))))
+    Some(format!(
+        "<bdi>{}</bdi>",
+        escape_markup(&format!("{label}{value}"))
+    ))
 }
 
 fn render_id(label: &str, value: Option<&str>) -> Option<String> {
@@ -179,16 +182,16 @@ fn abbreviate_id(id: &str) -> String {
     match chars.next() {
         Some(_) => format!(
             r#"<abbr class="id" title="{}">{}…</abbr>"#,
-            markup(id),
-            markup(&head)
+            escape_markup(id),
+            escape_markup(&head)
         ),
-        None => format!(r#"<span class="id">{}</span>"#, markup(id)),
+        None => format!(r#"<span class="id">{}</span>"#, escape_markup(id)),
     }
 }
 
 /// Escapes text, and turns its `backticks` into `<code>` elements.
 fn render_prose(text: &str) -> String {
-    let text = markup(text);
+    let text = escape_markup(text);
     let mut parts = text.split('`');
     let mut shown = parts.next().unwrap_or_default().to_owned();
     while let Some(code) = parts.next() {
@@ -234,7 +237,7 @@ fn write_nodes(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
 
     let unhealthy: Vec<String> = picture
         .unhealthy()
-        .map(|(map_node, paths)| format!("<bdi>{}</bdi>{paths}", markup(&map_node.label)))
+        .map(|(map_node, paths)| format!("<bdi>{}</bdi>{paths}", escape_markup(&map_node.label)))
         .collect();
     if !unhealthy.is_empty() {
         let more = and_more(unhealthy.len().saturating_sub(MAX_LISTED));

@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 use swarm_catalogue::{ErrorSource, Kind, KnownErrors, Row};
 use swarm_checks::built_in;
 use swarm_terminal::spelling::hint;
-use swarm_terminal::toml_place::wrong;
+use swarm_terminal::toml_place::describe_error;
 use toml::Spanned;
 
 /// The places for which a user may add rows. The checks of the others need more than a row says.
@@ -48,7 +48,7 @@ pub(super) fn read(
     is_taken: &dyn Fn(&str) -> bool,
 ) -> Result<&'static [Row], Vec<RuleError>> {
     let written: ErrorsFile = toml::from_str(text).map_err(|error| {
-        let (offset, what) = wrong(text, &error);
+        let (offset, what) = describe_error(text, &error);
         vec![RuleError::at_offset(file, text, offset, what)]
     })?;
 

@@ -21,7 +21,7 @@ use swarm_facts::{FactGroup, SignedDuration};
 use swarm_model::{Meta, Severity};
 use swarm_options::duration;
 use swarm_terminal::spelling::hint;
-use swarm_terminal::toml_place::wrong;
+use swarm_terminal::toml_place::describe_error;
 use toml::Spanned;
 
 /// How long a program may run, unless its file sets a timeout.
@@ -139,7 +139,7 @@ fn validate_file<W: DeserializeOwned, T>(
     let built = match toml::from_str(text) {
         Ok(written) => build(&mut validator, written),
         Err(error) => {
-            let (at, what) = wrong(text, &error);
+            let (at, what) = describe_error(text, &error);
             validator.report(at, what);
             None
         }

@@ -1,7 +1,7 @@
 //! An error in a rule file, with its position.
 
 use std::fmt;
-use swarm_terminal::toml_place::place;
+use swarm_terminal::toml_place::line_and_column;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleError {
@@ -28,7 +28,7 @@ impl fmt::Display for RuleError {
 impl RuleError {
     /// An error at a byte offset of the file's text.
     pub(super) fn at_offset(file: &str, text: &str, offset: usize, what: String) -> Self {
-        let (line, column) = place(text, offset);
+        let (line, column) = line_and_column(text, offset);
         Self {
             file: file.to_owned(),
             line,

@@ -32,7 +32,7 @@ pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
             '·' if ascii => shown.push('|'),
             '\t' => shown.push_str("\\t"),
             '\r' => shown.push_str("\\r"),
-            _ if misleads(char) || marks > STACKED_MARKS || (ascii && !char.is_ascii()) => {
+            _ if is_misleading(char) || marks > STACKED_MARKS || (ascii && !char.is_ascii()) => {
                 // Writing into a String cannot fail.
                 let _ = write!(shown, "\\u{{{:x}}}", u32::from(char));
             }
@@ -43,7 +43,7 @@ pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
 }
 
 /// Whether a character is a control character, reorders text, breaks a line or is invisible (`Default_Ignorable_Code_Point`).
-pub fn misleads(char: char) -> bool {
+pub fn is_misleading(char: char) -> bool {
     char.is_control()
         || is_noncharacter(char)
         || matches!(char,
@@ -60,7 +60,7 @@ fn is_noncharacter(char: char) -> bool {
 }
 
 /// Escapes text for an element or an attribute of XML or HTML. Control characters are escaped too, because XML allows few.
-pub fn markup(text: &str) -> String {
+pub fn escape_markup(text: &str) -> String {
     let mut shown = String::with_capacity(text.len() + 16);
     for char in clean(text, false).chars() {
         match char {
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn markup_holds_no_element_and_no_forbidden_character() {
         assert_eq!(
-            markup("<script>a & \"b\"]]>'\u{b}\u{0}\u{ffff}\u{fdd0}\n"),
+            escape_markup("<script>a & \"b\"]]>'\u{b}\u{0}\u{ffff}\u{fdd0}\n"),
             "&lt;script&gt;a &amp; &quot;b&quot;]]&gt;&#39;\\u{b}\\u{0}\\u{ffff}\\u{fdd0}⏎"
         );
     }

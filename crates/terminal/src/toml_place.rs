@@ -3,7 +3,7 @@
 use crate::spelling::hint;
 
 /// The line and the column of a byte offset, each counted from 1.
-pub fn place(text: &str, offset: usize) -> (u32, u32) {
+pub fn line_and_column(text: &str, offset: usize) -> (u32, u32) {
     let before = text.get(..offset).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
     let to_u32 = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
@@ -14,10 +14,10 @@ pub fn place(text: &str, offset: usize) -> (u32, u32) {
 }
 
 /// Returns the byte offset of an error, and a message that says how to correct it if the mistake is a common one.
-pub fn wrong(text: &str, error: &toml::de::Error) -> (usize, String) {
+pub fn describe_error(text: &str, error: &toml::de::Error) -> (usize, String) {
     let complaint = error.message().trim().replace('\n', "; ");
     let offset = error.span().map_or(0, |span| span.start);
-    let (line_number, _) = place(text, offset);
+    let (line_number, _) = line_and_column(text, offset);
     let line = text
         .lines()
         .nth(line_number as usize - 1)

@@ -44,7 +44,7 @@ fn traefik_says_which_routes_it_has_dropped_and_why() {
         ("/routes/a.yml".to_owned(), read("traefik-routes.yml")),
         ("/routes/b.toml".to_owned(), late.to_owned()),
     ];
-    let mut table = traefik::declared(options(TRAEFIK), &files, &[]);
+    let mut table = traefik::declared_routes(options(TRAEFIK), &files, &[]);
     assert_eq!(traefik::api_port(&table.options), Some(8080));
     assert!(table.routes.iter().all(|route| route.is_loaded.is_none()));
 
@@ -103,7 +103,7 @@ fn labels_count_only_for_their_provider_and_keep_no_token() {
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into();
     let declared = |flags| {
-        traefik::declared(
+        traefik::declared_routes(
             options(flags),
             &[],
             &[Labelled {
@@ -132,7 +132,7 @@ fn a_malformed_file_is_unknown_and_the_others_are_still_read() {
         ("/routes/b.yml", "http:\n  routers: [".into()),
         ("/routes/c.yml", String::new()),
     ];
-    let table = traefik::declared(
+    let table = traefik::declared_routes(
         options(TRAEFIK),
         &files.map(|(path, text)| (path.to_owned(), text)),
         &[],
@@ -242,7 +242,7 @@ fn a_middleware_is_missing_only_if_all_files_were_read() {
     ] {
         let files = [("/routes/a.yml", router), ("/routes/b.yml", other)]
             .map(|(path, text)| (path.into(), text.into()));
-        let table = traefik::declared(options(TRAEFIK), &files, &[]);
+        let table = traefik::declared_routes(options(TRAEFIK), &files, &[]);
         assert_eq!(table.routes[0].lacks_middleware, is_missing, "{other}");
     }
 }
@@ -387,7 +387,7 @@ fn of_containers(flags: &str, containers: &[(&str, &[(&str, &str)])]) -> RouteTa
         is_container: true,
         changed: None,
     });
-    traefik::declared(options(flags), &[], &Vec::from_iter(labelled))
+    traefik::declared_routes(options(flags), &[], &Vec::from_iter(labelled))
 }
 
 #[test]

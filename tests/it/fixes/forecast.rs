@@ -4,7 +4,7 @@
 
 use crate::fixes::harm::seen;
 use swarm_catalogue::swarm_change::SwarmChange;
-use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
+use swarm_checks::forecast::printed::{forecast_steps, review_remedies, step_indexes_by_way};
 use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_facts::TaskState;
 use swarm_facts::bundle::Bundle;
@@ -355,7 +355,7 @@ fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
             .all_findings()
             .flat_map(|finding| &finding.remedy)
         {
-            for way in ways(remedy) {
+            for way in step_indexes_by_way(remedy) {
                 let losses =
                     forecast_steps(way.iter().map(|index| &remedy.steps[*index]), &ctx).losses;
                 let errors = losses

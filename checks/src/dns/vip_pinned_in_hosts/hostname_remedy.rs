@@ -4,7 +4,7 @@ use super::is_from_hostname;
 use swarm_facts::service::Service;
 use swarm_model::apps::app_member::visible_members;
 use swarm_model::apps::configured_hosts::contains_host;
-use swarm_model::remedies::app_naming::own_name;
+use swarm_model::remedies::app_naming::use_own_hostname;
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -63,7 +63,7 @@ fn remedy_for_bound_hostname(
             service,
             setting = first.setting.name
         ),
-        Intent::Mistake => own_name(member, &settings, ctx),
+        Intent::Mistake => use_own_hostname(member, &settings, ctx),
     })
 }
 

@@ -17,7 +17,7 @@ pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
 }
 
 fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
-    for way in ways(remedy) {
+    for way in step_indexes_by_way(remedy) {
         let in_alternative = way
             .iter()
             .all(|index| remedy.steps[*index].is_alternative());
@@ -66,7 +66,7 @@ fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
 }
 
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.
-pub fn ways(remedy: &Remedy) -> Vec<Vec<usize>> {
+pub fn step_indexes_by_way(remedy: &Remedy) -> Vec<Vec<usize>> {
     let (alternatives, main): (Vec<usize>, _) =
         (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative());
     let mut ways = vec![main];

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::firewall::{Chain, Expr, Family, Hook, Rule, Table, Verdict};
 use swarm_facts::host::NeighbourState;
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
@@ -46,7 +46,7 @@ pub(in crate::host) fn report_dropped_arp(
             .iter()
             .any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
     };
-    let silent: Vec<Reach<'_>> = by_peer(probes)
+    let silent: Vec<Reach<'_>> = probes_by_peer(probes)
         .into_iter()
         .filter(|reach| !reach.host_answers() && arp_failed(reach.peer.addr))
         .collect();

@@ -3,15 +3,15 @@
 use super::policy::{admits_single_hosts, banned_hosts};
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
-use super::rule_owner::{RuleOwner, render};
+use super::rule_owner::{RuleOwner, render_rule};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use swarm_facts::host::{Address, NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
-use swarm_model::links::overlay_echo::by_node;
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::overlay_echo::echoes_by_node;
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::links::senders::Sender;
 use swarm_model::phrase::{counted, joined};
 use swarm_model::remedies::forget_flows::forget_flows;
@@ -220,7 +220,7 @@ fn confirm_by_lost_packets<'a>(
 /// Finds a lost overlay echo that this flow carries. Echoes must be lost to every node, or the fault may be the peer's.
 fn find_lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option<Evidence> {
     let overlays = host.overlays.get().ok()?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
     let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
     let echo = of_peer
         .over(false)
@@ -234,9 +234,11 @@ fn find_lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> O
 
 /// Whether an echo over VXLAN was answered. Only that proves that the rules let some packets pass.
 fn echo_passes(host: &Host) -> bool {
-    host.overlays
-        .get()
-        .is_ok_and(|overlays| by_node(overlays).iter().any(|node| node.answers(false)))
+    host.overlays.get().is_ok_and(|overlays| {
+        echoes_by_node(overlays)
+            .iter()
+            .any(|node| node.answers(false))
+    })
 }
 
 /// A peer that answers ARP but no probe is connected, so its packets are probably dropped here.
@@ -250,7 +252,7 @@ fn find_lost_probes(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
 
     let probes = host.probes.get().ok()?;
     let neighbours = host.neighbours.get().ok()?;
-    let reach = by_peer(probes)
+    let reach = probes_by_peer(probes)
         .into_iter()
         .find(|reach| reach.peer.addr == flow.peer.addr)?;
     let answers_arp = neighbours
@@ -275,7 +277,7 @@ fn undetermined_gap(
         "whether {} {direction} {} passes depends on {depends_on} in {}",
         flow.port,
         flow.peer.addr,
-        render(location)
+        render_rule(location)
     );
     firewall.undecidable(reason)
 }
@@ -359,7 +361,7 @@ fn quote_rule(blocking: &BlockingRule<'_>, firewall: &Sourced<Ruleset>) -> Evide
         .collect();
     Evidence::value(
         firewall,
-        format!("{}: {}", kinds.join("; "), render(&blocking.location)),
+        format!("{}: {}", kinds.join("; "), render_rule(&blocking.location)),
     )
 }
 
@@ -429,7 +431,7 @@ fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -
             port.protocol != Protocol::Tcp || reach.tcp(port.number) != Some(&link::Outcome::Open)
         })
     };
-    by_peer(probes)
+    probes_by_peer(probes)
         .iter()
         .any(may_be_closed)
         .then(|| step!("host/open-on-other-nodes", Target::EachOtherNode))
@@ -520,7 +522,10 @@ fn describe_rule(owner: &RuleOwner, location: &Location<'_>) -> String {
             },
             Some(_),
         ) if location.chain.name.ends_with("_deny") => {
-            format!("a rich rule of zone {zone} blocks it, {}", render(location))
+            format!(
+                "a rich rule of zone {zone} blocks it, {}",
+                render_rule(location)
+            )
         }
         (
             RuleOwner::Firewalld {
@@ -533,9 +538,9 @@ fn describe_rule(owner: &RuleOwner, location: &Location<'_>) -> String {
         (RuleOwner::Ufw, None) => {
             format!(
                 "no ufw rule allows it, and the default is {}",
-                render(location)
+                render_rule(location)
             )
         }
-        _ => render(location),
+        _ => render_rule(location),
     }
 }

@@ -10,7 +10,7 @@ use swarm_facts::firewall::{
     evaluate_before_routing,
 };
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::networks::gateway_bridge::working;
+use swarm_model::networks::gateway_bridge::working_gateway_bridge;
 use swarm_model::networks::mesh_ports::{
     Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox,
 };
@@ -155,7 +155,7 @@ impl<'a> MeshPath<'a> {
 
 /// The address of the load balancer on docker_gwbridge. It is not always the first one.
 pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, Gap> {
-    let Some((_, subnet)) = working(host)? else {
+    let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(None);
     };
     Ok(ingress_sandbox(host).and_then(|sandbox| address_on_bridge(&sandbox.interfaces, subnet)))

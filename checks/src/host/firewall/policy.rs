@@ -16,7 +16,11 @@ use swarm_facts::host::Address;
 const MAX_TRIALS: usize = 64;
 
 /// The addresses or ports that a rule compares with a field. A subnet or a range gives its first value.
-pub(crate) fn named_in<T: std::str::FromStr>(table: &Table, rule: &Rule, field: &Field) -> Vec<T> {
+pub(crate) fn values_in_rule<T: std::str::FromStr>(
+    table: &Table,
+    rule: &Rule,
+    field: &Field,
+) -> Vec<T> {
     let (matches, _) = conditions(table, rule);
     let values = matches
         .iter()
@@ -64,7 +68,7 @@ fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
 
 /// The hosts of a subnet that the rules or their sets name in a field.
 pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> BTreeSet<IpAddr> {
-    let named = all_rules(ruleset).flat_map(|(table, rule)| named_in(table, rule, field));
+    let named = all_rules(ruleset).flat_map(|(table, rule)| values_in_rule(table, rule, field));
     let hosts: BTreeSet<IpAddr> = named
         .chain(set_members(ruleset))
         .filter(|addr| subnet.covers(*addr))
@@ -74,9 +78,10 @@ pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> 
 
 /// The single hosts of a subnet that appear in a dropping rule or in any set.
 pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
-    let bans = all_rules(ruleset).filter(|(table, rule)| super::remedy::turns_away(table, rule));
+    let bans =
+        all_rules(ruleset).filter(|(table, rule)| super::remedy::drops_or_rejects(table, rule));
     let named = bans
-        .flat_map(|(table, rule)| named_in(table, rule, &Field::Source))
+        .flat_map(|(table, rule)| values_in_rule(table, rule, &Field::Source))
         .chain(set_members(ruleset));
     named.filter(move |addr| subnet.covers(*addr) && *addr != subnet.network())
 }
@@ -182,10 +187,10 @@ fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Loca
 
     let mut trials = BTreeSet::new();
     for rule in chains_on_path.flat_map(|chain| &chain.rules) {
-        let port = named_in(blocking.table, rule, &Field::DestinationPort)
+        let port = values_in_rule(blocking.table, rule, &Field::DestinationPort)
             .pop()
             .or(outgoing.destination_port);
-        match named_in::<IpAddr>(blocking.table, rule, &Field::Destination).pop() {
+        match values_in_rule::<IpAddr>(blocking.table, rule, &Field::Destination).pop() {
             Some(addr) => {
                 trials.insert((addr, port));
             }

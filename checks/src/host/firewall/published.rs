@@ -3,8 +3,8 @@
 use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, address_on_bridge};
 use super::mesh::{balancer_address, is_left_to_engine};
-use super::remedy::turns_away;
-use super::rule_owner::render;
+use super::remedy::drops_or_rejects;
+use super::rule_owner::render_rule;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
@@ -14,7 +14,7 @@ use swarm_facts::firewall::{
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
-use swarm_model::networks::gateway_bridge::working;
+use swarm_model::networks::gateway_bridge::working_gateway_bridge;
 use swarm_model::networks::mesh_ports::mesh_ports;
 
 /// A published port, with its service.
@@ -135,7 +135,7 @@ impl Published<'_> {
             } => Err(format!(
                 "whether port {} is forwarded depends on {depends_on} in {}",
                 self.describe(),
-                render(&location)
+                render_rule(&location)
             )),
             Outcome::Passes | Outcome::Redirected { .. } => Ok(None),
         }
@@ -222,7 +222,8 @@ fn has_dnat_rule(rules: &Ruleset, port: u16) -> bool {
         let of_engine = table.chains.iter().filter(|chain| chain.name == "DOCKER");
         let mut written = of_engine.flat_map(|chain| &chain.rules);
         written.any(|rule| {
-            super::policy::named_in::<u16>(table, rule, &Field::DestinationPort).contains(&port)
+            super::policy::values_in_rule::<u16>(table, rule, &Field::DestinationPort)
+                .contains(&port)
         })
     })
 }
@@ -242,7 +243,7 @@ pub(super) fn filters_by_client(location: &Location<'_>) -> bool {
     let is_blocking = |rule: &Rule| location.rule.is_some_and(|(_, blocking)| blocking == rule);
     let deciding = chains_on_path
         .flat_map(|chain| &chain.rules)
-        .filter(|rule| is_blocking(rule) || !turns_away(location.table, rule));
+        .filter(|rule| is_blocking(rule) || !drops_or_rejects(location.table, rule));
 
     deciding
         .flat_map(|rule| &rule.exprs)
@@ -279,7 +280,7 @@ pub(in crate::host) fn published_ports<'a>(
         });
     let mut ports: BTreeSet<_> = ports.collect();
 
-    let Some((_, subnet)) = working(host)? else {
+    let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(ports);
     };
     let containers = host.containers.listed()?.iter();

@@ -550,7 +550,7 @@ fn required_values<'a>(matches: &'a [Condition], fields: &[Field]) -> Vec<&'a St
 }
 
 /// Whether a rule drops or rejects the packets that it matches.
-pub(crate) fn turns_away(table: &Table, rule: &Rule) -> bool {
+pub(crate) fn drops_or_rejects(table: &Table, rule: &Rule) -> bool {
     let (_, actions) = conditions(table, rule);
     actions
         .iter()

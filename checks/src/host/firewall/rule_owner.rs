@@ -206,7 +206,7 @@ impl RuleOwner {
 }
 
 /// The rule or policy at a location, in the syntax of its tool.
-pub(crate) fn render(location: &Location<'_>) -> String {
+pub(crate) fn render_rule(location: &Location<'_>) -> String {
     let table = location.table;
     let chain = location.chain;
     let uses_iptables_syntax = match RuleOwner::of(location) {
@@ -236,7 +236,7 @@ pub(crate) fn render(location: &Location<'_>) -> String {
 }
 
 /// The command that deletes the rule at a location, or makes its policy accept.
-pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
+pub(crate) fn removal_command(location: &Location<'_>, ruleset: &Ruleset) -> String {
     let table = shell_quote(&location.table.name);
     let chain = shell_quote(&location.chain.name);
     let owner = RuleOwner::of(location);

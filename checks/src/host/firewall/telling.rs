@@ -1,11 +1,11 @@
 //! Selects the firewall rules that `show` prints, out of the hundreds that a node has.
 
 use super::mesh::is_engine_chain;
-use super::rule_owner::render;
+use super::rule_owner::render_rule;
 use swarm_facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
 
 /// Policies and rules for IPv4 that drop, reject or translate, and after them the operator's own rules that accept.
-pub fn telling_rules(rules: &Ruleset) -> Vec<String> {
+pub fn notable_rules(rules: &Ruleset) -> Vec<String> {
     let mut stopping = Vec::new();
     let mut accepting = Vec::new();
     for table in rules
@@ -15,7 +15,7 @@ pub fn telling_rules(rules: &Ruleset) -> Vec<String> {
     {
         for chain in &table.chains {
             let render_rule = |rule| {
-                render(&Location {
+                render_rule(&Location {
                     table,
                     chain,
                     rule,

@@ -4,8 +4,8 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::address_demand::Demand;
-use swarm_model::placement::satisfies;
-use swarm_model::tasks::task_slots::slots;
+use swarm_model::placement::satisfies_constraints;
+use swarm_model::tasks::task_slots::wanted_slots;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject, freshness,
 };
@@ -130,7 +130,7 @@ fn find_rejected_task<'a>(
     nodes: &[Node],
     ctx: &'a CheckContext<'_>,
 ) -> Option<&'a Task> {
-    let rejected: Vec<&Task> = slots(service, ctx)
+    let rejected: Vec<&Task> = wanted_slots(service, ctx)
         .into_iter()
         .flat_map(|slot| slot.refused(ctx))
         .filter(|task| ctx.age_of(task.since) <= freshness::RETRIED)
@@ -170,7 +170,8 @@ fn summarize(service: &Service, task: &Task, node: Option<&Node>, reason: &Reaso
 /// enforcer of old engines then wrongly concludes that the task's generic resources are missing (swarmkit#3082).
 fn is_evicted_by_bug(task: &Task, service: &Service, nodes: &[Node]) -> bool {
     let fits = |node: &Node| {
-        task.node.as_ref() == Some(&node.id) && satisfies(&service.placement.constraints, node)
+        task.node.as_ref() == Some(&node.id)
+            && satisfies_constraints(&service.placement.constraints, node)
     };
     task.error
         .contains("assigned node no longer meets constraints")

@@ -1,11 +1,11 @@
-use crate::host::firewall::rule_owner::{removal, render};
+use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::container::{Container, DnsAnswer, Netns, dns_query};
 use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::{Protocol, Route};
 use swarm_model::links::local_addresses::OUTSIDE;
-use swarm_model::paths::listening::deaf;
+use swarm_model::paths::listening::find_listener_mismatch;
 use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
@@ -64,7 +64,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         host.clients.listed()?;
 
         let name = &container.name;
-        let rule = render(&location);
+        let rule = render_rule(&location);
         let summary = format!(
             "a firewall rule inside {name} on {} blocks {what}: {rule}",
             host.name
@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 what,
                 service = container.service_name,
                 pid = container.pid,
-                shell_removal = removal(&location, firewall)
+                shell_removal = removal_command(&location, firewall)
             ));
     }
     Ok(())
@@ -155,7 +155,7 @@ fn expected_packets(
 /// An incoming packet matters only if a program listens for it.
 fn is_needed(packet: &Packet, port: u16, netns: &Netns) -> bool {
     packet.direction == Direction::Out
-        || deaf(&netns.listeners, &[packet.destination], port).is_none()
+        || find_listener_mismatch(&netns.listeners, &[packet.destination], port).is_none()
 }
 
 /// The address on `network` of the client's container, or else of one of its tasks.

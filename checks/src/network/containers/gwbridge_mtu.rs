@@ -1,7 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::firewall::{Expr, Ruleset};
 use swarm_facts::host::Route;
-use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::networks::gateway_bridge::{GATEWAY, working_gateway_bridge};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
@@ -29,7 +29,7 @@ check! {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((bridge, _)) = working(host)? else {
+    let Some((bridge, _)) = working_gateway_bridge(host)? else {
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;

@@ -1,6 +1,6 @@
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::{Host, Sourced};
-use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::networks::gateway_bridge::{GATEWAY, working_gateway_bridge};
 use swarm_model::remedies::unmanage::unmanage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
 
@@ -80,7 +80,7 @@ impl Pair<'_> {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((bridge, gateway)) = working(host)? else {
+    let Some((bridge, gateway)) = working_gateway_bridge(host)? else {
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;

@@ -4,7 +4,8 @@ use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::{
-    Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
+    Expected, by_service, forgets_failed_nodes, has_record, listed_addresses, seconds_lasted,
+    settled_overlays,
 };
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
@@ -103,7 +104,7 @@ fn report(
         let text = format!(
             "task {}: running for {} s",
             task.id,
-            lasted(task.since, host)
+            seconds_lasted(task.since, host)
         );
         finding.with(Evidence::value(expected.tasks, text));
     }
@@ -185,7 +186,7 @@ fn describe_missing_peer(entry: &Missing<'_>, expected: &Expected<'_>) -> Option
         .peers
         .iter()
         .flatten()
-        .any(|peer| addresses(node).any(|addr| addr == peer.addr));
+        .any(|peer| listed_addresses(node).any(|addr| addr == peer.addr));
     if is_peer {
         return None;
     }

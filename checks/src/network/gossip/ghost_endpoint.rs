@@ -3,7 +3,7 @@ use std::net::IpAddr;
 use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::{Gap, Host, NodeName, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::{
-    Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
+    Expected, PROPAGATION_GRACE, is_live, seconds_lasted, settled_overlays,
 };
 use swarm_model::phrase::joined;
 use swarm_model::{
@@ -134,7 +134,7 @@ fn judge_record(
         if !is_over || expected.ready_node(task.node.as_ref()).is_none() {
             return Verdict::Live;
         }
-        let seconds = lasted(task.since, host);
+        let seconds = seconds_lasted(task.since, host);
         if seconds < PROPAGATION_GRACE.as_secs() {
             return Verdict::TooEarly;
         }

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
-use swarm_model::links::gossip::gossip_members::addresses;
+use swarm_model::links::gossip::gossip_members::addresses_by_member;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, freshness};
 
 check! {
@@ -46,7 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    let addrs = addresses(host, &log.lines);
+    let addrs = addresses_by_member(host, &log.lines);
     for (gossip_name, lines) in failures {
         if lines.len() < MIN_FAILURES || is_over(&lines, now.as_second()) {
             continue;

@@ -7,10 +7,10 @@ use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{GOSSIP_PORT, Node};
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
-use swarm_model::links::gossip::gossip_keys::undecrypted;
-use swarm_model::links::gossip::gossip_members::{event, joined_addr};
-use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::gossip::gossip_keys::undecryptable_sender;
+use swarm_model::links::gossip::gossip_members::{joined_addr, parse_gossip_event};
+use swarm_model::links::open_port::{Direction, allow_port_commands, open_port, run_on_peer};
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Remedy, Severity,
     Subject,
@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         && log
             .lines
             .iter()
-            .any(|line| undecrypted(&line.message).is_some() && is_fresh(line, now))
+            .any(|line| undecryptable_sender(&line.message).is_some() && is_fresh(line, now))
     {
         out.inconclusive(host, gap.clone());
     }
@@ -137,7 +137,7 @@ fn find_current_failures<'a>(
     let probes = host.probes.get();
     let probed = probes
         .as_ref()
-        .map(|probes| by_peer(&probes.value))
+        .map(|probes| probes_by_peer(&probes.value))
         .unwrap_or_default();
     let was_probed = |addr: IpAddr| {
         probed
@@ -253,7 +253,7 @@ fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
         .iter()
         .filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs())
     {
-        if let Some(addr) = undecrypted(&line.message) {
+        if let Some(addr) = undecryptable_sender(&line.message) {
             let age = line.age(now);
             ages.entry(addr)
                 .and_modify(|(_, last)| *last = age)
@@ -321,7 +321,7 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
         ]),
         _ => {
             let check = step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT)
-                .running(allow(port, host));
+                .running(allow_port_commands(port, host));
             remedy!("network/restore-gossip", &to, port).then([run_on_peer(to), check])
         }
     }
@@ -334,7 +334,7 @@ fn collect_failures(
 ) -> BTreeMap<IpAddr, Failure<'_>> {
     let mut failed: BTreeMap<IpAddr, Failure<'_>> = BTreeMap::new();
     for line in since_gossip_start(log) {
-        if let Some(event) = event(&line.message) {
+        if let Some(event) = parse_gossip_event(&line.message) {
             if event.joined {
                 failed.remove(&event.addr);
             } else if let Some(failure) = failed.get_mut(&event.addr) {
@@ -348,7 +348,7 @@ fn collect_failures(
 
         let texts = std::iter::once(&line.message).chain(line.fields.values());
         // Messages from another swarm cannot be decrypted either, but `swarm/foreign-gossip` reports those.
-        let other_keys = undecrypted(&line.message).filter(|addr| is_peer(*addr));
+        let other_keys = undecryptable_sender(&line.message).filter(|addr| is_peer(*addr));
         let found = texts
             .flat_map(|text| failures(text))
             .chain(other_keys.map(|addr| (addr, Kind::OtherKeys)));

@@ -4,7 +4,7 @@ use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, Sourced};
 use swarm_model::links::gossip::service_discovery::{
-    Expected, addresses, forgets_failed_nodes, has_record, settled_overlays,
+    Expected, forgets_failed_nodes, has_record, listed_addresses, settled_overlays,
 };
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
@@ -82,7 +82,8 @@ fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> C
 
         for (id, (node, tasks)) in tasks {
             let (_, visibility) = nodes.entry(id).or_insert((node, Visibility::default()));
-            let is_peer = addresses(node).any(|addr| peers.iter().any(|peer| peer.addr == addr));
+            let is_peer =
+                listed_addresses(node).any(|addr| peers.iter().any(|peer| peer.addr == addr));
             if is_peer || tasks.iter().any(|task| has_record(task, records)) {
                 visibility.known += 1;
             } else {
@@ -108,7 +109,7 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let names = joined(unknown.iter().map(|(network, _)| network.name.as_str()));
-    let addr = addresses(node)
+    let addr = listed_addresses(node)
         .next()
         .map(|addr| format!(" ({addr})"))
         .unwrap_or_default();

@@ -1,9 +1,9 @@
 use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{GapReason, Host, Sourced};
-use swarm_model::links::blocked_port::report;
+use swarm_model::links::blocked_port::report_blocked_port;
 use swarm_model::links::gossip::gossip_datagrams;
-use swarm_model::links::reachability::{by_peer, engine_runs, note_untested};
+use swarm_model::links::reachability::{engine_runs, note_untested, probes_by_peer};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -37,7 +37,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Ok(probes) = &probes {
         report_blocked_tcp(host, ctx, probes, out);
     }
-    gossip_datagrams::report(host, ctx, out);
+    gossip_datagrams::report_blocked_datagrams(host, ctx, out);
 
     // Report what the other sources show first, and only then that a source could not be read.
     probes?;
@@ -55,7 +55,7 @@ fn report_blocked_tcp(
     out: &mut Findings<'_>,
 ) {
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
-    let reaches = by_peer(probes);
+    let reaches = probes_by_peer(probes);
     let waits_for_leader = host
         .info
         .get()
@@ -76,7 +76,7 @@ fn report_blocked_tcp(
         }
     }
 
-    report(
+    report_blocked_port(
         host,
         ctx,
         GOSSIP_PORT,

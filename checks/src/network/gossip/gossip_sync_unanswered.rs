@@ -3,7 +3,7 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{BULK_SYNC, Line, Log, Program};
 use swarm_facts::{Host, NodeName, SignedDuration, Timestamp};
-use swarm_model::links::gossip::gossip_members::addresses;
+use swarm_model::links::gossip::gossip_members::addresses_by_member;
 use swarm_model::links::open_port::{Direction, open_port, run_on_peer};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Step, Subject,
@@ -69,7 +69,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) if gap.why.is_inconclusive() => return Err(gap),
         Err(_) => None,
     };
-    let member_addresses = addresses(host, &log.lines);
+    let member_addresses = addresses_by_member(host, &log.lines);
     for (member, lines) in silent {
         let [first, .., last] = lines.as_slice() else {
             continue;

@@ -4,7 +4,7 @@ use swarm_facts::log::Line;
 use swarm_facts::network::Network;
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
-use swarm_model::members::join_evidence::{message, progress};
+use swarm_model::members::join_evidence::{describe_join_progress, message_with_error};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::gateway_bridge;
 use swarm_model::vitals::Outage;
@@ -152,13 +152,13 @@ fn report_missing_endpoint(
 
     let summary = format!(
         "this node has no endpoint on the ingress network: {}",
-        message(line)
+        message_with_error(line)
     );
     let shown = format!("{}: no endpoint on this node", ingress.name);
     out.report(host, summary, Evidence::absent(networks, shown))
         .infers(Outage::of_mesh(&host.name))
         .with(Evidence::log(log, line))
-        .remedy(remedy_for_error(host, &message(line)));
+        .remedy(remedy_for_error(host, &message_with_error(line)));
     Ok(())
 }
 
@@ -206,12 +206,16 @@ fn report_missing_on_worker(
 
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {
-            let summary = format!("{summary}: {}", message(line));
+            let summary = format!("{summary}: {}", message_with_error(line));
             out.report(host, summary, evidence)
                 .with(Evidence::log(log, line))
         }
         (None, Some((_, words)), Some((_, line))) if is_past_join_grace(line, ctx) => out
-            .report(host, format!("{summary}: {}", progress(&join)), evidence)
+            .report(
+                host,
+                format!("{summary}: {}", describe_join_progress(&join)),
+                evidence,
+            )
             .with(Evidence::log(log, line))
             .with(Evidence::absent(
                 log,
@@ -223,7 +227,7 @@ fn report_missing_on_worker(
         _ => return Ok(()),
     };
 
-    let words = join.error.map(message).unwrap_or_default();
+    let words = join.error.map(message_with_error).unwrap_or_default();
     finding.remedy(remedy_for_error(host, &words));
     Ok(())
 }
@@ -269,7 +273,9 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
         }
         Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
         // The engine creates its ingress network only when it starts or joins.
-        Kind::AddressPool if gateway_bridge::exists(host) => remedy!("shared/restart-engine", host),
+        Kind::AddressPool if gateway_bridge::has_gateway_bridge(host) => {
+            remedy!("shared/restart-engine", host)
+        }
         Kind::AddressPool => match gateway_bridge::create_step(host) {
             Some(create) => remedy!("network/create-gwbridge-and-restart", host)
                 .then([create, Step::restart_engine(host)]),

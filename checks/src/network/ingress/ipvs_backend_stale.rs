@@ -1,4 +1,4 @@
-use super::{at_rest, outages_of};
+use super::{outages_of, steady_balancers};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
@@ -35,7 +35,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let sandboxes = host.sandboxes.get()?;
     let networks = host.networks.get()?;
 
-    for (sandbox, network) in at_rest(sandboxes, networks) {
+    for (sandbox, network) in steady_balancers(sandboxes, networks) {
         let mut differences = sandbox.differences(network);
         if network.ingress {
             let held = services_with_held_ports(host, ctx)?;

@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_facts::balancer::Sandbox;
 use swarm_facts::host::Interface;
 use swarm_facts::network::Network;
-use swarm_model::networks::gateway_bridge::{ensure_set_up, working};
+use swarm_model::networks::gateway_bridge::{ensure_set_up, working_gateway_bridge};
 use swarm_model::networks::nsenter;
 use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, shell_quote};
@@ -88,7 +88,7 @@ fn report_interface_down(
         shell_quote(&interface.name)
     )];
     // The kernel deleted the default route when its interface went down.
-    if let Some((_, gateway)) = working(host)?
+    if let Some((_, gateway)) = working_gateway_bridge(host)?
         && interface
             .addresses
             .iter()
@@ -180,7 +180,7 @@ fn report_missing_default_route(
     if sandbox.has_default_route != Some(false) {
         return Ok(());
     }
-    let Some((_, gateway)) = working(host)? else {
+    let Some((_, gateway)) = working_gateway_bridge(host)? else {
         return Ok(());
     };
     let is_on_gateway_bridge = sandbox

@@ -7,9 +7,9 @@ use swarm_facts::link::Outcome;
 use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Gap, Host, TaskState};
-use swarm_model::links::gossip::service_discovery::lasted;
+use swarm_model::links::gossip::service_discovery::seconds_lasted;
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
-use swarm_model::paths::listening::{ListenerMismatch, deaf};
+use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::startup::start_time;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
@@ -126,7 +126,7 @@ fn report_refusal(
     let Some((task, node)) = find_started_task(addr, host, ctx)? else {
         return Ok(false);
     };
-    let age = lasted(task.since, host);
+    let age = seconds_lasted(task.since, host);
 
     let subject = Subject::Service(service.to_owned());
     let Some(examined) = ctx
@@ -156,7 +156,7 @@ fn report_refusal(
         return Ok(false);
     };
     let netns = container.netns.get()?;
-    match deaf(&netns.listeners, &[addr], target) {
+    match find_listener_mismatch(&netns.listeners, &[addr], target) {
         None => {}
         Some(ListenerMismatch::Silent) => {
             let summary = format!(
@@ -216,6 +216,6 @@ fn find_started_task<'a>(
         .iter()
         .find(|listed| listed.id == task.service)
         .map_or("", |listed| &listed.image);
-    let has_started = lasted(task.since, host) >= start_time(image).as_secs();
+    let has_started = seconds_lasted(task.since, host) >= start_time(image).as_secs();
     Ok((task.desired == TaskState::Running && has_started).then_some((task, node)))
 }

@@ -13,7 +13,7 @@ pub(super) mod vip_unreachable;
 
 use swarm_facts::Host;
 use swarm_facts::network::Network;
-use swarm_model::networks::balancers::{at_rest, is_unused};
+use swarm_model::networks::balancers::{is_unused, steady_balancers};
 use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, Flow};

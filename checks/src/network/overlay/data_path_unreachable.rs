@@ -2,9 +2,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_model::links::overlay_echo::{
-    NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry,
+    NodeEchoes, data_path_addr, echoes_by_node, is_on_underlay, is_up, nodes_without_fdb_entry,
 };
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -33,7 +33,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
     let unreached: Vec<&NodeEchoes<'_>> = nodes
         .iter()
         .filter(|node| node.is_silent() && !node.answers_on_underlay())
@@ -42,7 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let reaches = by_peer(host.probes.get()?);
+    let reaches = probes_by_peer(host.probes.get()?);
     // A host that is down is another finding.
     if !reaches.iter().all(is_up) {
         return Ok(());
@@ -61,7 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
         // Each unknown address in the forwarding table should belong to a node that has no entry under its advertised address.
         // If there are more addresses than such nodes, the entry is left over from a node that is gone.
-        let nodes_without_entry = without_entry(
+        let nodes_without_entry = nodes_without_fdb_entry(
             host.networks.get()?,
             echo.overlay,
             echo.plane,

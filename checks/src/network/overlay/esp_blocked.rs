@@ -2,12 +2,13 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::overlay::EchoPath;
 use swarm_facts::{Host, NodeName};
-use swarm_model::links::extent::{ends, grouped};
+use swarm_model::links::extent::{group_paths, subject_and_peers};
 use swarm_model::links::open_port::{self, open_on_the_way, run_on_peer};
 use swarm_model::links::overlay_echo::{
-    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
+    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, echoes_by_node, is_up,
+    probed_overlays,
 };
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
 };
@@ -54,7 +55,7 @@ enum Cause {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
     // A node that answers over an overlay without encryption shows that the path is open for UDP.
     let comparable: Vec<&NodeEchoes<'_>> = nodes
         .iter()
@@ -70,12 +71,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .as_ref()
         .ok()
         .and_then(|log| Some(Evidence::log(log, find_key_error(log)?)));
-    let reaches = by_peer(probes);
+    let reaches = probes_by_peer(probes);
     let cut_off = find_cut_off_nodes(host, &comparable, &reaches, ctx, out);
 
     let affects_all =
         cut_off.len() == comparable.len() && (cut_off.len() > 1 || key_error.is_some());
-    for ((node, reach), group) in grouped(&cut_off, affects_all) {
+    for ((node, reach), group) in group_paths(&cut_off, affects_all) {
         let Some(first) = node.over(ENCRYPTED).next() else {
             continue;
         };
@@ -90,7 +91,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
 
         let to = ctx.name_of_peer(reach.peer);
-        let (subject, peers) = ends(host, &to, affects_all);
+        let (subject, peers) = subject_and_peers(host, &to, affects_all);
         let here = &host.name;
         let network = &first.overlay.name;
         let summary = format!(
@@ -195,8 +196,9 @@ fn allow_esp(host: &Host, to: Option<&NodeName>, cause: Cause) -> Remedy {
         protocol: swarm_facts::host::Protocol::Esp,
         port: 0,
     };
-    let allow =
-        |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
+    let allow = |node: &NodeName| {
+        step!("network/allow-esp", node).running(open_port::allow_port_commands(esp, host))
+    };
     // Packets are captured before the incoming rules. If none arrives, this node's firewall is not the cause.
     let allow_here = (path != Some(EchoPath::Lost)).then(|| allow(here));
     match (to, allow_here) {

@@ -9,9 +9,10 @@ use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::overlay::{DataPlane, Overlay};
 use swarm_facts::{Gap, Host, NodeName, SignedDuration, Sourced};
 use swarm_model::links::overlay_echo::{
-    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
+    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, nodes_without_fdb_entry,
+    probed_overlays,
 };
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::phrase::joined;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target, freshness,
@@ -85,7 +86,7 @@ fn check_overlay(
 
     let entry_addresses: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
     // Gossip lists these nodes on the network, but they have no entry.
-    let lacking = without_entry(networks, overlay, plane, |addr| {
+    let lacking = nodes_without_fdb_entry(networks, overlay, plane, |addr| {
         node_addresses.contains(&addr)
     });
     // If every node has an entry, an unknown address is only a second address of some node.
@@ -449,7 +450,7 @@ fn select_settled_nodes(
     out: &mut Findings<'_>,
 ) -> Result<Vec<IpAddr>, Gap> {
     let probes = host.probes.get()?;
-    let up: BTreeSet<IpAddr> = by_peer(probes)
+    let up: BTreeSet<IpAddr> = probes_by_peer(probes)
         .iter()
         .filter(|reach| is_up(reach))
         .map(|reach| reach.peer.addr)

@@ -1,4 +1,4 @@
-use crate::host::firewall::rule_owner::{removal, render};
+use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use swarm_facts::Host;
 use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::Protocol;
@@ -190,8 +190,8 @@ fn find_dropping_rule<'a>(
         part: "the firewall",
         state: "drops all packets".to_owned(),
         effect: "local tasks are cut off",
-        shown: format!("{}: {}", overlay.namespace, render(&location)),
-        commands: vec![removal(&location, &overlay.firewall)],
+        shown: format!("{}: {}", overlay.namespace, render_rule(&location)),
+        commands: vec![removal_command(&location, &overlay.firewall)],
     })
 }
 

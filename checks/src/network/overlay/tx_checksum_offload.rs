@@ -1,6 +1,8 @@
 use swarm_facts::Host;
 use swarm_facts::host::Interface;
-use swarm_model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
+use swarm_model::links::overlay_echo::{
+    NodeEchoes, OverlayEcho, echoes_by_node, underlay_interface,
+};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
@@ -36,7 +38,7 @@ const FEATURE: &str = "tx-checksum-ip-generic";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
     let tcp_probes = nodes.iter().flat_map(echoes_with_tcp_probe).count();
     if !nodes.is_empty() && tcp_probes == 0 {
         return Err(overlays.not_asked(
@@ -69,7 +71,7 @@ fn report(
     evidence: Vec<Evidence>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let interface = underlay(host)?;
+    let interface = underlay_interface(host)?;
     let interfaces = host.interfaces.get()?;
     let device = interface.map_or("the interface", |interface| interface.name.as_str());
     let driver = interface

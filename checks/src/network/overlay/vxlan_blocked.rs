@@ -3,10 +3,10 @@ use swarm_facts::swarm::DATA_PATH_PORT;
 use swarm_facts::{Gap, Host, NodeName};
 use swarm_model::links::open_port::{Direction, open_on_the_way, open_port};
 use swarm_model::links::overlay_echo::{
-    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr,
-    is_on_underlay, is_up, probed_overlays, underlay,
+    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, data_path_addr, echoes_by_node,
+    is_on_underlay, is_up, probed_overlays, underlay_interface,
 };
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Remedy, Step,
@@ -59,13 +59,13 @@ struct SilentNode<'a> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
     if !nodes.iter().any(NodeEchoes::is_silent) {
         return Ok(());
     }
 
     let probes = host.probes.get()?;
-    let reaches = by_peer(probes);
+    let reaches = probes_by_peer(probes);
     let live_nodes = find_live_nodes(host, &nodes, &reaches)?;
     let silent = find_silent_nodes(host, &live_nodes, &reaches, ctx, out);
     let Some(first) = silent.iter().find(|node| !node.echoes.is_empty()) else {
@@ -371,7 +371,7 @@ fn open_port_in_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
 }
 
 fn is_vmware(host: &Host) -> bool {
-    underlay(host)
+    underlay_interface(host)
         .ok()
         .flatten()
         .is_some_and(|interface| interface.driver == "vmxnet3")

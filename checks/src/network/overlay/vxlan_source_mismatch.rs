@@ -4,7 +4,7 @@ use swarm_facts::overlay::{Echo, Overlay};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
 use swarm_model::links::overlay_echo::{
-    NodeEchoes, accepted_source, by_node, data_path_addr, probed_overlays,
+    NodeEchoes, accepted_source, data_path_addr, echoes_by_node, probed_overlays,
 };
 use swarm_model::remedies::rejoin::{rejoin, was_manager};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
@@ -39,7 +39,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let peers = by_node(overlays);
+    let peers = echoes_by_node(overlays);
     if !peers.iter().any(NodeEchoes::is_silent) {
         return Ok(());
     }

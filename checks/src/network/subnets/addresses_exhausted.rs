@@ -1,7 +1,7 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, SignedDuration, TaskState};
-use swarm_model::networks::address_demand::{Demand, uses};
+use swarm_model::networks::address_demand::{Demand, uses_network};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::larger_subnet::larger_subnet;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
@@ -62,7 +62,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             other.free() < demand.free()
                 && incomplete
                     .iter()
-                    .any(|service| uses(service, other.network))
+                    .any(|service| uses_network(service, other.network))
         });
         let candidates = || {
             tasks

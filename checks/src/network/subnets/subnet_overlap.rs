@@ -3,7 +3,7 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::host::{Address, Interface, Route};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, Sourced};
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
 use swarm_model::{
@@ -276,7 +276,7 @@ fn report(
 
 /// Whether all nodes in the subnet of a bridge answer. Of two equal routes the kernel takes the older one, which may change at a boot.
 fn is_bypassed(bridge: &Network, host: &Host) -> bool {
-    let mut peers = by_peer(host.probes.items());
+    let mut peers = probes_by_peer(host.probes.items());
     peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());
     !peers.is_empty()
         && peers.iter().all(|reach| {

@@ -4,8 +4,8 @@ use swarm_facts::overlay::EchoPath;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::open_port::run_on_peer;
-use swarm_model::links::overlay_echo::{NodeEchoes, by_node};
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::overlay_echo::{NodeEchoes, echoes_by_node};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
@@ -39,10 +39,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let capture = host.gossip_capture.get();
     let nodes = overlays
         .as_ref()
-        .map(|overlays| by_node(overlays))
+        .map(|overlays| echoes_by_node(overlays))
         .unwrap_or_default();
 
-    for reach in by_peer(probes) {
+    for reach in probes_by_peer(probes) {
         let addr = reach.peer.addr;
         let traffic = match capture {
             Ok(capture) => find_one_way_gossip(capture, addr),

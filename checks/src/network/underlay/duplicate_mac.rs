@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::host::Neighbour;
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -31,7 +31,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let neighbours = host.neighbours.get()?;
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
-    let reaches = by_peer(probes);
+    let reaches = probes_by_peer(probes);
 
     let mut entries_by_mac: BTreeMap<(&str, &str), Vec<&Neighbour>> = BTreeMap::new();
     for entry in neighbours.iter().filter(|entry| !entry.mac.is_empty()) {

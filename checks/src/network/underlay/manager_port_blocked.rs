@@ -3,9 +3,9 @@ use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::link::{Outcome, Peer};
 use swarm_facts::swarm::{LocalState, Node};
-use swarm_model::links::blocked_port::{is_assumed_manager, report};
-use swarm_model::links::reachability::{Reach, by_peer, note_untested};
-use swarm_model::members::node_entries::replacement;
+use swarm_model::links::blocked_port::{is_assumed_manager, report_blocked_port};
+use swarm_model::links::reachability::{Reach, note_untested, probes_by_peer};
+use swarm_model::members::node_entries::replacing_entry;
 use swarm_model::remedies::rejoin::was_manager;
 use swarm_model::remedies::retry_join::join_again;
 use swarm_model::{CheckContext, CheckResult, Findings, Remedy, Target};
@@ -35,7 +35,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     note_untested(host, probes, |peer| peer.manager_port, out);
-    let reaches = by_peer(probes);
+    let reaches = probes_by_peer(probes);
     let is_manager =
         |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
@@ -58,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .map(|(reach, _)| *reach)
             .find(|reach| is_assumed_manager(reach, ctx));
         let assumed_manager = assumed_manager.map(|reach| reach.peer.addr);
-        report(
+        report_blocked_port(
             host,
             ctx,
             port,
@@ -133,7 +133,7 @@ fn is_stale_entry(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
     !entries.is_empty()
         && entries
             .iter()
-            .all(|node| replacement(node, nodes).is_some())
+            .all(|node| replacing_entry(node, nodes).is_some())
 }
 
 fn raft_ip(node: &Node) -> Option<IpAddr> {

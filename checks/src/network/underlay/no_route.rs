@@ -4,7 +4,7 @@ use swarm_facts::errno::{EINVAL, ENETUNREACH};
 use swarm_facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
 use swarm_facts::link::Outcome;
 use swarm_facts::{Host, NodeName};
-use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
@@ -97,7 +97,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let sysctls = host.sysctls.get();
 
     let mut peers_by_reason: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
-    for reach in by_peer(probes) {
+    for reach in probes_by_peer(probes) {
         // Policy rules are checked even if the host answers, because a rule for one source address leaves other packets alone.
         let mut reason = address_rules
             .iter()

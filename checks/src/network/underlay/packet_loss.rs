@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_model::links::bursts::{Affected, report};
+use swarm_model::links::bursts::{Affected, report_affected_paths};
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, paths};
 
 check! {
@@ -58,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    report(
+    report_affected_paths(
         host,
         ctx,
         paths.len(),

@@ -2,10 +2,10 @@ use swarm_facts::Host;
 use swarm_facts::host::Interface;
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{Limit, Overlay};
-use swarm_model::links::extent::{ends, grouped};
+use swarm_model::links::extent::{group_paths, subject_and_peers};
 use swarm_model::links::open_port::run_on_peer;
 use swarm_model::links::overlay_echo::{
-    NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay,
+    NodeEchoes, OverlayEcho, echoes_by_node, probed_overlays, underlay_interface,
 };
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
@@ -43,7 +43,7 @@ const OVERHEAD: u32 = 50;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let nodes = by_node(overlays);
+    let nodes = echoes_by_node(overlays);
 
     // Encrypted overlays come last: ESP adds more overhead.
     let mut limited = Vec::new();
@@ -59,13 +59,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let underlay = underlay(host)?;
+    let underlay = underlay_interface(host)?;
     let interfaces = host.interfaces.get()?;
     let affects_all = limited.len() == nodes.len()
         && (limited.len() > 1 || limited.iter().all(|(_, _, limit)| limit.reported));
 
-    for (&(node, echo, limit), group) in grouped(&limited, affects_all) {
-        let (subject, peers) = ends(host, &ctx.name_of(node), affects_all);
+    for (&(node, echo, limit), group) in group_paths(&limited, affects_all) {
+        let (subject, peers) = subject_and_peers(host, &ctx.name_of(node), affects_all);
         let network = &echo.overlay.name;
         let mtu = echo.plane.mtu;
         let passes = match limit.passes {

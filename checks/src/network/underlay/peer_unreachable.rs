@@ -6,7 +6,9 @@ use swarm_facts::link::Outcome;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{GapReason, Host, NodeName};
-use swarm_model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
+use swarm_model::links::reachability::{
+    Reach, engine_runs, is_in_gossip, note_untested, probes_by_peer,
+};
 use swarm_model::members::managers::Managers;
 use swarm_model::remedies::rejoin::join_command;
 use swarm_model::{
@@ -50,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let knows_no_manager =
         is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
 
-    for reach in by_peer(probes) {
+    for reach in probes_by_peer(probes) {
         // A peer that is not in the node list was removed or has moved, and only gossip still remembers it.
         if nodes.is_ok() && reach.peer.node_id.is_none() {
             continue;

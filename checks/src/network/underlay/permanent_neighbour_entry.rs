@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::host::NeighbourState;
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -29,7 +29,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
 
-    for reach in by_peer(probes).iter().filter(|reach| !reach.host_answers()) {
+    for reach in probes_by_peer(probes)
+        .iter()
+        .filter(|reach| !reach.host_answers())
+    {
         let of_peer = neighbours
             .iter()
             .filter(|entry| entry.addr == reach.peer.addr);

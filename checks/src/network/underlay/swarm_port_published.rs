@@ -52,8 +52,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     } in conflicts
     {
         let port = spec.published;
-        let commands =
-            port_option::replace(&service, &spec, None, &port_option::ports_of(&service, ctx));
+        let commands = port_option::replace_port_commands(
+            &service,
+            &spec,
+            None,
+            &port_option::ports_of(&service, ctx),
+        );
         let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
         let use_of = if port == GOSSIP_PORT {
             "gossip"

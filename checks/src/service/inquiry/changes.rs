@@ -5,9 +5,9 @@ use swarm_facts::SignedDuration;
 use swarm_facts::connection::EditedFile;
 use swarm_facts::service::Service;
 use swarm_model::paths::ClientService;
-use swarm_model::phrase::minute;
+use swarm_model::phrase::format_minute;
 use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
-use swarm_model::tasks::last_update::{SuspectUpdate, edits, main_edits};
+use swarm_model::tasks::last_update::{SuspectUpdate, describe_edits, main_edits};
 use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Depth, Finding};
 
@@ -68,7 +68,7 @@ pub(super) fn describe_server_update(
     }
 
     let port = connection.port?.to_string();
-    let edit = edits(server, ctx)
+    let edit = describe_edits(server, ctx)
         .into_iter()
         .find(|edit| contains_number(edit, &port))?;
     Some(format!("; the last update of {} {edit}", server.name))
@@ -98,7 +98,7 @@ pub(super) fn edited_file(
         && client_service
             .service
             .is_none_or(|service| service.updated < Some(*at));
-    is_latest_change.then(|| format!("{source} on {node} was edited at {}", minute(*at)))
+    is_latest_change.then(|| format!("{source} on {node} was edited at {}", format_minute(*at)))
 }
 
 /// Describes a recent boot of the workload's node, if it came after the last deployment.
@@ -112,5 +112,5 @@ pub(super) fn recent_boot(
 
     let is_latest_change =
         ctx.age_of(Some(booted)) <= MAX_AGE && client_service.service?.updated < Some(booted);
-    is_latest_change.then(|| format!("{node} booted at {}", minute(booted)))
+    is_latest_change.then(|| format!("{node} booted at {}", format_minute(booted)))
 }

@@ -5,7 +5,7 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::paths::ClientService;
 use swarm_model::remedies::roll_back::{roll_back_or, rollback_in};
-use swarm_model::tasks::exit_output::{exited, is_error, is_killed};
+use swarm_model::tasks::exit_output::{find_exited_container, is_error, is_killed};
 use swarm_model::tasks::task_slots::{never_started, nodes_of};
 use swarm_model::vitals::Health;
 use swarm_model::{CheckContext, Depth, Effect, Finding, Remedy};
@@ -117,7 +117,9 @@ fn errors_of_ended_task<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a s
     if never_started(task) || is_killed(task) {
         return vec![&task.error];
     }
-    let Some((_, container)) = exited(ctx, |container| container.service == task.service) else {
+    let Some((_, container)) =
+        find_exited_container(ctx, |container| container.service == task.service)
+    else {
         return Vec::new();
     };
 

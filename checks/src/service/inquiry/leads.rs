@@ -1,7 +1,7 @@
 //! Where to look next when no cause is known.
 
 use super::{changes, overrides, peers};
-use crate::service::serving::{describe_gauge, known_cause, remedy_for, servers, without_time};
+use crate::service::serving::{describe_gauge, known_cause, remedy_for, servers_of, without_time};
 use swarm_model::CheckContext;
 use swarm_model::paths::ClientService;
 use swarm_model::tasks::exit_output::is_error;
@@ -10,11 +10,11 @@ use swarm_model::tasks::usage::usage_of;
 const MAX_LEADS: usize = 3;
 
 /// Lists what is unusual about a workload and its servers, the best lead first. Leaves out anything that `headline` already says.
-pub fn leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
+pub fn find_leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
     let Some(workload) = find_workload(name, ctx) else {
         return Vec::new();
     };
-    let its_servers: Vec<_> = servers(&workload, ctx)
+    let its_servers: Vec<_> = servers_of(&workload, ctx)
         .into_iter()
         .filter_map(|server| find_workload(server.name, ctx))
         .collect();

@@ -9,7 +9,7 @@ mod leads;
 mod overrides;
 mod peers;
 
-pub use leads::leads;
+pub use leads::find_leads;
 pub(super) use overrides::is_due_to_override;
 
 use super::serving::find_quoted_setting;
@@ -48,7 +48,7 @@ pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
     }
 
     if finding.depth == Depth::Symptom {
-        finding.leads = leads(&name, &finding.summary, ctx);
+        finding.leads = find_leads(&name, &finding.summary, ctx);
         finding.working = list_working_parts(&name, vitals);
     } else {
         finding.leads = peers::node_differences(&name, ctx).into_iter().collect();

@@ -1,13 +1,13 @@
 //! How a failing replica or client differs from one that works.
 
 use super::failure::ended_tasks;
-use crate::service::serving::servers;
+use crate::service::serving::servers_of;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::paths::{ClientService, Server};
-use swarm_model::requests::sent;
+use swarm_model::requests::sent_requests;
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, freshness};
 
@@ -61,7 +61,7 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
 
 /// The nodes on which a task has failed a request, logs errors, or has recently ended.
 fn failing_nodes<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<NodeName> {
-    let exchanges = sent(ctx)
+    let exchanges = sent_requests(ctx)
         .into_iter()
         .flat_map(|sent| &sent.request.backends)
         .flat_map(|backend| &backend.tasks);
@@ -213,7 +213,11 @@ fn is_working_client(service: &Service, server: &str, ctx: &CheckContext<'_>) ->
     let is_quiet = client
         .log_source
         .is_some_and(|(log, _)| log.present_errors().next().is_none());
-    is_quiet && !client.exits && servers(&client, ctx).iter().any(|used| used.name == server)
+    is_quiet
+        && !client.exits
+        && servers_of(&client, ctx)
+            .iter()
+            .any(|used| used.name == server)
 }
 
 fn variables_with_prefix(service: &Service, prefix: &str) -> BTreeMap<String, String> {

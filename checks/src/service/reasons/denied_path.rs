@@ -3,7 +3,7 @@
 use super::Reason;
 use std::path::Path;
 use swarm_facts::service::{ConfigFile, Service};
-use swarm_model::service_edit::mounted;
+use swarm_model::service_edit::config_add_value;
 use swarm_model::{Claim, Target, shell_quote};
 
 /// Folders that the engine fills, and not the image.
@@ -36,7 +36,7 @@ pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Re
     let shell_options = format!(
         "--config-rm {} --config-add {}",
         shell_quote(name),
-        mounted(name, &opened)
+        config_add_value(name, &opened)
     );
     Some(Reason {
         clause: format!("the config {name} has the mode 0{mode:o} and belongs to the user {uid}"),

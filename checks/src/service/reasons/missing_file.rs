@@ -3,10 +3,10 @@
 use super::Reason;
 use std::path::Path;
 use swarm_catalogue::claim::{Claim, Writer};
-use swarm_catalogue::quote::field;
+use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{Mount, Service};
 use swarm_model::remedy::shell_quote;
-use swarm_model::service_edit::rights;
+use swarm_model::service_edit::owner_and_mode_fields;
 use swarm_model::{Step, Target};
 
 /// A single file that the swarm puts into the containers.
@@ -121,7 +121,7 @@ fn align_paths(
         };
         options.push(format!(
             "{option} {}",
-            shell_quote(&format!("{fields},{}", field("target", &target)))
+            shell_quote(&format!("{fields},{}", csv_field("target", &target)))
         ));
     }
     Step::update_by_hand(
@@ -169,7 +169,7 @@ fn provided_files(service: &Service) -> Vec<ProvidedFile> {
     }
     for config in &service.configs {
         let mut file = ProvidedFile::from_swarm("config", &config.name, config.path.clone());
-        file.fields += &rights(config);
+        file.fields += &owner_and_mode_fields(config);
         files.push(file);
     }
     for mount in &service.mounts {
@@ -194,7 +194,7 @@ impl ProvidedFile {
         Self {
             path: mount.target.clone(),
             option: "--mount-add".to_owned(),
-            fields: format!("type=bind,{}{}", field("source", &mount.source), access),
+            fields: format!("type=bind,{}{}", csv_field("source", &mount.source), access),
         }
     }
 }

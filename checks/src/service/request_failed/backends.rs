@@ -9,10 +9,10 @@ use swarm_facts::connection::request::{Backend, Exchange, Reply};
 use swarm_facts::loss::Namespace;
 use swarm_facts::service::Task;
 use swarm_model::Condition::{Delivery, Request, Response};
-use swarm_model::paths::listening::{ListenerMismatch, deaf};
+use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::{ClientService, Server, Trace};
 use swarm_model::remedies::roll_back::roll_back;
-use swarm_model::requests::{FailedBackend, describe};
+use swarm_model::requests::{FailedBackend, describe_exchange};
 use swarm_model::{Condition, Finding, Findings, Role, Severity, Subject, Target};
 
 /// Whether a workload may only be passing on the failure of one of its servers.
@@ -28,7 +28,7 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     let summary = format!(
         "{} {}",
         case.request_to(&case.visit.server()),
-        describe(front)
+        describe_exchange(front)
     );
     let Some(proxy) = case.proxy() else {
         let finding = case.report(
@@ -125,12 +125,12 @@ fn report_backend<'a>(
         let summary = format!(
             "{} {} on its route to {name}",
             case.request_to(proxy.name),
-            describe(&request.front)
+            describe_exchange(&request.front)
         );
         return report_application(case, name, summary, out);
     };
 
-    let summary = format!("{} {}", case.request_to(name), describe(answer));
+    let summary = format!("{} {}", case.request_to(name), describe_exchange(answer));
     if let Some(limit) = blocking_limit(case, name, answer) {
         let finding = case.report(Subject::workload(name), summary, &[], out);
         finding.role = Role {
@@ -276,7 +276,7 @@ pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     let summary = format!(
         "{} is slow: it {}",
         case.request_to(first.name),
-        describe(&case.visit.sent.request.front)
+        describe_exchange(&case.visit.sent.request.front)
     );
     let finding = case
         .report(Subject::workload(last.name), summary, &[Request], out)
@@ -367,7 +367,7 @@ fn report_at<'f>(
     let client_service = case.client_service(name);
     let mut involved = Vec::new();
     if let Some(workload) = client_service {
-        involved = serving::servers(workload, ctx);
+        involved = serving::servers_of(workload, ctx);
         involved.extend(
             workload
                 .service
@@ -451,8 +451,9 @@ fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<
     let inside = case
         .client_service(name)
         .and_then(|client_service| client_service.container);
-    let mismatch =
-        inside.and_then(|(task, _)| deaf(&task.listeners, &[answer.addr.ip()], answer.addr.port()));
+    let mismatch = inside.and_then(|(task, _)| {
+        find_listener_mismatch(&task.listeners, &[answer.addr.ip()], answer.addr.port())
+    });
     match (answer.reply, mismatch) {
         (Reply::Refused, Some(ListenerMismatch::Silent) | None) => {
             serving::blocking_limit(name, case.ctx)

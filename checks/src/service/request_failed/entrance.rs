@@ -9,7 +9,7 @@ use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Namespace, Obstacle};
 use swarm_model::Condition::{Entrance, Mesh, Request};
 use swarm_model::paths::ClientService;
-use swarm_model::requests::describe;
+use swarm_model::requests::describe_exchange;
 use swarm_model::{Condition, Findings, Flow, Severity, Target, port_option};
 
 /// A rule or route of a node that is in the way of clients.
@@ -28,7 +28,11 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
         _ => &[Request],
     };
 
-    let summary = format!("{} {}", case.request_to(&visit.server()), describe(front));
+    let summary = format!(
+        "{} {}",
+        case.request_to(&visit.server()),
+        describe_exchange(front)
+    );
     let finding = case.report(visit.subject(), summary, shows, out);
     finding
         .on_nodes([visit.node.clone()])
@@ -192,10 +196,10 @@ fn explain_unpublished_port(case: &Case<'_, '_>, port: u16) -> Hypothesis {
             .find(|published| published.target == port && published.protocol == Some(Protocol::Tcp))
     {
         // In host mode the engine binds only one published port for each target, so the other one has to go.
-        let commands = port_option::replace(
+        let commands = port_option::replace_port_commands(
             proxy.name,
             old,
-            Some(port_option::added_at(old, port)),
+            Some(port_option::publish_add_value_at(old, port)),
             &service.ports,
         );
         lead.remedy = remedy!(

@@ -3,7 +3,7 @@
 use super::{Case, entrance};
 use std::net::IpAddr;
 use swarm_facts::connection::request::Exchange;
-use swarm_model::requests::{PublicOutcome, describe};
+use swarm_model::requests::{PublicOutcome, describe_exchange};
 use swarm_model::{Condition, Confidence, Findings, Remedy, Severity, Target};
 
 pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
@@ -62,7 +62,7 @@ fn explain_outcome(
         PublicOutcome::Fails if is_ipv6_of_node && entrance::is_in_mesh(case) => Some((
             format!(
                 "{place} the request {}, because the routing mesh forwards only IPv4",
-                describe(exchange)
+                describe_exchange(exchange)
             ),
             remedy!("network/connect-over-ipv4", &visit.node),
         )),
@@ -73,7 +73,7 @@ fn explain_outcome(
         PublicOutcome::Fails | PublicOutcome::NotFromInside => Some((
             format!(
                 "{place} the request {}, although {server} answers at {entrance}",
-                describe(exchange)
+                describe_exchange(exchange)
             ),
             point_at_swarm,
         )),

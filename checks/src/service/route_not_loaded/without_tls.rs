@@ -3,7 +3,7 @@
 use super::{Absence, assess_absence, describe_declaration, report};
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{FileLine, Proxy};
-use swarm_model::paths::{ClientService, edit, place_of};
+use swarm_model::paths::{ClientService, edit_address_steps, place_of};
 use swarm_model::service_change::update_command;
 use swarm_model::{CheckContext, Findings, Subject, Target, shell_quote};
 
@@ -30,7 +30,7 @@ pub(super) fn report_all<'a>(
             proxy.name
         );
         let remedy = remedy!("paths/add-listen-ssl", proxy.node(), name = proxy.name)
-            .then(edit(proxy, &listen, "443 ssl", ctx));
+            .then(edit_address_steps(proxy, &listen, "443 ssl", ctx));
         out.report(
             Subject::workload(proxy.name),
             summary,

@@ -12,7 +12,10 @@ const MAX_CHAIN_LENGTH: usize = 5;
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The other services that a workload connects to, each once.
-pub fn servers<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
+pub fn servers_of<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
     for server in client_service
         .dependencies
@@ -38,7 +41,7 @@ pub fn follow_failure<'a, 'c>(
     let mut chain = vec![first];
     let mut last = first;
     while chain.len() < MAX_CHAIN_LENGTH {
-        let candidates = servers(last, ctx).into_iter().filter_map(|server| {
+        let candidates = servers_of(last, ctx).into_iter().filter_map(|server| {
             client_services
                 .iter()
                 .find(|client_service| client_service.name == server.name)
@@ -58,7 +61,7 @@ pub fn follow_failure<'a, 'c>(
 }
 
 fn connects_to<'a>(client: &ClientService<'a>, name: &str, ctx: &CheckContext<'a>) -> bool {
-    servers(client, ctx)
+    servers_of(client, ctx)
         .iter()
         .any(|server| server.name == name)
 }

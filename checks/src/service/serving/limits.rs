@@ -1,9 +1,9 @@
 //! A limit that a task has reached, and how to raise it.
 
 use super::{Hypothesis, Symptom};
-use swarm_catalogue::quote::field;
+use swarm_catalogue::quote::csv_field;
 use swarm_facts::usage::{Gauge, Resource, Usage};
-use swarm_model::phrase::bytes;
+use swarm_model::phrase::format_bytes;
 use swarm_model::tasks::usage::{blocking_gauge, usage_of};
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
 
@@ -101,12 +101,15 @@ pub(in crate::service) fn describe_reached_limit(gauge: &Gauge) -> String {
         Resource::Cpu => format!("is throttled at its CPU limit of {}", limit as f64 / 1000.0),
         Resource::Memory => format!(
             "has had processes killed at its memory limit of {}",
-            bytes(limit)
+            format_bytes(limit)
         ),
         Resource::Processes => format!("has reached its limit of {limit} processes and threads"),
         Resource::Files => format!("has reached its limit of {limit} open files"),
         Resource::Space(path) => {
-            format!("runs out of space in {path}, which holds {}", bytes(limit))
+            format!(
+                "runs out of space in {path}, which holds {}",
+                format_bytes(limit)
+            )
         }
     }
 }
@@ -123,10 +126,18 @@ pub fn describe_gauge(gauge: &Gauge) -> String {
                 limit as f64 / 1000.0
             )
         }
-        Resource::Memory => format!("memory {} of {}, {hits} killed", bytes(used), bytes(limit)),
+        Resource::Memory => format!(
+            "memory {} of {}, {hits} killed",
+            format_bytes(used),
+            format_bytes(limit)
+        ),
         Resource::Processes => format!("{used} of {limit} processes and threads, {hits} refused"),
         Resource::Files => format!("{used} of {limit} open files"),
-        Resource::Space(path) => format!("{} of {} in {path}", bytes(used), bytes(limit)),
+        Resource::Space(path) => format!(
+            "{} of {} in {path}",
+            format_bytes(used),
+            format_bytes(limit)
+        ),
     }
 }
 
@@ -155,7 +166,7 @@ pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
         Resource::Space(path) => {
             let mount = format!(
                 "type=tmpfs,{},tmpfs-size={}",
-                field("target", path),
+                csv_field("target", path),
                 doubled(256 << 20)
             );
             (

@@ -1,7 +1,7 @@
 //! Explains where a traced probe was lost, and which rule, route or ARP entry stopped it.
 
 use super::{Hypothesis, blocking_limit, find_overload};
-use crate::host::firewall::rule_owner::{removal, render};
+use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use std::net::SocketAddr;
 use swarm_facts::Host;
 use swarm_facts::container::Container;
@@ -150,11 +150,14 @@ fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Optio
 
 /// The probe's path, as evidence.
 pub fn path_evidence(host: &Host, loss: &Loss) -> Option<Evidence> {
-    Some(Evidence::value(host.losses.get().ok()?, way(host, loss)?))
+    Some(Evidence::value(
+        host.losses.get().ok()?,
+        describe_probe_path(host, loss)?,
+    ))
 }
 
 /// Describes the namespaces and interfaces that the probe passed.
-pub fn way(host: &Host, loss: &Loss) -> Option<String> {
+pub fn describe_probe_path(host: &Host, loss: &Loss) -> Option<String> {
     if loss.obstacle == Some(Obstacle::IgnoresArp) {
         let addr = loss.target.ip();
         let origin = describe_namespace(&loss.origin, host);
@@ -334,8 +337,8 @@ fn find_blocking_rule_in_task(rules: &Ruleset, loss: &Loss) -> Option<Removable>
             } => None,
             Outcome::Blocked { location, .. } | Outcome::Redirected { location, .. } => {
                 Some(Removable {
-                    obstacle: render(&location),
-                    command: removal(&location, rules),
+                    obstacle: render_rule(&location),
+                    command: removal_command(&location, rules),
                 })
             }
             _ => None,
@@ -398,10 +401,10 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
             "; on {} a NAT rule takes port {} before Docker's own: {}",
             host.name,
             published.port(),
-            render(&first)
+            render_rule(&first)
         ),
         remedy: remedy!("paths/remove-obstacle", host, place = host.name)
-            .running([removal(&first, rules)]),
+            .running([removal_command(&first, rules)]),
         is_reason: true,
     })
 }

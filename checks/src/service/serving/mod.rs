@@ -13,13 +13,13 @@ mod route;
 mod setting;
 mod waiting;
 
-pub use chain::{follow_failure, servers};
+pub use chain::{follow_failure, servers_of};
 pub use limits::{blocking_limit, describe_gauge};
 pub(super) use limits::{describe_reached_limit, raise_limit};
 pub(super) use named_setting::{name_port_setting, name_quoted_setting};
 pub use overload::find_overload;
 pub(super) use relayed::Relayed;
-pub use route::{scaled_down, unrouted};
+pub use route::{explain_missing_route, scaled_down};
 pub(super) use setting::find_quoted_setting;
 
 use super::reasons::find_reason;
@@ -28,8 +28,8 @@ use swarm_catalogue::claim::Writer;
 use swarm_facts::service::{Service, base_name};
 use swarm_model::paths::ClientService;
 use swarm_model::phrase::because;
-use swarm_model::remedies::roll_back::{has_way_back, reverts, roll_back};
-use swarm_model::tasks::exit_output::{Explained, explained, is_error};
+use swarm_model::remedies::roll_back::{describe_rollback, has_way_back, roll_back};
+use swarm_model::tasks::exit_output::{Explained, explain_last_lines, is_error};
 use swarm_model::tasks::last_update::main_edits;
 use swarm_model::tasks::usage::usage_of;
 use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Target};
@@ -114,7 +114,7 @@ impl Hypothesis {
             "paths/roll-back-if-it-worked",
             Target::AnyManager,
             name,
-            reverts = reverts(service)
+            reverts = describe_rollback(service)
         ));
         self
     }
@@ -294,7 +294,7 @@ fn last_updated_service<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let on_path = servers(client_service, ctx)
+    let on_path = servers_of(client_service, ctx)
         .into_iter()
         .filter_map(|server| server.service)
         .chain(client_service.service);
@@ -330,7 +330,7 @@ pub(super) fn known_cause<'l>(
     client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Explained<'l>> {
-    explained(lines, Writer::Running, ctx.errors).filter(|cause| {
+    explain_last_lines(lines, Writer::Running, ctx.errors).filter(|cause| {
         !client_service
             .service
             .is_some_and(|service| cause.is_contradicted_by(service))
@@ -348,7 +348,7 @@ fn server_named_in<'a>(
             .split(|char: char| !char.is_alphanumeric() && char != '_')
             .any(|word| word.eq_ignore_ascii_case(name))
     };
-    servers(client_service, ctx)
+    servers_of(client_service, ctx)
         .into_iter()
         .filter_map(|server| server.service)
         .find(|server| has_word(base_name(&server.image)) || server.names().any(has_word))

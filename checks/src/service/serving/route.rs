@@ -29,7 +29,7 @@ struct Fit {
 }
 
 /// Returns the name of the workload whose settings lack the route, and what they lack.
-pub fn unrouted<'a>(
+pub fn explain_missing_route<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
     routing: Option<&Routing>,

@@ -1,7 +1,7 @@
 //! Finds the setting whose value an error quotes. A program can log anything, so no text from the error goes into a command.
 
 use std::path::Path;
-use swarm_facts::connection::{FileLine, ServerSetting, quoted};
+use swarm_facts::connection::{FileLine, ServerSetting, quoted_words};
 use swarm_facts::service::{Changed, Service};
 use swarm_model::CheckContext;
 use swarm_model::paths::ClientService;
@@ -35,7 +35,7 @@ pub(in crate::service) fn find_quoted_setting(
 ) -> Option<Suspect> {
     let service = client_service.service?;
     let holder = find_value_holder(error, service, client_service);
-    let in_mount = quoted(error)
+    let in_mount = quoted_words(error)
         .first()
         .and_then(|word| find_in_mounts(word, service));
 
@@ -55,7 +55,7 @@ fn find_value_holder(
     service: &Service,
     client_service: &ClientService<'_>,
 ) -> Option<Suspect> {
-    let mut words = quoted(error);
+    let mut words = quoted_words(error);
     words.extend(distinct_words(error));
     // An error also names the server that answered and the file that was read, and those values are not at fault.
     words.retain(|word| {
@@ -203,7 +203,7 @@ pub(super) fn was_edited(
     let mut edited_lines =
         changed_files(service, ctx).flat_map(|file| file.removed.iter().chain(&file.added));
     is_setting_named
-        || quoted(error)
+        || quoted_words(error)
             .first()
             .is_some_and(|word| edited_lines.any(|line| line.contains(word)))
 }
@@ -215,7 +215,7 @@ fn describe_file_line(file_line: &FileLine, error: &str) -> String {
         written,
         ..
     } = file_line;
-    if quoted(error)
+    if quoted_words(error)
         .iter()
         .any(|word| strsim::osa_distance(word, written) == 1)
     {

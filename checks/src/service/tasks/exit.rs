@@ -11,7 +11,7 @@ use swarm_facts::app::{Apps, Exited};
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::tasks::exit_output::{
-    Explained, exit_output, exited, explained, is_killed, last_lines,
+    Explained, exit_output, explain_last_lines, find_exited_container, is_killed, last_lines,
 };
 use swarm_model::tasks::last_update::SuspectUpdate;
 use swarm_model::{CheckContext, Depth, Finding, Remedy, Target};
@@ -38,11 +38,11 @@ impl<'a> Exit<'a> {
         explains_kill: impl Fn(&Explained<'_>) -> bool,
         ctx: &CheckContext<'a>,
     ) -> Self {
-        let container = find_exited_container(tasks, ctx);
+        let container = find_container_of_tasks(tasks, ctx);
         let is_killed = tasks.first().is_some_and(|task| is_killed(task));
 
         let cause = container
-            .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors))
+            .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors))
             .filter(|cause| !is_killed || explains_kill(cause))
             .filter(|cause| !(cause.is_general() && is_due_to_override(cause.line, service)));
         let needed = cause
@@ -181,11 +181,11 @@ fn has_vague_advice(cause: &Explained<'_>) -> bool {
 }
 
 /// Finds the newest container of these tasks on an examined node.
-pub(in crate::service) fn find_exited_container<'a>(
+pub(in crate::service) fn find_container_of_tasks<'a>(
     tasks: &[&Task],
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a Sourced<Apps>, &'a Exited)> {
-    exited(ctx, |exited| {
+    find_exited_container(ctx, |exited| {
         tasks.iter().any(|task| task.id == exited.task)
     })
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use swarm_catalogue::{ErrorMatch, ErrorSource};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
-use swarm_model::placement::{is_open, satisfies};
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{
     CheckContext, Confidence, Evidence, Findings, Repair, ServiceChange, Severity, Step, Target,
@@ -54,7 +54,8 @@ pub(in crate::service) fn report_avoided_node(
         .count();
     let is_avoided = rejections >= MIN_REJECTIONS
         && tasks_in_state(TaskState::Running).all(|task| task.node != last.node);
-    let is_eligible = is_open(node) && satisfies(&service.placement.constraints, node);
+    let is_eligible =
+        accepts_tasks(node) && satisfies_constraints(&service.placement.constraints, node);
     if !is_avoided || !is_eligible {
         return;
     }

@@ -132,8 +132,9 @@ impl<'a> Holder<'a> {
         let free =
             port_option::free_port(taken, self.listeners.iter().map(|listener| listener.port));
 
-        let new = port_option::added_at(old, free);
-        let commands = port_option::replace(&service.name, old, Some(new), &service.ports);
+        let new = port_option::publish_add_value_at(old, free);
+        let commands =
+            port_option::replace_port_commands(&service.name, old, Some(new), &service.ports);
         Some(
             step!("service/publish-elsewhere", Target::AnyManager)
                 .running(commands)

@@ -1,7 +1,7 @@
 //! Builds the remedy step for a known start error, and fills its placeholders from the service.
 
 use swarm_catalogue::claim::{Logged, Mounted, ValueOrigin};
-use swarm_catalogue::quote::{field, quote_word};
+use swarm_catalogue::quote::{csv_field, quote_word};
 use swarm_catalogue::{Command, ErrorMatch, Kind, has_placeholder};
 use swarm_facts::service::{Mount, Service};
 use swarm_model::KnownRemedy as _;
@@ -43,7 +43,7 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
         return service
             .ports
             .iter()
-            .map(|port| fill("each_port", port_option::removed(port)))
+            .map(|port| fill("each_port", port_option::publish_rm_value(port)))
             .collect();
     }
 
@@ -73,8 +73,8 @@ fn bind_mount_option(mount: &Mount) -> String {
     let access = if mount.read_only { ",readonly" } else { "" };
     format!(
         "type=bind,{},{}{}",
-        field("source", &mount.source),
-        field("target", &mount.target),
+        csv_field("source", &mount.source),
+        csv_field("target", &mount.target),
         access
     )
 }
@@ -98,14 +98,14 @@ fn nocopy_volume_option(mount: &Mount) -> String {
     } = mount;
     let mut fields = vec![format!(
         "type=volume,source={source},{},volume-nocopy=true",
-        field("target", target)
+        csv_field("target", target)
     )];
 
     if !driver.is_empty() {
         fields.push(format!("volume-driver={driver}"));
     }
     for (name, value) in &mount.options {
-        fields.push(field("volume-opt", &format!("{name}={value}")));
+        fields.push(csv_field("volume-opt", &format!("{name}={value}")));
     }
     if mount.read_only {
         fields.push("readonly".to_owned());

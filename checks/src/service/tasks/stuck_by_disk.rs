@@ -3,7 +3,7 @@
 use crate::host::disk_full::free_space;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{SignedDuration, Sourced, TaskState};
-use swarm_model::tasks::task_slots::slots;
+use swarm_model::tasks::task_slots::wanted_slots;
 use swarm_model::{CheckContext, Condition, Evidence, Finding, Target};
 
 /// Shorter than the general limit for a stuck task, because this node has just refused other tasks of the service.
@@ -75,7 +75,7 @@ fn find_stuck_task<'a>(
     refused: &[&Task],
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Task> {
-    slots(service, ctx)
+    wanted_slots(service, ctx)
         .iter()
         .filter_map(|slot| slot.current())
         .filter(|task| matches!(task.state, TaskState::Assigned | TaskState::Accepted))

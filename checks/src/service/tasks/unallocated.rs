@@ -148,11 +148,14 @@ impl<'a> Unallocated<'a> {
                 holder,
                 services,
             } => {
-                let free = port_option::free_port(port.published, port_option::published(services));
-                let commands = port_option::replace(
+                let free = port_option::free_port(
+                    port.published,
+                    port_option::published_port_numbers(services),
+                );
+                let commands = port_option::replace_port_commands(
                     name,
                     port,
-                    Some(port_option::added_at(port, free)),
+                    Some(port_option::publish_add_value_at(port, free)),
                     &service.ports,
                 );
                 remedy!(

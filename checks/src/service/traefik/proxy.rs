@@ -5,7 +5,9 @@ use swarm_facts::NodeName;
 use swarm_facts::connection::{Client, Proxy};
 use swarm_facts::service::{Service, base_name};
 use swarm_model::CheckContext;
-use swarm_model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
+use swarm_model::apps::traefik::{
+    Provider, WrongOption, docker_provider, static_options, wrong_option,
+};
 use swarm_model::networks::network_names::network_name;
 use swarm_model::paths::{ClientService, Server};
 
@@ -142,7 +144,7 @@ impl<'a> Traefik<'a> {
     }
 
     pub(in crate::service) fn settings(&self) -> Option<Vec<(String, String)>> {
-        settings(
+        static_options(
             self.image,
             self.arguments.iter().copied(),
             self.env.iter().copied(),
@@ -150,7 +152,7 @@ impl<'a> Traefik<'a> {
     }
 
     pub(in crate::service) fn provider(&self) -> Option<Provider> {
-        provider(
+        docker_provider(
             self.image,
             self.arguments.iter().copied(),
             self.env.iter().copied(),

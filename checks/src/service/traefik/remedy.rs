@@ -2,7 +2,7 @@
 
 use super::proxy::Traefik;
 use swarm_facts::service::{PublishedPort, Service};
-use swarm_model::apps::traefik::{Flaw, flaw, network_label};
+use swarm_model::apps::traefik::{Flaw, label_flaw, network_label};
 use swarm_model::apps::traefik_provider::with_swarm_provider;
 use swarm_model::paths::Server;
 use swarm_model::service_change::update_command;
@@ -154,7 +154,7 @@ fn labels_from_containers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> V
         .map(|(name, value)| (name.to_owned(), Some(value.to_owned())))
         .collect();
 
-    if let Some(Flaw::NoPort(label)) = flaw(moved, std::iter::empty()) {
+    if let Some(Flaw::NoPort(label)) = label_flaw(moved, std::iter::empty()) {
         labels.push((label, likely_port(service, ctx)));
     }
     labels
@@ -169,8 +169,8 @@ fn options_for_host_mode(proxy: &Service) -> String {
         };
         options.push(format!(
             "--publish-rm {} --publish-add {}",
-            port_option::removed(port),
-            port_option::added(&new)
+            port_option::publish_rm_value(port),
+            port_option::publish_add_value(&new)
         ));
     }
     options.join(" ")

@@ -8,8 +8,8 @@ use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Availability, NodeName};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::{closed_because, fits_platform, is_open, satisfies};
-use swarm_model::port_option::{free_port, published};
+use swarm_model::placement::{accepts_tasks, closed_because, fits_platform, satisfies_constraints};
+use swarm_model::port_option::{free_port, published_port_numbers};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::remove_service::save_and_remove;
 use swarm_model::remedy::shell_quote;
@@ -82,12 +82,12 @@ impl Scheduling<'_> {
         let matching: Vec<&Node> = self
             .nodes
             .iter()
-            .filter(|node| satisfies(constraints, node))
+            .filter(|node| satisfies_constraints(constraints, node))
             .collect();
         let open: Vec<&Node> = matching
             .iter()
             .copied()
-            .filter(|node| is_open(node))
+            .filter(|node| accepts_tasks(node))
             .collect();
         if matching.is_empty() {
             return self.explain_constraints();
@@ -240,7 +240,7 @@ impl Scheduling<'_> {
 
     fn move_host_ports(&self) -> Step {
         let commands = host_ports(self.service).flat_map(|port| {
-            let free = free_port(port.published, published(self.others));
+            let free = free_port(port.published, published_port_numbers(self.others));
             publish_in_host_mode(&self.service.name, port, free, port.target, &[])
         });
         step!("scheduling/other-host-port", Target::AnyManager).running(commands)

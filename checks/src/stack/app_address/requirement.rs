@@ -1,6 +1,6 @@
 //! A part of `stack/app-address`: checks what a clustered program requires of its network and hostname.
 
-use crate::stack::{file_and_line, files, line, subject_of};
+use crate::stack::{file_and_line, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::app::{Origin, Requirement, Setting};
 use swarm_facts::stack::{Compose, Kind};
 use swarm_model::apps::stack_app::Member;
@@ -108,14 +108,14 @@ fn check_single_network(
     let summary = format!("peers may not reach {name} because it {how} ({setting}) and {why}");
     let finding = out.report(subject_of(service), summary, member.evidence(setting));
     finding
-        .with(line(member.stack, number))
+        .with(quote_stack_line(member.stack, number))
         .confidence(Confidence::Medium);
     if !certain {
         finding.severity(Severity::Warning);
     }
     finding.remedy(edit!(
         "stack/advertise-address",
-        &files(member.stack),
+        &stack_file_names(member.stack),
         name,
         fix
     ));
@@ -141,7 +141,7 @@ fn check_advertised_interface(
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/advertise-address",
-            &files(member.stack),
+            &stack_file_names(member.stack),
             name,
             fix
         ));
@@ -167,10 +167,10 @@ fn report_connection_through_vip(
         summary,
         member.evidence(setting),
     )
-    .with(line(member.stack, sentinel.service.name.line))
+    .with(quote_stack_line(member.stack, sentinel.service.name.line))
     .remedy(edit!(
         "stack/announce-address",
-        &files(member.stack),
+        &stack_file_names(member.stack),
         name,
         fix,
         host,
@@ -218,17 +218,21 @@ fn check_listener_port(
          ({})",
         setting.name
     );
-    out.report(subject_of(service), summary, line(member.stack, port.line))
-        .with(member.evidence(setting))
-        .remedy(edit!(
-            "stack/publish-listener",
-            &file_and_line(member.stack, port.line),
-            listener,
-            name,
-            advertises,
-            listens,
-            target
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(member.stack, port.line),
+    )
+    .with(member.evidence(setting))
+    .remedy(edit!(
+        "stack/publish-listener",
+        &file_and_line(member.stack, port.line),
+        listener,
+        name,
+        advertises,
+        listens,
+        target
+    ));
 }
 
 /// A member has to find its own address in the list of servers.
@@ -258,10 +262,10 @@ fn check_own_entry(
         "{name} lists itself as {own} ({setting}), which resolves to the service VIP instead of its own address"
     );
     out.report(subject_of(service), summary, member.evidence(setting))
-        .with(line(member.stack, service.name.line))
+        .with(quote_stack_line(member.stack, service.name.line))
         .remedy(edit!(
             "stack/hostname-for-own-address",
-            &files(member.stack),
+            &stack_file_names(member.stack),
             name,
             own
         ));
@@ -314,7 +318,7 @@ fn check_multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut 
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/configure-discovery",
-            &files(member.stack),
+            &stack_file_names(member.stack),
             name,
             fix = fix.replace("NAME", name)
         ));
@@ -337,14 +341,18 @@ fn check_stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>
         "{name} stores its data in {} under its hostname, which changes with every new container",
         mount.value.target
     );
-    out.report(subject_of(service), summary, line(member.stack, mount.line))
-        .severity(Severity::Warning)
-        .remedy(edit!(
-            "stack/fixed-hostname",
-            &files(member.stack),
-            name,
-            hostname = proposed_hostname(member)
-        ));
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(member.stack, mount.line),
+    )
+    .severity(Severity::Warning)
+    .remedy(edit!(
+        "stack/fixed-hostname",
+        &stack_file_names(member.stack),
+        name,
+        hostname = proposed_hostname(member)
+    ));
 }
 
 /// A lookup of a peer's address gives the name of its task, so the hostname has to be that name.
@@ -394,9 +402,14 @@ fn check_bind_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Fi
     out.report(
         subject_of(service),
         summary,
-        line(member.stack, service.name.line),
+        quote_stack_line(member.stack, service.name.line),
     )
-    .remedy(edit!("stack/bind-address", &files(member.stack), name, fix));
+    .remedy(edit!(
+        "stack/bind-address",
+        &stack_file_names(member.stack),
+        name,
+        fix
+    ));
 }
 
 /// Long node names need a hostname with a domain.
@@ -413,7 +426,7 @@ fn check_full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Finding
     out.report(subject_of(service), summary, member.evidence(setting))
         .remedy(edit!(
             "stack/use-short-node-names",
-            &files(member.stack),
+            &stack_file_names(member.stack),
             name,
             setting = setting.name,
             hostname = proposed_hostname(member)
@@ -444,11 +457,11 @@ fn check_cluster_id(
     out.report(
         subject_of(member.service),
         summary,
-        line(member.stack, member.service.name.line),
+        quote_stack_line(member.stack, member.service.name.line),
     )
     .remedy(edit!(
         "stack/cluster-id",
-        &files(member.stack),
+        &stack_file_names(member.stack),
         without = without.join(", "),
         setting = setting.name
     ));
@@ -505,9 +518,13 @@ fn check_node_name(
     );
     let finding = out.report(subject_of(service), summary, member.evidence(setting));
     finding
-        .with(line(member.stack, service.name.line))
+        .with(quote_stack_line(member.stack, service.name.line))
         .confidence(Confidence::Medium);
-    finding.remedy(edit!("stack/set-node-name", &files(member.stack), name));
+    finding.remedy(edit!(
+        "stack/set-node-name",
+        &stack_file_names(member.stack),
+        name
+    ));
 }
 
 /// A member's own name has to be in the list of the initial members.

@@ -14,7 +14,7 @@ use swarm_facts::Snapshot;
 use swarm_facts::app::PROGRAMS;
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
-use swarm_facts::json_strings::edited;
+use swarm_facts::json_strings::edit_json;
 use swarm_facts::redact::{edit_text, is_stack_file};
 use swarm_facts::stack::{Compose, MOUNTED_FILES};
 use swarm_redaction::{Harmless, Withheld};
@@ -107,9 +107,9 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
                 edit_text(content, |text| values.harmless.file(text));
             }
         } else if is_json_with_values {
-            edit_text(content, |text| edited(text, &mut values));
+            edit_text(content, |text| edit_json(text, &mut values));
         } else if [artifact::Clients::PATH, artifact::Interfaces::PATH].contains(&name) {
-            edit_text(content, |text| edited(text, &mut values.shown));
+            edit_text(content, |text| edit_json(text, &mut values.shown));
         }
     }
     values

@@ -12,7 +12,7 @@ use swarm_facts::parse::{compose_files, redact_compose_in_shell};
 use swarm_facts::stack::MAX_FILE_BYTES;
 use swarm_facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS,
-    StackResource, Surroundings, resolved,
+    StackResource, Surroundings, resolve_path,
 };
 use swarm_facts::{FactGroup, artifact};
 
@@ -150,7 +150,7 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
 fn base_directory(file: &StackFile) -> String {
     let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
     let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy();
-    resolved("", directory.trim_start_matches('/'))
+    resolve_path("", directory.trim_start_matches('/'))
 }
 
 /// Each list has one item for each stack file.
@@ -245,14 +245,14 @@ impl NamedPaths {
             for mount in service.mounts.iter().map(|mount| &mount.value) {
                 // An absolute path can be checked only on a node, but a relative one belongs to the stack's own files.
                 if mount.bind && (is_node || !mount.source.starts_with('/')) {
-                    paths.binds.insert(resolved(directory, &mount.source));
+                    paths.binds.insert(resolve_path(directory, &mount.source));
                 }
             }
             paths.env_files.extend(
                 service
                     .env_files
                     .iter()
-                    .map(|file| resolved(directory, &file.value)),
+                    .map(|file| resolve_path(directory, &file.value)),
             );
         }
 
@@ -260,7 +260,7 @@ impl NamedPaths {
             let path = resource
                 .file
                 .as_ref()
-                .map(|file| resolved(directory, &file.value));
+                .map(|file| resolve_path(directory, &file.value));
             match resource.kind {
                 Kind::Config => paths.configs.extend(path),
                 Kind::Secret if !resource.external => paths.secrets.extend(path),
@@ -298,7 +298,7 @@ fn find_changed_configs(
 
 /// Encodes a config's file in base64, as the API returns it.
 fn encode_file(config: &StackResource, directory: &str) -> Option<String> {
-    let path = resolved(directory, &config.file.as_ref()?.value);
+    let path = resolve_path(directory, &config.file.as_ref()?.value);
     Some(BASE64_STANDARD.encode(read_regular_file(&path)?))
 }
 

@@ -1,7 +1,7 @@
 //! The header of a report: the examined node, its engine, and how the other nodes answered.
 
 use super::particulars;
-use crate::matrix::{Path, State, rows};
+use crate::matrix::{Path, State, tested_rows};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::bundle::Manifest;
@@ -189,7 +189,7 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
     let mut peers = Vec::new();
     for host in &snapshot.hosts {
         let echoes = count_echoes(host);
-        for (probes, row) in rows(host, thresholds) {
+        for (probes, row) in tested_rows(host, thresholds) {
             let Some(first) = probes.first() else {
                 continue;
             };

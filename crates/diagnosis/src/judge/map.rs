@@ -1,6 +1,6 @@
 //! The known part of the swarm: its nodes, and the state of the paths between them.
 
-use crate::matrix::{Path, Row, State, rows};
+use crate::matrix::{Path, Row, State, tested_rows};
 use std::collections::BTreeMap;
 use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
 use swarm_facts::swarm::Node;
@@ -104,7 +104,7 @@ pub(super) fn observe_host(
 
     let observer = Observer::on(host);
     let mut to_peers = Vec::new();
-    for (probes, Row { mut paths, .. }) in rows(host, ctx.thresholds) {
+    for (probes, Row { mut paths, .. }) in tested_rows(host, ctx.thresholds) {
         let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else {
             continue;
         };

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
 use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Host, NodeName, Timestamp};
-use swarm_model::members::identity::{Identity, known_to};
+use swarm_model::members::identity::{Identity, identities_known_to};
 
 /// A summary of one host: which node it is, and which other nodes it knows.
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ impl Profile {
             .filter(|entry| entry.need == FactGroup::Firewall);
         Self {
             identity: host.map(Identity::of_host),
-            known: known_to(snapshot),
+            known: identities_known_to(snapshot),
             engine_id: host.and_then(|host| non_empty(&host.info.peek()?.id)),
             machine: host.and_then(|host| host.os.peek()?.machine_digest.clone()),
             kernel: host.and_then(particulars::kernel_series),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use swarm_facts::connection::request::Reply;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeName};
-use swarm_model::requests::{unsent, visits};
+use swarm_model::requests::{unsent_requests, visits};
 use swarm_model::{CheckContext, Evidence, Finding, Subject};
 
 /// The outcome of one URL that a run was to request.
@@ -33,7 +33,7 @@ impl Requested {
             });
         }
 
-        let missed = unsent(ctx)
+        let missed = unsent_requests(ctx)
             .into_iter()
             .filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
         requested.extend(missed.map(|(url, _)| Self {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use swarm_facts::GapReason;
 use swarm_model::CheckContext;
 use swarm_model::conditions::State;
-use swarm_model::requests::{describe, unsent, visits};
+use swarm_model::requests::{describe_exchange, unsent_requests, visits};
 use swarm_terminal::text::count;
 
 const MAX_LISTED: usize = 5;
@@ -16,7 +16,7 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
     }
 
     let mut by_remark: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for (site, _) in unsent(ctx) {
+    for (site, _) in unsent_requests(ctx) {
         if let GapReason::NotAsked { reason } = &site.why {
             by_remark
                 .entry(format!("not requested, because {reason}"))
@@ -32,7 +32,7 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
             (State::Unknown, _) => {
                 format!(
                     "not judged, because the request {}",
-                    describe(&visit.sent.request.front)
+                    describe_exchange(&visit.sent.request.front)
                 )
             }
             (_, Some((State::Unknown, _))) => {

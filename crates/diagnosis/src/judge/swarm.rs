@@ -276,7 +276,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
             log.value.lines.retain(|line| {
                 line.level >= Level::Warning
                     || is_history(line)
-                    || gossip_members::event(&line.message).is_some()
+                    || gossip_members::parse_gossip_event(&line.message).is_some()
             });
             log.value.lines.shrink_to_fit();
         }

@@ -3,7 +3,7 @@
 use swarm_facts::upgrade::Upgrade;
 use swarm_facts::{Host, SignedDuration, Snapshot, Timestamp};
 use swarm_model::conditions::Cause;
-use swarm_model::phrase::{join_names, minute};
+use swarm_model::phrase::{format_minute, join_names};
 use swarm_model::{Evidence, Finding, Severity, Subject};
 
 /// How soon after an upgrade an error has to be logged to be named with it.
@@ -36,7 +36,7 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
     Some(format!(
         "{} upgraded {names} at {}",
         host.name,
-        minute(last)
+        format_minute(last)
     ))
 }
 

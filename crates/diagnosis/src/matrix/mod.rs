@@ -7,7 +7,7 @@ use swarm_facts::{NodeName, Snapshot, Timestamp};
 use swarm_model::Thresholds;
 use swarm_terminal::exit::ExitCode;
 
-pub(crate) use swarm_model::links::path_tests::rows;
+pub(crate) use swarm_model::links::path_tests::tested_rows;
 pub use swarm_model::links::tested::{Layer, Path, Row, State};
 
 /// The paths from this node.
@@ -40,7 +40,7 @@ impl Matrix {
         };
         let rows = host
             .into_iter()
-            .flat_map(|host| rows(host, Thresholds::default()));
+            .flat_map(|host| tested_rows(host, Thresholds::default()));
         Self {
             host: host.map_or_else(|| "unknown".into(), |host| host.name.clone()),
             taken: snapshot.taken,

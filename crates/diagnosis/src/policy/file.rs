@@ -14,7 +14,7 @@ use swarm_rules::Catalogue;
 use swarm_rules::check_id;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::FailOn;
-use swarm_terminal::toml_place::{place, wrong};
+use swarm_terminal::toml_place::{describe_error, line_and_column};
 use toml::Spanned;
 
 const MAX_URLS: usize = 8;
@@ -77,7 +77,7 @@ impl File {
             ExpectedError::usage(format!(
                 "{}:{}: {message}",
                 path.display(),
-                place(&text, offset).0
+                line_and_column(&text, offset).0
             ))
         })?;
         Ok((file, path.to_owned()))
@@ -88,7 +88,7 @@ impl File {
         path: &Path,
         catalogue: &Catalogue,
     ) -> Result<Self, ParseError> {
-        let raw: RawFile = toml::from_str(text).map_err(|error| wrong(text, &error))?;
+        let raw: RawFile = toml::from_str(text).map_err(|error| describe_error(text, &error))?;
         let line_ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
         let location_of = |offset: usize| {
             format!(

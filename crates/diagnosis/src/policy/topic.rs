@@ -4,7 +4,7 @@ use serde::Deserialize;
 use std::sync::LazyLock;
 use swarm_facts::FactGroup;
 use swarm_model::apps::app_member::visible_members;
-use swarm_model::conditions::port_of;
+use swarm_model::conditions::condition_of_flow;
 use swarm_model::vitals::{Channel, Health, Part, Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role, Subject};
 
@@ -138,7 +138,7 @@ impl Topic {
 
     /// One check reports the rules for all ports of the swarm, and a rule for 4789 is no fault of 2377.
     fn is_about_other_ports(&self, finding: &Finding) -> bool {
-        let is_own = |flow: &Flow| self.has_condition(port_of(*flow));
+        let is_own = |flow: &Flow| self.has_condition(condition_of_flow(*flow));
         !self.channels.is_empty() && !finding.flows.is_empty() && !finding.flows.iter().any(is_own)
     }
 

@@ -3,7 +3,7 @@
 use super::SheetBuilder;
 use super::sheet::{Section, row};
 use swarm_facts::connection::Line;
-use swarm_facts::detail::{Folded, folded};
+use swarm_facts::detail::{Folded, fold_lines};
 use swarm_facts::log::Level;
 use swarm_model::tasks::exit_output::is_error;
 
@@ -71,7 +71,7 @@ impl SheetBuilder<'_> {
                     .chain(&client.meanwhile),
             );
         }
-        folded(lines.into_iter().map(|text| Line { at: None, text }))
+        fold_lines(lines.into_iter().map(|text| Line { at: None, text }))
     }
 
     pub(super) fn engine_log(&self, node: &str, containing: &str, max_lines: usize) -> Section {
@@ -99,7 +99,7 @@ impl SheetBuilder<'_> {
             .collect();
         self.log_section(
             TITLE,
-            folded(last.iter().rev().map(|(at, text)| Line { at: *at, text })),
+            fold_lines(last.iter().rev().map(|(at, text)| Line { at: *at, text })),
             containing,
             max_lines,
         )

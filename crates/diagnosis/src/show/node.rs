@@ -9,7 +9,7 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, Host, TaskState};
 use swarm_model::Subject;
 use swarm_model::links::local_addresses::OUTSIDE;
-use swarm_model::phrase::bytes;
+use swarm_model::phrase::format_bytes;
 
 impl SheetBuilder<'_> {
     pub(super) fn node(&self, name: &str) -> Vec<Section> {
@@ -318,14 +318,14 @@ fn lost_probe_rows(host: &Host) -> Vec<Row> {
     host.losses
         .items()
         .iter()
-        .filter_map(|loss| swarm_checks::service::lost_packet::way(host, loss))
+        .filter_map(|loss| swarm_checks::service::lost_packet::describe_probe_path(host, loss))
         .map(|path| row("", path))
         .collect()
 }
 
 fn firewall_rows(host: &Host) -> Vec<Row> {
     rows_or_gap(&host.firewall, |ruleset| {
-        let rules = swarm_checks::host::telling_rules(ruleset);
+        let rules = swarm_checks::host::notable_rules(ruleset);
         rules.into_iter().map(|rule| row("", rule)).collect()
     })
 }
@@ -337,22 +337,22 @@ fn disk_rows(host: &Host) -> Vec<Row> {
             &disk.path,
             format!(
                 "{} of {} free{}",
-                bytes(disk.available_bytes),
-                bytes(disk.size_bytes),
+                format_bytes(disk.available_bytes),
+                format_bytes(disk.size_bytes),
                 if disk.read_only { ", read-only" } else { "" }
             ),
         ));
         for bulk in &disk.largest {
             rows.push(row(
                 "",
-                format!("{} takes {}", bulk.path, bytes(bulk.bytes)),
+                format!("{} takes {}", bulk.path, format_bytes(bulk.bytes)),
             ));
         }
         for log in &disk.largest_logs {
             let usage = format!(
                 "the log of the container {:.12} takes {}",
                 log.container,
-                bytes(log.bytes)
+                format_bytes(log.bytes)
             );
             rows.push(row("", usage));
         }

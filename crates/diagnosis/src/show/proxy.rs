@@ -71,7 +71,7 @@ impl SheetBuilder<'_> {
                             .map(|(outside, inside)| format!("{outside}:{inside}")),
                     ),
                 ),
-                row("listens on", listening::shown(&client.listeners)),
+                row("listens on", listening::describe_sockets(&client.listeners)),
             ]);
         } else if let Some((host, stopped)) = stopped_container(name, &self.ctx) {
             rows.extend([

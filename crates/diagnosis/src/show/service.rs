@@ -331,7 +331,10 @@ fn container_rows(node: &NodeName, container: &Container) -> Vec<Row> {
             let addresses = join_present(link.addresses.iter().map(|address| address.addr));
             interfaces.push(format!("{addresses} mtu {}", link.mtu));
         }
-        rows.push(row("listens on", listening::shown(&netns.listeners)));
+        rows.push(row(
+            "listens on",
+            listening::describe_sockets(&netns.listeners),
+        ));
         rows.push(row("interfaces", join_present(interfaces)));
     }
 

@@ -4,8 +4,8 @@ use super::SheetBuilder;
 use super::sheet::{Section, join_present, row};
 use swarm_facts::service::{Edit, Mount, PublishedPort, Resources, Service};
 use swarm_model::networks::network_names::network_name;
-use swarm_model::phrase::bytes;
-use swarm_model::tasks::last_update::{changed_files, edits};
+use swarm_model::phrase::format_bytes;
+use swarm_model::tasks::last_update::{changed_files, describe_edits};
 use swarm_redaction::Harmless;
 
 impl SheetBuilder<'_> {
@@ -143,7 +143,7 @@ impl SheetBuilder<'_> {
             join_present([self.ago(service.updated)].into_iter().chain(state)),
         )];
         rows.extend(
-            edits(&redacted, &self.ctx)
+            describe_edits(&redacted, &self.ctx)
                 .into_iter()
                 .map(|edit| row("", edit)),
         );
@@ -196,14 +196,14 @@ pub(super) fn describe_resources(
         parts.push(format!("{} CPUs", nano_cpus as f64 / 1e9));
     }
     if memory_bytes > 0 {
-        parts.push(bytes(memory_bytes.unsigned_abs()));
+        parts.push(format_bytes(memory_bytes.unsigned_abs()));
     }
     join_present(parts)
 }
 
 pub(super) fn describe_mount(mount: &Mount) -> String {
     let size = if mount.size_bytes > 0 {
-        bytes(mount.size_bytes)
+        format_bytes(mount.size_bytes)
     } else {
         String::new()
     };

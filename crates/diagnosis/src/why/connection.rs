@@ -186,7 +186,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         let target = Dependency::new(host, port, Origin::Asked).to_string();
         self.show(
             words::reaches(client, &target),
-            workload::unseen(Condition::Reach, client, reason, self.ctx),
+            workload::unknown_condition(Condition::Reach, client, reason, self.ctx),
         );
     }
 }

@@ -11,7 +11,7 @@ use standing::Standing;
 use std::collections::BTreeSet;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration};
-use swarm_model::conditions::observe::workload::unseen;
+use swarm_model::conditions::observe::workload::unknown_condition;
 use swarm_model::tasks::state::changed_at;
 use swarm_model::{CheckContext, Condition, Finding};
 use swarm_terminal::error::ExpectedError;
@@ -178,7 +178,7 @@ impl Deployment {
         if let Some(reason) = reason_to_wait {
             observations.push((
                 &self.name,
-                unseen(Condition::Progress, &self.name, reason, ctx),
+                unknown_condition(Condition::Progress, &self.name, reason, ctx),
             ));
         }
 

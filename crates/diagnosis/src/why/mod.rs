@@ -175,7 +175,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     fn set_suspect(&mut self, name: &str) {
         if self.client_service(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
-            self.answer.leads = swarm_checks::service::inquiry::leads(name, "", self.ctx);
+            self.answer.leads = swarm_checks::service::inquiry::find_leads(name, "", self.ctx);
         }
     }
 
@@ -279,7 +279,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 let reason = format!("not on this node; the list of services: {}", gap.why);
                 self.show(
                     words::runs(name),
-                    workload::unseen(Condition::Replicas, name, reason, self.ctx),
+                    workload::unknown_condition(Condition::Replicas, name, reason, self.ctx),
                 );
                 let managers = self
                     .model

@@ -2,7 +2,7 @@
 
 use super::{AnswerBuilder, State, words};
 use std::collections::BTreeMap;
-use swarm_checks::service::serving::servers;
+use swarm_checks::service::serving::servers_of;
 use swarm_facts::connection::request::{Backend, Reply, Url};
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::workload;
@@ -192,7 +192,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                     "it has just logged an error, and the request did not get past the login";
                 self.show(
                     format!("{name} works"),
-                    workload::unseen(Condition::Response, name, reason, self.ctx),
+                    workload::unknown_condition(Condition::Response, name, reason, self.ctx),
                 );
             }
             self.set_suspect(name);
@@ -210,7 +210,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
         self.show("other requests succeed", seen);
         self.set_suspect(server);
-        let nodes = servers(proxy, self.ctx)
+        let nodes = servers_of(proxy, self.ctx)
             .into_iter()
             .flat_map(|behind| behind.instances)
             .filter_map(|task| task.node);

@@ -1,10 +1,10 @@
 //! The route of a URL according to the settings alone, if no request was sent.
 
 use super::AnswerBuilder;
-use swarm_checks::service::serving::unrouted;
+use swarm_checks::service::serving::explain_missing_route;
 use swarm_facts::connection::request::Url;
 use swarm_model::conditions::observe::entrance::{DeclaredRoute, declared_routes};
-use swarm_model::conditions::observe::workload::unseen;
+use swarm_model::conditions::observe::workload::unknown_condition;
 use swarm_model::{Condition, Subject};
 
 impl AnswerBuilder<'_, '_> {
@@ -32,10 +32,10 @@ impl AnswerBuilder<'_, '_> {
                 let mut route = self
                     .model
                     .evaluate(&[Condition::Proxy], &|place| ends.contains(place));
-                route.add(match unrouted(proxy, url, None, self.ctx) {
+                route.add(match explain_missing_route(proxy, url, None, self.ctx) {
                     Some((_, flaw)) => {
                         let reason = format!("probably not{}", flaw.clause);
-                        unseen(Condition::Proxy, &service.name, reason, self.ctx)
+                        unknown_condition(Condition::Proxy, &service.name, reason, self.ctx)
                     }
                     None => seen,
                 });

@@ -44,14 +44,14 @@ impl<'a> AnswerBuilder<'a, '_> {
                     "{name} has its database",
                     "{name} cannot write its database"
                 ),
-                panel::data(service, known, self.ctx),
+                panel::data_persistence(service, known, self.ctx),
             );
             self.show_all(
                 statement!(
                     "{name} has access to the engine",
                     "{name} cannot manage the swarm"
                 ),
-                panel::engine(service, known, self.ctx),
+                panel::socket_access(service, known, self.ctx),
             );
         }
     }
@@ -61,7 +61,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let ctx = self.ctx;
         self.show_all(
             format!("{name} listens"),
-            workload::listening(name, listeners, ctx),
+            workload::listening_sockets(name, listeners, ctx),
         );
         self.show_cluster_member(name);
         self.show_dependencies(name);
@@ -106,7 +106,12 @@ impl<'a> AnswerBuilder<'a, '_> {
         if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
             && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
         {
-            let seen = workload::unseen(Condition::Working, service, gap.why.to_string(), self.ctx);
+            let seen = workload::unknown_condition(
+                Condition::Working,
+                service,
+                gap.why.to_string(),
+                self.ctx,
+            );
             self.show(format!("{service} has started"), seen);
         }
     }

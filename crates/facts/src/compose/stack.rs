@@ -64,12 +64,12 @@ impl Stack {
             Fact::Seen(seen) => seen.directory.as_str(),
             Fact::Unseen(_) => "",
         };
-        resolved(directory, source)
+        resolve_path(directory, source)
     }
 }
 
 /// A path, resolved in a directory if it is relative. `~` stays: only the shell that deploys knows it.
-pub fn resolved(directory: &str, source: &str) -> String {
+pub fn resolve_path(directory: &str, source: &str) -> String {
     if source.starts_with(['/', '~']) {
         return source.to_owned();
     }

@@ -123,7 +123,7 @@ impl Tally {
 }
 
 /// Counts the recent requests by route, without those of the doctor.
-pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
+pub fn count_requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
     let mut entries: Vec<(Line<'_>, AccessEntry)> = lines
         .filter_map(|line| Some((line, parse_entry(line.text)?)))
         .collect();
@@ -466,7 +466,7 @@ mod tests {
                 at: Some(second(at)),
                 text,
             });
-            requests(lines, second(10))[0].lapsed
+            count_requests(lines, second(10))[0].lapsed
         };
         assert_eq!(lapsed(&[200, 502, 200]), Some(second(1)));
         assert_eq!(lapsed(&[200, 502, 502, 502, 502, 200]), None);
@@ -479,7 +479,7 @@ mod tests {
             at: Timestamp::from_second(at).ok(),
             text,
         });
-        requests(lines, Timestamp::from_second(3).unwrap()).remove(0)
+        count_requests(lines, Timestamp::from_second(3).unwrap()).remove(0)
     }
 
     fn of_traefik((number, status): (u32, u16)) -> String {

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr};
 const MAX_SOCKETS: usize = 8;
 
 /// The sockets that these lines name. A port alone, or with a name, stands for all addresses.
-pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
+pub fn find_announced_listeners<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     let mut found: Vec<Listener> = Vec::new();
     for line in lines.filter(|line| !line.is_failure()) {
         let Some((addr, port)) = announced_socket(line.text) else {
@@ -100,7 +100,7 @@ mod tests {
             ("10:00:00 server listening on 3000", "0.0.0.0:3000"),
             ("10:00:00 GET /db:5432 200", ""),
         ] {
-            let found = announced([Line { at: None, text }].into_iter());
+            let found = find_announced_listeners([Line { at: None, text }].into_iter());
             assert_eq!(
                 found
                     .first()
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn each_sample_names_its_port() {
         for text in &WORDS.before_socket.samples {
-            let found = announced([Line { at: None, text }].into_iter());
+            let found = find_announced_listeners([Line { at: None, text }].into_iter());
             assert_eq!(found.first().map(|it| it.port), Some(8080), "{text}");
         }
     }

@@ -23,7 +23,7 @@ struct ErrorGroup<'a> {
 }
 
 /// Returns the errors that are still being repeated, and the other errors. Both lists have each error's last line, oldest first.
-pub fn errors<'a>(
+pub fn group_errors<'a>(
     lines: impl Iterator<Item = Line<'a>>,
     now: Timestamp,
 ) -> (Vec<String>, Vec<String>) {
@@ -76,12 +76,15 @@ fn error_shape(text: &str) -> String {
 /// The distinct errors that were written at or after `since`.
 pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp) -> Vec<String> {
     // At `Timestamp::MAX` no error is recent, so all of them end up in the second list.
-    let (_, all_errors) = errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX);
+    let (_, all_errors) = group_errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX);
     all_errors
 }
 
 /// The lines after an error that belong to its message. A stack trace does not.
-pub fn continuation<'a>(error: &str, following: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+pub fn continuation_lines<'a>(
+    error: &str,
+    following: impl Iterator<Item = &'a str>,
+) -> Vec<&'a str> {
     const MAX_LINES: usize = 6;
     const LABELS: [&str; 7] = [
         "DETAIL:",
@@ -136,7 +139,7 @@ fn find_long_message(error: &str, output: &str) -> Option<LongMessage> {
 
     let mut lines = vec![error.to_owned()];
     lines.extend(
-        continuation(error, following)
+        continuation_lines(error, following)
             .into_iter()
             .map(|text| Line { at: None, text }.kept()),
     );
@@ -159,7 +162,7 @@ mod tests {
             2026-01-01T00:00:20Z 3 FATAL: no password\n2026-01-01T00:00:25Z error once\n\
             2026-01-01T00:00:26Z error: Connection refused\n2026-01-01T00:00:30Z 5 FATAL: no password";
         let at = |time: &str| {
-            errors(
+            group_errors(
                 Line::all(output),
                 format!("2026-01-01T00:{time}Z").parse().unwrap(),
             )
@@ -182,8 +185,9 @@ mod tests {
 
     #[test]
     fn a_message_has_its_details_and_no_stack_trace() {
-        let rest =
-            |text: &'static str| continuation(text.lines().next().unwrap(), text.lines().skip(1));
+        let rest = |text: &'static str| {
+            continuation_lines(text.lines().next().unwrap(), text.lines().skip(1))
+        };
         assert_eq!(
             rest("Error: invalid settings:\n- PORT is required\n- KEY is short\nbye"),
             ["- PORT is required", "- KEY is short"]
@@ -202,7 +206,7 @@ mod tests {
         ]
         .map(|text| Line { at: None, text });
         assert_eq!(
-            errors(lines.into_iter(), Timestamp::UNIX_EPOCH),
+            group_errors(lines.into_iter(), Timestamp::UNIX_EPOCH),
             (vec![], vec![])
         );
     }
@@ -211,7 +215,7 @@ mod tests {
     fn each_sample_is_an_error() {
         for text in &WORDS.error.samples {
             assert_eq!(
-                errors([Line { at: None, text }].into_iter(), Timestamp::UNIX_EPOCH).1,
+                group_errors([Line { at: None, text }].into_iter(), Timestamp::UNIX_EPOCH).1,
                 [text.as_str()]
             );
         }

@@ -106,7 +106,7 @@ fn split_words(line: &str) -> Vec<&str> {
 }
 
 /// Finds URLs, `host:port` and the values of keys such as `host`. Each file is a path and its text.
-pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
+pub fn dependencies_in_files(files: &[(String, String)]) -> Vec<Dependency> {
     let mut found = Vec::new();
     for (path, text) in files {
         let file = File {
@@ -268,7 +268,7 @@ mod tests {
             ("# host = old\nlisten = 127.0.0.1:80\nname = shop", ""),
         ] {
             assert_eq!(
-                of_files(&file(text))
+                dependencies_in_files(&file(text))
                     .iter()
                     .map(shown)
                     .collect::<Vec<_>>()
@@ -286,7 +286,7 @@ mod tests {
             "for url in urls:\nconnect(host='db')".to_owned(),
         )];
         assert_eq!(
-            of_files(&program)
+            dependencies_in_files(&program)
                 .iter()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>(),

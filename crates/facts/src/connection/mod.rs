@@ -22,15 +22,15 @@ mod traefik;
 pub mod traefik_rule;
 
 pub use address::typed_address;
-pub use announced::announced;
-pub use errors::{continuation, errors, errors_since, has_any_error, long_messages};
-pub use files::{FileLine, is_settings_file, loopback_line, of_files};
+pub use announced::find_announced_listeners;
+pub use errors::{continuation_lines, errors_since, group_errors, has_any_error, long_messages};
+pub use files::{FileLine, dependencies_in_files, is_settings_file, loopback_line};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
 pub use proxy::{PROXY_FILES, Proxy, included_path, includes, matches_include, prometheus_targets};
-pub use quoted::{echoed_setting, named_setting, quoted, quoted_setting};
-pub use settings::of_settings;
+pub use quoted::{echoed_setting, named_setting, quoted_setting, quoted_words};
+pub use settings::dependencies_in_settings;
 pub use stopped::StoppedContainer;
 pub use traefik::{
     traefik_arguments, traefik_files, traefik_flags, traefik_options, traefik_routes,

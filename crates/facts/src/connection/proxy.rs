@@ -162,7 +162,7 @@ mod tests {
         let files = [(path.to_owned(), text.to_owned())];
         let servers = match proxy {
             Proxy::Prometheus => prometheus_targets(&files),
-            Proxy::Traefik => traefik::declared(Vec::new(), &files, &[]).servers_in_files(),
+            Proxy::Traefik => traefik::declared_routes(Vec::new(), &files, &[]).servers_in_files(),
             _ => RouteTable::from_files(proxy, &files)
                 .unwrap()
                 .servers_in_files(),

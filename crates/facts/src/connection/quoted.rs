@@ -8,7 +8,7 @@ use super::FileLine;
 const MIN_NAME_LENGTH: usize = 5;
 
 /// The quoted words and absolute paths in a line. The last comes first, because an error usually ends with its cause.
-pub fn quoted(line: &str) -> Vec<&str> {
+pub fn quoted_words(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
     // What follows this in a line of nginx describes the request, not the error.
     let line = line.split(", client: ").next().unwrap_or(line);
@@ -40,7 +40,7 @@ impl Setting<'_> {
         // A name of several parts is distinctive enough without quotes.
         let is_compound = name.contains(['-', '_']);
         name.len() >= MIN_NAME_LENGTH
-            && (quoted(error).contains(&name) || (is_compound && error.contains(name)))
+            && (quoted_words(error).contains(&name) || (is_compound && error.contains(name)))
     }
 }
 
@@ -81,7 +81,7 @@ pub fn quoted_setting<'a>(
 }
 
 fn find_by_value<'a>(settings: &'a [Setting<'a>], error: &str) -> Option<&'a Setting<'a>> {
-    let last_quoted = quoted(error).first().copied();
+    let last_quoted = quoted_words(error).first().copied();
     // A database puts the schema before the name of a table.
     let without_schema = last_quoted
         .and_then(|word| word.split_once('.'))
@@ -99,7 +99,7 @@ fn find_by_value<'a>(settings: &'a [Setting<'a>], error: &str) -> Option<&'a Set
 
 /// Finds a setting whose name is one typo away from a quoted word that names no setting.
 fn find_misspelt<'a>(settings: &'a [Setting<'a>], error: &str) -> Option<&'a Setting<'a>> {
-    for word in quoted(error) {
+    for word in quoted_words(error) {
         let distance = |setting: &Setting<'_>| strsim::osa_distance(setting.name(), word);
         let nearest = settings.iter().min_by_key(|setting| distance(setting))?;
         if word.len() >= MIN_NAME_LENGTH && distance(nearest) == 1 {

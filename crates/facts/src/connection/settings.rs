@@ -37,12 +37,12 @@ impl Service {
             .env
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
-        of_settings(env, self.command.iter().chain(&self.args))
+        dependencies_in_settings(env, self.command.iter().chain(&self.args))
     }
 }
 
 /// Finds the servers that variables and arguments name. Each host and port is listed once.
-pub fn of_settings<'a>(
+pub fn dependencies_in_settings<'a>(
     env: impl Iterator<Item = (&'a str, &'a str)> + Clone,
     arguments: impl Iterator<Item = &'a String>,
 ) -> Vec<Dependency> {
@@ -177,7 +177,8 @@ fn words(value: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     fn found(env: &[(&str, &str)], command: &str) -> String {
-        let found = super::of_settings(env.iter().copied(), [command.to_owned()].iter());
+        let found =
+            super::dependencies_in_settings(env.iter().copied(), [command.to_owned()].iter());
         found
             .iter()
             .map(ToString::to_string)

@@ -30,7 +30,7 @@ pub struct Folded {
 }
 
 /// Folds chronologically ordered lines. Requests with different statuses stay apart.
-pub fn folded<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
+pub fn fold_lines<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
     let mut shapes = Vec::<(_, Folded)>::new();
     for line in lines.filter(|line| line.text.contains(char::is_alphanumeric)) {
         let kept = line.kept();

@@ -31,7 +31,7 @@ pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
 pub use networks::inspected_network;
 pub use networks::is_ingress;
-pub use services::hidden;
+pub use services::note_hidden_values;
 pub use services::stack_key;
 pub use stack::yaml_paths;
 pub(crate) use stack::{YamlLeaf, yaml_leaves};
@@ -39,7 +39,7 @@ pub use stack::{
     compose, compose_files, redact as redact_compose, redact_in_shell as redact_compose_in_shell,
     withhold as withhold_compose,
 };
-pub use token::token;
+pub use token::parse_join_token;
 
 /// A reference to an artifact in a bundle, which may be missing.
 #[derive(Clone, Copy)]

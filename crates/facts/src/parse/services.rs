@@ -5,7 +5,7 @@ mod logins;
 mod overrides;
 mod wire;
 
-pub use logins::hidden;
+pub use logins::note_hidden_values;
 pub use overrides::stack_key;
 
 use super::values::{parse_cidr_address, parse_timestamp};

@@ -9,7 +9,7 @@ const DIGEST_LENGTH: usize = 50;
 const SECRET_LENGTH: usize = 25;
 
 /// Parses a join token and drops its secret.
-pub fn token(text: &str) -> Token {
+pub fn parse_join_token(text: &str) -> Token {
     parse_token(text).unwrap_or_else(|flaw| Token::Malformed { flaw })
 }
 
@@ -86,7 +86,7 @@ mod tests {
     const SECRET: &str = "1awxwuwd3z9j1z3puu7rcgdbx";
 
     fn flaw(text: &str) -> Flaw {
-        match token(text) {
+        match parse_join_token(text) {
             Token::Malformed { flaw } => flaw,
             sound => panic!("{sound:?}"),
         }
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_valid_token_gives_the_root_ca_digest_without_the_secret() {
-        let sound = token(&format!("SWMTKN-1-{DIGEST}-{SECRET}"));
+        let sound = parse_join_token(&format!("SWMTKN-1-{DIGEST}-{SECRET}"));
         let authority = "9a5b9d9dc2e2ca7bd8d6bb4e5ce8a1a6ea7b4d9f24e6e6a1d4d6e5d4b5e6f7a8";
         let Token::Valid {
             root_ca: digest,
@@ -106,11 +106,11 @@ mod tests {
         assert_eq!(digest.len(), authority.len());
         assert!(!format!("{sound:?}").contains(SECRET));
         assert!(matches!(
-            token(&format!("SWMTKN-2-1-{DIGEST}-{SECRET}")),
+            parse_join_token(&format!("SWMTKN-2-1-{DIGEST}-{SECRET}")),
             Token::Valid { fips: true, .. }
         ));
         assert!(matches!(
-            token(&format!("SWMTKN-2-0-{DIGEST}-{SECRET}")),
+            parse_join_token(&format!("SWMTKN-2-0-{DIGEST}-{SECRET}")),
             Token::Valid { fips: false, .. }
         ));
     }

@@ -3,7 +3,7 @@
 use crate::FactGroup;
 use crate::bundle::Bundle;
 use crate::secrets::redact::edit_text;
-use crate::util::json_strings::{Editor, edited};
+use crate::util::json_strings::{Editor, edit_json};
 
 /// The JSON keys that hold messages of the engine.
 pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];
@@ -55,7 +55,9 @@ pub fn edit_all(
 
 /// Changes the strings under these keys in JSON.
 pub fn edit_under(keys: &[&str], content: &mut Vec<u8>, edit: &dyn Fn(&str) -> String) {
-    edit_text(content, |text| edited(text, &mut UnderKeys { keys, edit }));
+    edit_text(content, |text| {
+        edit_json(text, &mut UnderKeys { keys, edit })
+    });
 }
 
 struct UnderKeys<'a> {

@@ -77,7 +77,7 @@ fn redact_services(text: &str) -> String {
     for (service, hidden) in services
         .iter_mut()
         .filter_map(Value::as_object_mut)
-        .zip(crate::parse::hidden(text))
+        .zip(crate::parse::note_hidden_values(text))
     {
         if hidden != Hidden::default() {
             service.insert(

@@ -38,7 +38,7 @@ struct Cursor {
 }
 
 /// Applies `editor` to a JSON text.
-pub fn edited(text: &str, editor: &mut impl Editor) -> String {
+pub fn edit_json(text: &str, editor: &mut impl Editor) -> String {
     let mut out = String::with_capacity(text.len());
     let mut cursor = Cursor::default();
     let mut rest = text;

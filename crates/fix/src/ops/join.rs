@@ -54,7 +54,7 @@ pub(super) async fn plan_join(
             role_name(as_manager)
         ))
     })?;
-    let Token::Valid { root_ca, .. } = swarm_facts::parse::token(token.0.trim()) else {
+    let Token::Valid { root_ca, .. } = swarm_facts::parse::parse_join_token(token.0.trim()) else {
         return Err(FixError::Refused("the join token is malformed".into()));
     };
     if let Some(advertise) = advertise {

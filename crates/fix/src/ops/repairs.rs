@@ -154,7 +154,8 @@ impl Planned {
         };
 
         file::edit(self, path, context, |text| {
-            stack_file::edited(text, diff, name).map_err(|obstacle| refused(obstacle.to_string()))
+            stack_file::apply_diff(text, diff, name)
+                .map_err(|obstacle| refused(obstacle.to_string()))
         })
     }
 }

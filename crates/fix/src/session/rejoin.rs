@@ -17,7 +17,7 @@ use std::time::Duration;
 use swarm_checks::forecast::Impact;
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::Node;
-use swarm_model::tasks::local_data::successor;
+use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Step};
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
@@ -37,7 +37,7 @@ impl Session<'_> {
         let mut comparison = Comparison::default();
 
         // An earlier run may have been interrupted after the join, before it removed the old entry.
-        let has_joined = successor(old, &CheckContext::new(&swarm.snapshot)).is_some();
+        let has_joined = rejoined_entry(old, &CheckContext::new(&swarm.snapshot)).is_some();
         if !has_joined && let Some(place) = swarm.find(&(&old.name).into()) {
             self.console.say(
                 MessageKind::Plain,

@@ -52,7 +52,7 @@ pub(crate) fn validate(text: &str) -> Edited {
 ///
 /// # Errors
 /// If one of them cannot be made without changing anything else.
-pub fn edited(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
+pub fn apply_diff(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
     let mut document = Document::parse(file.to_owned())?;
     let name = short_name(&diff.service, stack);
     let service = ["services", name].map(str::to_owned);

@@ -203,11 +203,11 @@ impl Member<'_> {
 }
 
 /// All members that are visible. Missing facts make the check incomplete.
-pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+pub fn app_members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
     visible_members(ctx, &mut |subject, gap| out.inconclusive(subject, gap))
 }
 
-/// Like [`members`], for use outside a check. Calls `report_gap` for each fact that could not be read.
+/// Like [`app_members`], for use outside a check. Calls `report_gap` for each fact that could not be read.
 pub fn visible_members<'a>(
     ctx: &CheckContext<'a>,
     report_gap: &mut dyn FnMut(Subject, Gap),

@@ -1,6 +1,6 @@
 //! Recognises commands that start a server on the loopback address only, either by default or because of an option.
 
-use swarm_catalogue::programs::{LoopbackServer, PROGRAMS, has};
+use swarm_catalogue::programs::{LoopbackServer, PROGRAMS, contains_word};
 
 /// A server that listens only on the loopback address.
 pub struct Loopback {
@@ -27,8 +27,10 @@ pub fn loopback_server<'a>(
         .collect();
     let (server, rest) = (0..words.len()).find_map(|index| server_started_by(&words[index..]))?;
 
-    let is_overridden = variables.any(|name| has(&server.variables, name))
-        || rest.iter().any(|word| has(&server.otherwise, word));
+    let is_overridden = variables.any(|name| contains_word(&server.variables, name))
+        || rest
+            .iter()
+            .any(|word| contains_word(&server.otherwise, word));
     if is_overridden {
         return None;
     }
@@ -59,7 +61,7 @@ fn is_bare_port(value: &str) -> bool {
 
 /// The catalogue lists a positional address as an option with an empty name.
 fn takes_positional_address(server: &LoopbackServer) -> bool {
-    has(&server.options, "")
+    contains_word(&server.options, "")
 }
 
 /// The server whose command these words begin with, and its arguments.
@@ -83,13 +85,13 @@ fn listen_address<'w>(server: &LoopbackServer, arguments: &[&'w str]) -> Option<
     for (index, word) in arguments.iter().enumerate() {
         let next = arguments.get(index + 1).copied().unwrap_or_default();
         let (name, value) = word.split_once('=').unwrap_or((word, next));
-        if has(&server.options, name) {
+        if contains_word(&server.options, name) {
             return Some(value);
         }
 
         // A short option may have its value attached, as in `-b0.0.0.0:80`.
         if let Some((short, value)) = word.split_at_checked(2)
-            && has(&server.options, short)
+            && contains_word(&server.options, short)
             && !value.is_empty()
         {
             return Some(value);

@@ -12,7 +12,7 @@ use swarm_facts::stack::{
 const ENTRYPOINT_VARIABLES: &[&str] = &["CONSUL_BIND_INTERFACE"];
 
 /// Quotes a line of a stack file as evidence.
-pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
+pub fn quote_stack_line(stack: &Sourced<Stack>, number: u32) -> Evidence {
     let mut text = stack
         .text
         .line(number)
@@ -33,7 +33,7 @@ pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
 }
 
 /// Names the files of a stack, as in "edit a.yml or b.yml".
-pub fn files(stack: &Stack) -> String {
+pub fn stack_file_names(stack: &Stack) -> String {
     stack
         .parts
         .iter()
@@ -63,14 +63,15 @@ impl Member<'_> {
     /// The line of a setting, in the stack file or in a mounted file.
     pub fn evidence(&self, setting: &Setting) -> Evidence {
         if let Origin::File { path, line } = &setting.origin {
-            let file = mounted(self.stack, self.service).find(|file| file.path == *path);
+            let file =
+                readable_mounted_files(self.stack, self.service).find(|file| file.path == *path);
             if let Some(file) = file {
                 return Evidence::line(file, *line, file.text.line(*line).unwrap_or_default());
             }
         }
 
         let variable = self.service.env.get(&setting.name);
-        line(
+        quote_stack_line(
             self.stack,
             variable.map_or(self.service.name.line, |variable| variable.line),
         )
@@ -80,7 +81,7 @@ impl Member<'_> {
     pub fn file_of(&self, setting: &Setting) -> String {
         match &setting.origin {
             Origin::File { path, .. } => path.clone(),
-            _ => files(self.stack),
+            _ => stack_file_names(self.stack),
         }
     }
 
@@ -114,7 +115,7 @@ impl Member<'_> {
 }
 
 /// The cluster members that the stack creates.
-pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
+pub fn stack_members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
     let mut members: Vec<_> = compose
         .services
         .iter()
@@ -182,7 +183,7 @@ fn recognise_member<'a>(
     };
     let wanted = |name: &str| program.wants(name) && !unused.contains(&name);
     let mut settings = Settings::from_env_and_args(env(), &service.command, &wanted);
-    for file in mounted(stack, service) {
+    for file in readable_mounted_files(stack, service) {
         settings.add_file(&file.path, &file.text.0, &wanted);
     }
 
@@ -198,7 +199,7 @@ fn recognise_member<'a>(
 }
 
 /// The files that a service mounts and that could be read.
-pub fn mounted<'a>(
+pub fn readable_mounted_files<'a>(
     stack: &'a Stack,
     service: &'a StackService,
 ) -> impl Iterator<Item = &'a Sourced<MountedFile>> {

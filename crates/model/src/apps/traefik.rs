@@ -4,9 +4,11 @@ mod labels;
 mod options;
 
 pub use labels::{
-    Flaw, flaw, flaw_without_swarm, is_routed, network_flaw, network_label, proxy_flaw,
+    Flaw, flaw_without_swarm, is_routed, label_flaw, network_flaw, network_label, proxy_flaw,
 };
-pub use options::{Provider, WrongOption, only_stores_settings, provider, settings, wrong_option};
+pub use options::{
+    Provider, WrongOption, docker_provider, only_stores_settings, static_options, wrong_option,
+};
 
 /// A Traefik that reads the services of the swarm.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +45,7 @@ impl Proxy {
 
 #[cfg(test)]
 mod tests {
-    use super::{Flaw, Proxy, flaw, network_flaw, provider, proxy_flaw, wrong_option};
+    use super::{Flaw, Proxy, docker_provider, label_flaw, network_flaw, proxy_flaw, wrong_option};
 
     const ROUTER: (&str, &str) = ("traefik.http.routers.web.rule", "Host(`a`)");
     const PORT: (&str, &str) = ("traefik.http.services.web.loadbalancer.server.port", "80");
@@ -52,7 +54,7 @@ mod tests {
     fn reads_the_provider_of_each_version() {
         let of = |words: &[&str]| {
             let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-            provider("traefik:v2", words.iter(), std::iter::empty())
+            docker_provider("traefik:v2", words.iter(), std::iter::empty())
         };
         assert!(of(&["--providers.docker.swarmMode=true"]).is_some_and(|it| it.swarm));
         assert!(
@@ -119,20 +121,23 @@ mod tests {
     #[test]
     fn a_route_needs_service_labels_and_a_port() {
         let none = || std::iter::empty();
-        assert_eq!(flaw([ROUTER, PORT].into_iter(), none()), None);
+        assert_eq!(label_flaw([ROUTER, PORT].into_iter(), none()), None);
         assert_eq!(
-            flaw([ROUTER].into_iter(), none()),
+            label_flaw([ROUTER].into_iter(), none()),
             Some(Flaw::NoPort(PORT.0.into()))
         );
         assert_eq!(
-            flaw(none(), [ROUTER, PORT].into_iter()),
+            label_flaw(none(), [ROUTER, PORT].into_iter()),
             Some(Flaw::OnContainers(ROUTER.0.into()))
         );
         assert_eq!(
-            flaw([ROUTER, ("traefik.enable", "false")].into_iter(), none()),
+            label_flaw([ROUTER, ("traefik.enable", "false")].into_iter(), none()),
             None
         );
-        assert_eq!(flaw([("traefik.enable", "true")].into_iter(), none()), None);
+        assert_eq!(
+            label_flaw([("traefik.enable", "true")].into_iter(), none()),
+            None
+        );
     }
 
     #[test]

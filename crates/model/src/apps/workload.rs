@@ -1,21 +1,21 @@
 //! What an image and its settings show about the program: whether it keeps data, and how much memory it takes.
 
-use swarm_catalogue::programs::{PROGRAMS, has};
+use swarm_catalogue::programs::{PROGRAMS, contains_word};
 pub use swarm_facts::service::base_name;
 
 /// Whether the image is of a program that keeps data.
 pub fn is_stateful(image: &str) -> bool {
-    has(&PROGRAMS.stateful, base_name(image))
+    contains_word(&PROGRAMS.stateful, base_name(image))
 }
 
 /// Whether clients of the image hold idle connections.
 pub fn holds_idle_connections(image: &str) -> bool {
-    has(&PROGRAMS.pooled, base_name(image))
+    contains_word(&PROGRAMS.pooled, base_name(image))
 }
 
 /// The maximum Java heap in bytes, with the variable that sets it.
 pub fn java_heap<'a>(env: impl Iterator<Item = (&'a str, &'a str)>) -> Option<(&'a str, i64)> {
-    env.filter(|(name, _)| has(&PROGRAMS.heap_variables, name))
+    env.filter(|(name, _)| contains_word(&PROGRAMS.heap_variables, name))
         .filter_map(|(name, value)| Some((name, parse_heap_variable(name, value)?)))
         .max_by_key(|(_, bytes)| *bytes)
 }

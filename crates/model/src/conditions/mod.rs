@@ -19,7 +19,7 @@ pub use evaluate::{Evaluation, Model};
 pub use hop::{Hop, Statement};
 pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
-pub use spread::{port_of, possible_causes};
+pub use spread::{condition_of_flow, possible_causes};
 
 /// How the findings of a check relate to conditions. All lists are empty for advice, and for a fault without an effect yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -356,7 +356,7 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
 }
 
 /// The condition that a flow between nodes belongs to.
-pub fn port_of(flow: Flow) -> Condition {
+pub fn condition_of_flow(flow: Flow) -> Condition {
     match (flow.protocol, flow.port) {
         (_, GOSSIP_PORT) => Condition::GossipPort,
         (Protocol::Tcp, _) => Condition::ManagerPort,
@@ -378,7 +378,10 @@ impl Finding {
         use Condition::{DataPort, Encryption, GossipPort, ManagerPort};
         !matches!(condition, ManagerPort | GossipPort | DataPort | Encryption)
             || self.flows.is_empty()
-            || self.flows.iter().any(|flow| port_of(*flow) == condition)
+            || self
+                .flows
+                .iter()
+                .any(|flow| condition_of_flow(*flow) == condition)
     }
 
     /// Whether the finding is an error of this service, or the reason for one.
@@ -451,7 +454,7 @@ impl Finding {
         self.flows
             .iter()
             .copied()
-            .filter(|flow| port_of(*flow) == condition)
+            .filter(|flow| condition_of_flow(*flow) == condition)
             .collect()
     }
 

@@ -1,6 +1,6 @@
 //! Reports a TCP port that is blocked on one peer, or on every peer that was probed.
 
-use super::extent::{ends, grouped};
+use super::extent::{group_paths, subject_and_peers};
 use super::open_port::{Direction, open_on_the_way, open_port};
 use super::reachability::{Reach, describe_outcome};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
@@ -9,7 +9,7 @@ use swarm_facts::link::Outcome;
 
 /// Reports one finding for each `blocked` peer, or a single one about this host if all of the `probed` peers are blocked.
 /// `finish` adds the steps that have to follow once the port is open.
-pub fn report(
+pub fn report_blocked_port(
     host: &Host,
     ctx: &CheckContext<'_>,
     number: u16,
@@ -25,7 +25,7 @@ pub fn report(
     let port = Flow::tcp(number);
     let affects_all_peers = blocked.len() > 1 && blocked.len() == probed;
 
-    for (&(reach, outcome), group) in grouped(blocked, affects_all_peers) {
+    for (&(reach, outcome), group) in group_paths(blocked, affects_all_peers) {
         let is_manager_port = reach.peer.manager_port == Some(number);
         let is_assumed = is_assumed_manager(reach, ctx);
         // The other ports of a join target matter only once it is known to be a node.
@@ -34,7 +34,7 @@ pub fn report(
         }
 
         let to = ctx.name_of_peer(reach.peer);
-        let (subject, peers) = ends(host, &to, affects_all_peers);
+        let (subject, peers) = subject_and_peers(host, &to, affects_all_peers);
         let summary = if is_assumed {
             format!(
                 "{here} cannot join through {to} because {port} is closed there; nothing shows that this host is a manager"

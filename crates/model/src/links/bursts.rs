@@ -1,6 +1,6 @@
 //! Packet loss and latency on the paths to other nodes, as measured by bursts of pings over an overlay and on the underlay.
 
-use super::extent::{ends, grouped};
+use super::extent::{group_paths, subject_and_peers};
 use super::table::Path;
 use crate::{CheckContext, Evidence, Findings, Severity};
 use swarm_facts::Host;
@@ -48,7 +48,7 @@ pub struct Affected<'a> {
 /// Reports each affected path, or this node once if all of its paths are affected.
 ///
 /// `packets` says what happens to the packets, such as "are lost". `name` is the noun for the problem in the remedy.
-pub fn report(
+pub fn report_affected_paths(
     host: &Host,
     ctx: &CheckContext<'_>,
     probed: usize,
@@ -59,9 +59,9 @@ pub fn report(
     let here = &host.name;
     let affects_all_peers = affected.len() > 1 && affected.len() == probed;
 
-    for (first, group) in grouped(affected, affects_all_peers) {
+    for (first, group) in group_paths(affected, affects_all_peers) {
         let to = &ctx.name_of_peer(first.path.reach.peer);
-        let (subject, peers) = ends(host, to, affects_all_peers);
+        let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
         let summary = format!(
             "packets between {here} and {peers} {packets}: {}",
             first.burst

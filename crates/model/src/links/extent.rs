@@ -4,7 +4,7 @@ use crate::Subject;
 use swarm_facts::{Host, NodeName};
 
 /// Splits paths into one group for each finding. Yields the first path of each group, and the group.
-pub fn grouped<T>(paths: &[T], affects_all_peers: bool) -> impl Iterator<Item = (&T, &[T])> {
+pub fn group_paths<T>(paths: &[T], affects_all_peers: bool) -> impl Iterator<Item = (&T, &[T])> {
     let group_size = if affects_all_peers { usize::MAX } else { 1 };
     paths
         .chunks(group_size)
@@ -12,7 +12,7 @@ pub fn grouped<T>(paths: &[T], affects_all_peers: bool) -> impl Iterator<Item = 
 }
 
 /// The subject of a group's finding, and the words for the other end of its paths.
-pub fn ends(host: &Host, to: &NodeName, affects_all_peers: bool) -> (Subject, String) {
+pub fn subject_and_peers(host: &Host, to: &NodeName, affects_all_peers: bool) -> (Subject, String) {
     if affects_all_peers {
         (host.into(), "every other node".to_owned())
     } else {

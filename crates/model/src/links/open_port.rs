@@ -48,7 +48,9 @@ fn open_incoming(node: &NodeName, port: Flow, examined: &Host) -> Step {
     } else {
         vec![port]
     };
-    let commands = ports.into_iter().flat_map(|port| allow(port, examined));
+    let commands = ports
+        .into_iter()
+        .flat_map(|port| allow_port_commands(port, examined));
     step!("shared/open-in-firewall-and-cloud", node).running(commands)
 }
 
@@ -89,7 +91,7 @@ impl Frontend {
 }
 
 /// The commands that open a port to the nodes. They suit this host's firewall, and the other nodes usually have the same one.
-pub fn allow(port: Flow, host: &Host) -> Vec<String> {
+pub fn allow_port_commands(port: Flow, host: &Host) -> Vec<String> {
     let frontend = Frontend::find(host);
     let senders = Sender::known_to(host);
     if senders.len() > MAX_SENDERS {

@@ -31,7 +31,7 @@ pub struct OverlayEcho<'a> {
 }
 
 /// Groups the echoes by node, in the order of the nodes' addresses.
-pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
+pub fn echoes_by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
     let mut nodes: BTreeMap<IpAddr, Vec<OverlayEcho<'_>>> = BTreeMap::new();
     for overlay in overlays {
         let Ok(plane) = &overlay.data_plane else {
@@ -261,7 +261,7 @@ pub fn accepted_source(host: &Host) -> Result<Option<(IpAddr, Evidence)>, Gap> {
 }
 
 /// The interface by which VXLAN packets leave this node.
-pub fn underlay(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Gap> {
+pub fn underlay_interface(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Gap> {
     let interfaces = host.interfaces.get()?;
     let Some((local, _)) = accepted_source(host)? else {
         return Ok(None);
@@ -274,12 +274,12 @@ pub fn underlay(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Ga
 
 /// Whether an address is on the network by which VXLAN packets leave this node.
 pub fn is_on_underlay(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
-    Ok(underlay(host)?
+    Ok(underlay_interface(host)?
         .is_some_and(|interface| interface.addresses.iter().any(|local| local.covers(addr))))
 }
 
 /// The nodes that gossip lists on an overlay, but for which the overlay has no forwarding entry. Only `known` addresses count.
-pub fn without_entry(
+pub fn nodes_without_fdb_entry(
     networks: &[Network],
     overlay: &Overlay,
     plane: &DataPlane,

@@ -58,7 +58,7 @@ enum OverlayKind {
 }
 
 /// The other nodes that a host knows, each with its probes and its paths.
-pub fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
+pub fn tested_rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
     let paths = super::table::paths(host).unwrap_or_default();
     paths
         .into_iter()

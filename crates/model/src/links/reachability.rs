@@ -25,7 +25,7 @@ pub struct Reach<'a> {
 }
 
 /// Groups the probes by peer, keeping their order.
-pub fn by_peer(probes: &[Probe]) -> Vec<Reach<'_>> {
+pub fn probes_by_peer(probes: &[Probe]) -> Vec<Reach<'_>> {
     probes
         .chunk_by(|probe, next| probe.peer == next.peer)
         .map(|probes| Reach {
@@ -127,7 +127,7 @@ impl<'a> Reach<'a> {
 }
 
 /// Fails if a connection shows nothing about its port, because this node lacked the resources for it.
-pub fn tested<T>(seen: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
+pub fn ensure_tested<T>(seen: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
     if outcome.is_untested() {
         return Err(seen.undecidable(format!("the probe of {to} was {outcome}")));
     }
@@ -144,7 +144,7 @@ pub fn note_untested(
     for probe in probes.iter() {
         if let Some(port) = port(&probe.peer)
             && probe.attempt == tcp_connect(port)
-            && let Err(gap) = tested(probes, (probe.peer.addr, port).into(), &probe.outcome)
+            && let Err(gap) = ensure_tested(probes, (probe.peer.addr, port).into(), &probe.outcome)
         {
             out.inconclusive(host, gap);
             return;
@@ -176,7 +176,7 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Re
     if let Ok(log) = host.log.get() {
         let now = log.now(ctx.snapshot.taken);
         for line in since_gossip_start(log).iter().rev() {
-            if let Some(event) = gossip_members::event(&line.message)
+            if let Some(event) = gossip_members::parse_gossip_event(&line.message)
                 && event.addr == reach.peer.addr
             {
                 let is_recent = line

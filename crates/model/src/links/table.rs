@@ -1,7 +1,7 @@
 //! Joins the underlay probes and the overlay echoes of each peer. The checks, `matrix` and the reports all read these paths.
 
-use super::overlay_echo::{NodeEchoes, by_node};
-use super::reachability::{Reach, by_peer};
+use super::overlay_echo::{NodeEchoes, echoes_by_node};
+use super::reachability::{Reach, probes_by_peer};
 use swarm_facts::link::Burst;
 use swarm_facts::{Gap, Host};
 
@@ -18,11 +18,11 @@ pub fn paths(host: &Host) -> Result<Vec<Path<'_>>, Gap> {
     let nodes = host
         .overlays
         .get()
-        .map(|overlays| by_node(overlays))
+        .map(|overlays| echoes_by_node(overlays))
         .unwrap_or_default();
 
     let mut paths = Vec::new();
-    for reach in by_peer(host.probes.get()?) {
+    for reach in probes_by_peer(host.probes.get()?) {
         let node = reach.peer.addr;
         let echoes = match nodes.binary_search_by_key(&node, |echoes| echoes.node) {
             Ok(index) => nodes[index].echoes.clone(),

@@ -124,7 +124,7 @@ fn find_uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
 }
 
 /// The nodes that a snapshot names: those in its node list, or else the managers that its first host remembers.
-pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
+pub fn identities_known_to(snapshot: &Snapshot) -> Vec<Identity> {
     let Some(host) = snapshot.hosts.first() else {
         return Vec::new();
     };
@@ -242,7 +242,7 @@ impl Roster {
     pub fn of_snapshot(snapshot: &Snapshot) -> Self {
         Self::new(
             snapshot.hosts.iter().map(Identity::of_host).collect(),
-            known_to(snapshot),
+            identities_known_to(snapshot),
         )
     }
 

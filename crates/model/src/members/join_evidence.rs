@@ -24,7 +24,7 @@ pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut F
 }
 
 /// How far the join got, in one sentence.
-pub fn progress(join: &JoinProgress<'_>) -> &'static str {
+pub fn describe_join_progress(join: &JoinProgress<'_>) -> &'static str {
     use Step::{
         AgentStarted, CertificateReceived, CertificateRequested, GossipStarted, ManagerSelected,
         Started, VxlanConfigured,
@@ -49,7 +49,7 @@ pub fn progress(join: &JoinProgress<'_>) -> &'static str {
 }
 
 /// A log line with its error field.
-pub fn message(line: &Line) -> String {
+pub fn message_with_error(line: &Line) -> String {
     match line.fields.get("error") {
         Some(error) => format!("{}: {error}", line.message.trim_end()),
         None => line.message.trim_end().to_owned(),

@@ -1,6 +1,6 @@
 //! The managers as one node sees them: which of them answer, and what is wrong with the others.
 
-use crate::links::reachability::{tcp_connect, tested};
+use crate::links::reachability::{ensure_tested, tcp_connect};
 use crate::phrase::join_names;
 use crate::{Command, Effect, Step, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,7 +122,7 @@ impl Managers {
             if let Some(port) = probe.peer.manager_port
                 && probe.attempt == tcp_connect(port)
             {
-                tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
+                ensure_tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
                 others.push(Manager {
                     label: probe.peer.label(),
                     addr: probe.peer.addr,

@@ -43,7 +43,7 @@ fn detect_move<'a>(host: &Host, node: &'a Node) -> Option<MovedManager<'a>> {
 }
 
 /// The address of another manager that this host now has, if it has also lost its own advertised address.
-pub fn supplanted(host: &Host) -> Option<IpAddr> {
+pub fn supplanted_manager(host: &Host) -> Option<IpAddr> {
     let swarm = &host.info.get().ok()?.swarm;
     let interfaces = host.interfaces.get().ok()?;
     if is_on_uplink(swarm.node_addr?, interfaces) {

@@ -140,7 +140,7 @@ struct GossipEvent<'a> {
 fn last_events(lines: &[Line]) -> Vec<GossipEvent<'_>> {
     let mut events: Vec<GossipEvent<'_>> = Vec::new();
     for (position, line) in lines.iter().enumerate() {
-        let Some(event) = gossip_members::event(&line.message) else {
+        let Some(event) = gossip_members::parse_gossip_event(&line.message) else {
             continue;
         };
 

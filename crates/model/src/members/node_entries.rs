@@ -5,7 +5,7 @@ use swarm_facts::swarm::{LocalState, Node, NodeState, RemoteManager};
 use swarm_facts::{Gap, Host};
 
 /// The ready entry that replaced a down entry: a node that leaves and joins again gets a new id under the same hostname.
-pub fn replacement<'a>(node: &Node, nodes: &'a [Node]) -> Option<&'a Node> {
+pub fn replacing_entry<'a>(node: &Node, nodes: &'a [Node]) -> Option<&'a Node> {
     if node.state != NodeState::Down {
         return None;
     }
@@ -18,7 +18,7 @@ pub fn replacement<'a>(node: &Node, nodes: &'a [Node]) -> Option<&'a Node> {
 /// Whether a node's promotion to manager is still pending. The old entry of a manager that has joined again looks the same,
 /// so it is excluded. A manager that is only down stays in raft.
 pub fn is_promoted(node: &Node, nodes: &[Node]) -> bool {
-    node.wants_manager && node.manager.is_none() && replacement(node, nodes).is_none()
+    node.wants_manager && node.manager.is_none() && replacing_entry(node, nodes).is_none()
 }
 
 /// Whether a manager that this worker knows is really the worker's own entry, from before it joined again.

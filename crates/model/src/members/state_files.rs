@@ -149,7 +149,7 @@ fn asks_impossible_size(line: &Line) -> bool {
 }
 
 /// The file that crashed the engine, by the packages in the first stack trace.
-pub fn crash(log: &Log) -> Option<(StateFile, &Line)> {
+pub fn file_behind_crash(log: &Log) -> Option<(StateFile, &Line)> {
     let lines = since_start(log);
     let (before, from_crash) = lines.split_at(lines.iter().rposition(is_engine_crash)?);
     let (crash_line, after) = from_crash.split_first()?;

@@ -26,7 +26,7 @@ impl<'a> Demand<'a> {
         let capacities: Vec<u64> = network
             .subnets
             .iter()
-            .filter_map(|subnet| capacity(subnet))
+            .filter_map(|subnet| subnet_capacity(subnet))
             .collect();
         if capacities.is_empty() {
             return None;
@@ -34,7 +34,7 @@ impl<'a> Demand<'a> {
 
         let services: Vec<_> = services
             .iter()
-            .filter(|service| uses(service, network))
+            .filter(|service| uses_network(service, network))
             .collect();
         let tasks = services
             .iter()
@@ -89,7 +89,7 @@ impl<'a> Demand<'a> {
 }
 
 /// The assignable addresses of a subnet: all but the network, gateway and broadcast address.
-pub fn capacity(subnet: &str) -> Option<u64> {
+pub fn subnet_capacity(subnet: &str) -> Option<u64> {
     let subnet: Address = subnet.parse().ok()?;
     let bits = 32_u32.checked_sub(subnet.prefix.into())?;
     if !subnet.addr.is_ipv4() {
@@ -99,7 +99,7 @@ pub fn capacity(subnet: &str) -> Option<u64> {
 }
 
 /// Whether the tasks of a service get an address on the network.
-pub fn uses(service: &Service, network: &Network) -> bool {
+pub fn uses_network(service: &Service, network: &Network) -> bool {
     let is_attached = service
         .networks
         .iter()
@@ -112,14 +112,14 @@ pub fn uses(service: &Service, network: &Network) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::capacity;
+    use super::subnet_capacity;
 
     #[test]
     fn counts_the_assignable_addresses() {
-        assert_eq!(capacity("10.0.0.0/29"), Some(5));
-        assert_eq!(capacity("10.0.0.0/24"), Some(253));
-        assert_eq!(capacity("10.0.0.0/32"), Some(0));
-        assert_eq!(capacity("2001:db8::/64"), None);
-        assert_eq!(capacity("x"), None);
+        assert_eq!(subnet_capacity("10.0.0.0/29"), Some(5));
+        assert_eq!(subnet_capacity("10.0.0.0/24"), Some(253));
+        assert_eq!(subnet_capacity("10.0.0.0/32"), Some(0));
+        assert_eq!(subnet_capacity("2001:db8::/64"), None);
+        assert_eq!(subnet_capacity("x"), None);
     }
 }

@@ -6,7 +6,7 @@ use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
 /// The load balancers whose IPVS table was not changing when it was read, each with its network.
-pub fn at_rest<'a>(
+pub fn steady_balancers<'a>(
     sandboxes: &'a [Sandbox],
     networks: &'a [Network],
 ) -> impl Iterator<Item = (&'a Sandbox, &'a Network)> {

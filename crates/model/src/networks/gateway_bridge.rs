@@ -13,7 +13,7 @@ pub const GATEWAY: &str = "docker_gwbridge";
 const SET_UP_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 /// The bridge with its IPv4 address. Returns `None` if it is missing, down or has no address, which other checks report.
-pub fn working(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
+pub fn working_gateway_bridge(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
     let bridge = host
         .interfaces
         .get()?

@@ -3,14 +3,14 @@
 use super::{ClientService, Platform};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{create_config, edit_config, mounted, next_name};
+use crate::service_edit::{config_add_value, create_config, edit_config, next_name};
 use crate::{CheckContext, Effect, LineEdit, Repair, ServiceChange, Step, Target};
 use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address at `location`, and start the container with the changed file.
-pub fn edit(
+pub fn edit_address_steps(
     owner: &ClientService<'_>,
     location: &FileLine,
     new: &str,
@@ -133,7 +133,7 @@ fn cover_file_of_image(
         ..ConfigFile::default()
     };
     let update = update_command(
-        format!("--config-add {}", mounted(&config_name, &file)),
+        format!("--config-add {}", config_add_value(&config_name, &file)),
         owner.name,
     );
     step!("paths/cover-file-of-image", node, new, line, path).running([create, update])

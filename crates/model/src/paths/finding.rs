@@ -12,7 +12,7 @@ use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
 
 /// Reports the fault of a trace.
-pub fn report<'f>(
+pub fn report_path_failure<'f>(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
@@ -63,7 +63,7 @@ fn summary_with_hints(
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> String {
-    let mut text = summary(trace, fault, ctx);
+    let mut text = summarize_path_failure(trace, fault, ctx);
     if let Some(setting) = doubted_setting(trace, fault) {
         text += &format!(" (see {setting})");
     }
@@ -111,7 +111,7 @@ fn client_evidence(trace: &Trace<'_, '_>) -> Vec<Evidence> {
 fn listener_evidence(trace: &Trace<'_, '_>, task: &Instance<'_>) -> Option<Evidence> {
     let name = trace.server_name();
     if let Some(netns) = task.netns {
-        let sockets = listening::shown(&netns.listeners);
+        let sockets = listening::describe_sockets(&netns.listeners);
         return Some(Evidence::value(
             netns,
             format!("listening in {name}: {sockets}"),
@@ -122,7 +122,7 @@ fn listener_evidence(trace: &Trace<'_, '_>, task: &Instance<'_>) -> Option<Evide
         .server
         .as_ref()
         .filter(|server| !server.announced.is_empty())?;
-    let sockets = listening::shown(server.announced);
+    let sockets = listening::describe_sockets(server.announced);
     Some(trace.client_service.evidence(match server.service {
         Some(_) => format!("the output of {name} says that it listens on {sockets}"),
         None => format!("listening in {name}: {sockets}"),
@@ -276,7 +276,11 @@ fn describe_origin(trace: &Trace<'_, '_>) -> String {
 }
 
 /// The fault of a trace as a sentence.
-pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
+pub fn summarize_path_failure(
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    ctx: &CheckContext<'_>,
+) -> String {
     let client = trace.client_service.name;
     let server = trace.server_name();
     let to = trace.dependency;

@@ -1,7 +1,7 @@
 //! Explains why a container's sockets refuse a connection, and how to make its program listen on all addresses.
 
 use super::ClientService;
-use super::edit::edit;
+use super::edit::edit_address_steps;
 use crate::apps::loopback_servers::loopback_server;
 use crate::phrase::join_names;
 use crate::remedy::shell_line;
@@ -31,7 +31,11 @@ pub enum ListenerMismatch {
 
 /// Says why no socket accepts a connection to any of `addrs`, or returns `None` if one does.
 /// A UDP socket on the port also counts, since the client may mean that one.
-pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<ListenerMismatch> {
+pub fn find_listener_mismatch(
+    listeners: &[Listener],
+    addrs: &[IpAddr],
+    port: u16,
+) -> Option<ListenerMismatch> {
     let is_reachable = |listener: &Listener| addrs.iter().any(|addr| accepts(listener.addr, *addr));
     if listeners
         .iter()
@@ -80,7 +84,7 @@ impl fmt::Display for ListenerMismatch {
 }
 
 /// Lists the TCP sockets, for evidence.
-pub fn shown(listeners: &[Listener]) -> String {
+pub fn describe_sockets(listeners: &[Listener]) -> String {
     let addresses: Vec<String> = sockets(listeners)
         .map(|socket| SocketAddr::new(socket.addr, socket.port).to_string())
         .collect();
@@ -92,7 +96,7 @@ pub fn shown(listeners: &[Listener]) -> String {
 }
 
 /// The name of the process that listens on the port, or an empty string if it is unknown.
-pub fn owner(listeners: &[Listener], port: u16) -> &str {
+pub fn listening_program(listeners: &[Listener], port: u16) -> &str {
     let named = sockets(listeners)
         .filter(|socket| socket.port == port)
         .find_map(|socket| match &socket.owner {
@@ -140,7 +144,7 @@ pub fn listen_everywhere(
         && let Some((container, _)) = owner.log_source
         && let Some(line) = &container.loopback
     {
-        let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
+        let mut steps = edit_address_steps(&owner, line, "0.0.0.0", ctx).into_iter();
         let write = steps
             .next()
             .map(|step| step.with_effect(Effect::GrantsAccess));

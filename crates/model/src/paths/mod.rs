@@ -18,11 +18,11 @@ mod target;
 mod trace;
 
 pub use client::{ClientService, client_service_meant, client_services, stopped_container};
-pub use edit::edit;
-pub use finding::{report, summary};
+pub use edit::edit_address_steps;
+pub use finding::{report_path_failure, summarize_path_failure};
 pub use readdress::readdress;
 pub use remedy::is_internal;
 pub use route::{Platform, place_of, workload_of};
 pub use stray::StrayAddress;
 pub use target::{Instance, Server, usual_port};
-pub use trace::{PathFailure, Trace, unseen_reason};
+pub use trace::{PathFailure, Trace, guess_listener_mismatch};

@@ -1,7 +1,10 @@
 //! A failed connection from a container to its own node, at the node's address or at the gateway of a bridge.
 
 use super::Trace;
-use super::listening::{ListenerMismatch, deaf, format_bind_hint, known_bind_setting, owner};
+use super::listening::{
+    ListenerMismatch, find_listener_mismatch, format_bind_hint, known_bind_setting,
+    listening_program,
+};
 use crate::links::open_port::Frontend;
 use crate::{CheckContext, Remedy, Step};
 use std::net::IpAddr;
@@ -39,8 +42,8 @@ impl<'a> NodePort<'a> {
         }
 
         let listeners = &host.listeners.get().ok()?.value;
-        let program = owner(listeners, connect.port);
-        let mismatch = deaf(listeners, &[connect.addr], connect.port);
+        let program = listening_program(listeners, connect.port);
+        let mismatch = find_listener_mismatch(listeners, &[connect.addr], connect.port);
         // A published port is reached by another path, so the node's sockets say little about it.
         let is_published = is_published(connect.port, program, ctx);
 

@@ -1,7 +1,7 @@
 //! Points a client at another host or port, in whichever setting it has the address.
 
 use super::Trace;
-use super::edit::edit;
+use super::edit::edit_address_steps;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
@@ -112,14 +112,14 @@ fn edit_file(
             ..location.clone()
         };
         let port = new.port.unwrap_or_default().to_string();
-        return edit(client, &port_location, &port, ctx);
+        return edit_address_steps(client, &port_location, &port, ctx);
     }
 
     let needs_only_host = location.written == old.host && new.port == old.port;
     if needs_only_host {
-        edit(client, location, new.host, ctx)
+        edit_address_steps(client, location, new.host, ctx)
     } else {
-        edit(client, location, &new.to_string(), ctx)
+        edit_address_steps(client, location, &new.to_string(), ctx)
     }
 }
 

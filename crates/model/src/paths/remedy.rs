@@ -191,7 +191,7 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
         PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_))) => {
             let program = task
                 .netns
-                .map(|netns| listening::owner(&netns.listeners, port))
+                .map(|netns| listening::listening_program(&netns.listeners, port))
                 .unwrap_or_default();
             listening::listen_everywhere(server, service, program, port, ctx)
         }

@@ -2,7 +2,7 @@
 
 use super::listening::ListenerMismatch;
 use super::target::known_networks;
-use super::trace::unseen_reason;
+use super::trace::guess_listener_mismatch;
 use super::{ClientService, PathFailure, Server, Trace};
 use crate::CheckContext;
 use swarm_facts::TaskState;
@@ -134,7 +134,7 @@ impl<'a> Trace<'a, '_> {
         };
 
         let task = server.instances.iter().find(|task| task.netns.is_none())?;
-        let reason = unseen_reason(server, task, self.dependency.port?)
+        let reason = guess_listener_mismatch(server, task, self.dependency.port?)
             .filter(|reason| *reason != ListenerMismatch::Silent)?;
         Some(PathFailure::Refused(task.clone(), Some(reason)))
     }

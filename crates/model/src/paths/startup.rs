@@ -2,7 +2,7 @@
 
 use crate::paths::listening::ListenerMismatch;
 use crate::paths::usual_port;
-use swarm_catalogue::programs::{PROGRAMS, has};
+use swarm_catalogue::programs::{PROGRAMS, contains_word};
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::REDIS_PORT;
 use swarm_facts::service::base_name;
@@ -16,7 +16,7 @@ const SLOW_START_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// How long the program in an image may take to open its port.
 pub fn start_time(image: &str) -> SignedDuration {
-    if has(&PROGRAMS.slow, base_name(image)) {
+    if contains_word(&PROGRAMS.slow, base_name(image)) {
         SLOW_START_TIME
     } else {
         START_TIME

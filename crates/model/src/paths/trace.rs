@@ -7,7 +7,7 @@ mod service;
 mod stale_address;
 mod unknown_host;
 
-pub use service::unseen_reason;
+pub use service::guess_listener_mismatch;
 
 use super::listening::ListenerMismatch;
 use super::node::NodePort;

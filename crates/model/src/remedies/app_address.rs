@@ -9,7 +9,12 @@ use swarm_facts::app::{Origin, Setting};
 ///
 /// `verb` says what the application does with the address, and `fix` is the setting with its new value. If environment `variables`
 /// can set it, the remedy is a service update. `NAME` in their values stands for the service.
-pub fn configure(service: &str, verb: &str, fix: &str, variables: &[(&str, &str)]) -> Remedy {
+pub fn configure_app_address(
+    service: &str,
+    verb: &str,
+    fix: &str,
+    variables: &[(&str, &str)],
+) -> Remedy {
     let step = if variables.is_empty() {
         step!(
             "shared/configure-app-address",
@@ -72,6 +77,6 @@ pub fn edit_mounted(
 }
 
 /// Restarts the tasks, so that they read their files again.
-pub fn restart(service: &str) -> Step {
+pub fn restart_tasks_step(service: &str) -> Step {
     Step::update(service, "restart its tasks", [ServiceChange::Force])
 }

@@ -3,12 +3,12 @@
 mod hostname;
 mod zookeeper;
 
-pub use hostname::{certified_name, name, unique_name};
+pub use hostname::{certified_name, choose_hostname, unique_name};
 pub(crate) use hostname::{has_single_task, known_name, name_like_sibling};
-pub use zookeeper::{number, own_number};
+pub use zookeeper::{own_server_number, set_server_number};
 
 use self::zookeeper::bind_zookeeper_wildcard;
-use super::app_address::{edit_mounted, restart};
+use super::app_address::{edit_mounted, restart_tasks_step};
 use super::host_entry::remove_entry;
 use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
@@ -18,7 +18,7 @@ use swarm_facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
 use swarm_facts::service::Service;
 
 /// Gives each task a unique hostname and puts it into these settings.
-pub fn own_name(
+pub fn use_own_hostname(
     member: &Member<'_>,
     host_settings: &[&HostSetting],
     ctx: &CheckContext<'_>,
@@ -37,7 +37,7 @@ pub fn own_name(
 
     let name = known_name(member)
         .or_else(|| name_like_sibling(member.spec?, ctx))
-        .unwrap_or_else(|| name(member));
+        .unwrap_or_else(|| choose_hostname(member));
     let has_name = member.hostname() == Some(&name);
 
     let mut renaming = Renaming::new(member, &name);
@@ -235,7 +235,7 @@ impl<'a> Renaming<'a> {
         if changes.is_empty() {
             let edits_are_enough = self.manual.is_empty() && !self.file_edits.is_empty();
             return if edits_are_enough {
-                restart(service)
+                restart_tasks_step(service)
             } else {
                 Step::manual(manager, Effect::RestartsTasks, text, None)
             };

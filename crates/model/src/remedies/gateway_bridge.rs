@@ -14,7 +14,7 @@ pub const OPTIONS: [(&str, &str); 3] = [
 ];
 
 /// Whether the node is seen to have the bridge.
-pub fn exists(host: &Host) -> bool {
+pub fn has_gateway_bridge(host: &Host) -> bool {
     host.networks
         .peek()
         .is_some_and(|networks| networks.iter().any(|network| network.name == GATEWAY))
@@ -22,7 +22,7 @@ pub fn exists(host: &Host) -> bool {
 
 /// The step that `--fix` can apply. `None` unless the bridge is seen to be missing, and a subnet to be free.
 pub fn create_step(host: &Host) -> Option<Step> {
-    if exists(host) {
+    if has_gateway_bridge(host) {
         return None;
     }
 

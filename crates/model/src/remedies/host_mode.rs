@@ -17,8 +17,8 @@ pub fn publish_in_host_mode(
         target,
         ..*old
     };
-    let added = port_option::added_at(&new, published);
-    port_option::replace(service, old, Some(added), kept)
+    let added = port_option::publish_add_value_at(&new, published);
+    port_option::replace_port_commands(service, old, Some(added), kept)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! How a node comes back into the swarm under a new address or with a new identity.
 
 use super::with_retries;
-use crate::data_root::root;
+use crate::data_root::data_root_of;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
 use std::net::SocketAddr;
@@ -92,7 +92,7 @@ fn leave_and_join(node: &NodeName, new: &str, role: Role, ctx: &CheckContext<'_>
         Some(host) => step!(
             "shared/leave-without-dockerd",
             host,
-            swarm = format!("{}/swarm", root(host))
+            swarm = format!("{}/swarm", data_root_of(host))
         ),
         None => Step::Leave {
             node: node.clone().into(),

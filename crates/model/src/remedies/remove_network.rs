@@ -2,7 +2,7 @@
 
 use super::with_retries;
 use crate::CheckContext;
-use crate::port_option::{added, removed};
+use crate::port_option::{publish_add_value, publish_rm_value};
 use crate::remedy::shell_quote;
 use swarm_facts::network::Network;
 use swarm_facts::service::Service;
@@ -85,8 +85,8 @@ impl<'a> Reattachment<'a> {
         for network in networks {
             if network.ingress {
                 for port in service.ports.iter().filter(|port| port.ingress) {
-                    detach.push(format!("--publish-rm {}", removed(port)));
-                    attach.push(format!("--publish-add {}", added(port)));
+                    detach.push(format!("--publish-rm {}", publish_rm_value(port)));
+                    attach.push(format!("--publish-add {}", publish_add_value(port)));
                 }
             } else if service.networks.iter().any(|id| id == network.id.as_str()) {
                 detach.push(format!("--network-rm {}", shell_quote(&network.name)));

@@ -2,7 +2,7 @@
 
 use super::rejoin::{join_command, role_name};
 use crate::KnownRemedy as _;
-use crate::links::open_port::{Frontend, allow, node_ports};
+use crate::links::open_port::{Frontend, allow_port_commands, node_ports};
 use crate::members::join_failure::JoinFailure;
 use crate::{Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
@@ -65,9 +65,9 @@ fn open_ports(
     // A firewall that lacks the manager port usually lacks the others too. The node would then join, but reach no task.
     let open_node_ports: Vec<String> = node_ports(DATA_PATH_PORT)
         .into_iter()
-        .flat_map(|port| allow(port, host))
+        .flat_map(|port| allow_port_commands(port, host))
         .collect();
-    let mut commands = allow(Flow::tcp(manager_port), host);
+    let mut commands = allow_port_commands(Flow::tcp(manager_port), host);
     commands.extend_from_slice(&open_node_ports);
 
     let mut steps = vec![Step::manual(

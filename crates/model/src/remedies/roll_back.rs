@@ -16,12 +16,12 @@ pub fn roll_back(service: &Service) -> Remedy {
         "service/undo-update",
         Target::AnyManager,
         service = service.name,
-        reverts = reverts(service)
+        reverts = describe_rollback(service)
     )
 }
 
 /// Lists everything that a rollback reverts. That may be more than the user expects, because it restores the whole specification.
-pub fn reverts(service: &Service) -> String {
+pub fn describe_rollback(service: &Service) -> String {
     let mut settings: Vec<String> = service.changed.iter().map(describe_change).collect();
     // Two redacted values look the same, so a changed password may be missing from that list.
     let is_login_listed = service
@@ -108,7 +108,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
             "service/return-to-settings",
             Target::AnyManager,
             name = service.name,
-            reverts = reverts(service)
+            reverts = describe_rollback(service)
         );
         remedy.steps.push(step.instead());
     }

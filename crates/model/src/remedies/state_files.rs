@@ -1,7 +1,7 @@
 //! What to do about a damaged file of the engine's state.
 
 use super::rejoin::{demote, join_command, join_target, promote_again, remove_old_entry};
-use crate::data_root::root;
+use crate::data_root::data_root_of;
 use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
 use crate::{CheckContext, Remedy, Step, Target};
@@ -24,7 +24,7 @@ pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) 
 }
 
 fn swarm_folder(host: &Host) -> String {
-    format!("{}/swarm", root(host))
+    format!("{}/swarm", data_root_of(host))
 }
 
 fn restart_warning(host: &Host) -> String {
@@ -33,7 +33,7 @@ fn restart_warning(host: &Host) -> String {
 
 /// Moves the file aside, so that the engine re-creates it.
 fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
-    let path = format!("{}/{}", root(host), file.path());
+    let path = format!("{}/{}", data_root_of(host), file.path());
     let restart = restart_warning(host);
     let (outcome, impact) = match file {
         StateFile::Tasks => ("the managers send the node its tasks again", restart),
@@ -59,7 +59,7 @@ fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
         host,
         file,
         impact,
-        root = root(host),
+        root = data_root_of(host),
         outcome,
         path,
         broken
@@ -69,7 +69,7 @@ fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
 /// The file holds only a list of managers. One address is enough: the node learns the others from that manager.
 fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let file = StateFile::Managers.path();
-    let path = format!("{}/{file}", root(host));
+    let path = format!("{}/{file}", data_root_of(host));
     let saved = host
         .swarm_state
         .get()
@@ -99,7 +99,7 @@ fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 /// A member needs its own address in the file; the other keys have defaults.
 fn write_docker_state(host: &Host) -> Remedy {
     let file = StateFile::DockerState.path();
-    let path = format!("{}/{file}", root(host));
+    let path = format!("{}/{file}", data_root_of(host));
     let swarm = swarm_folder(host);
     let uplink = uplink_address(host.interfaces.items());
     let addr = uplink.map_or_else(
@@ -123,7 +123,7 @@ fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let upgrade = step!(
         "shared/upgrade-to-repair-raft",
         host,
-        root = root(host),
+        root = data_root_of(host),
         swarm
     );
 
@@ -146,7 +146,7 @@ fn back_up_and_join(host: &Host, role: &str, through: Option<SocketAddr>) -> Ste
         "shared/back-up-and-join",
         host,
         role,
-        root = root(host),
+        root = data_root_of(host),
         swarm,
         shell_join
     )

@@ -5,7 +5,7 @@ mod outcome;
 mod public;
 
 pub use backend::FailedBackend;
-pub use outcome::{Outcome, describe, state_of};
+pub use outcome::{Outcome, describe_exchange, state_of};
 pub use public::PublicOutcome;
 
 use crate::conditions::observe::Observer;
@@ -36,7 +36,7 @@ impl SentRequest<'_> {
 }
 
 /// The requests of all examined nodes.
-pub fn sent<'a>(ctx: &CheckContext<'a>) -> Vec<SentRequest<'a>> {
+pub fn sent_requests<'a>(ctx: &CheckContext<'a>) -> Vec<SentRequest<'a>> {
     let mut all = Vec::new();
     for from in &ctx.snapshot.hosts {
         if let Fact::Seen(typed) = &from.request {
@@ -60,7 +60,7 @@ pub fn sent<'a>(ctx: &CheckContext<'a>) -> Vec<SentRequest<'a>> {
 }
 
 /// The URLs of a run for which no node sent a request.
-pub fn unsent<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
+pub fn unsent_requests<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
     let mut by_digest = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
         let Fact::Seen(requests) = &host.site_requests else {
@@ -73,7 +73,7 @@ pub fn unsent<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
         }
     }
 
-    for sent in sent(ctx) {
+    for sent in sent_requests(ctx) {
         by_digest.remove(&sent.request.digest);
     }
     by_digest.into_values().collect()
@@ -95,7 +95,7 @@ pub struct Visit<'a> {
 /// One visit for each URL.
 pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<Visit<'a>> {
     let mut by_url: BTreeMap<&str, Vec<SentRequest<'a>>> = BTreeMap::new();
-    for sent in sent(ctx) {
+    for sent in sent_requests(ctx) {
         by_url.entry(&sent.request.digest).or_default().push(sent);
     }
     by_url

@@ -146,7 +146,7 @@ impl Visit<'_> {
             state,
             format!(
                 "it {}{redirects}, {way}{remark}{repeats}",
-                describe(&request.front)
+                describe_exchange(&request.front)
             ),
         )
     }
@@ -283,7 +283,7 @@ pub fn state_of(exchange: &Exchange) -> State {
 }
 
 /// Completes the sentence "the request ...".
-pub fn describe(exchange: &Exchange) -> String {
+pub fn describe_exchange(exchange: &Exchange) -> String {
     let took = match exchange.took_ms {
         ms @ ..1000 => format!("{ms} ms"),
         ms => format!("{}.{} s", ms / 1000, ms % 1000 / 100),

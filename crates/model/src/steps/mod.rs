@@ -562,7 +562,7 @@ fn recreate_ingress_commands(
     for (service, ports) in published {
         let remove: Vec<_> = ports
             .iter()
-            .map(|port| format!("--publish-rm {}", port_option::removed(port)))
+            .map(|port| format!("--publish-rm {}", port_option::publish_rm_value(port)))
             .collect();
         let add = port_option::add_all(ports.iter().cloned()).unwrap_or_default();
         unpublish.push(update_command(remove.join(" "), service));

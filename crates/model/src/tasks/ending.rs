@@ -1,6 +1,6 @@
 //! Works out what ended a task. Its exit code alone does not tell, because most servers exit with 0 when their host shuts down.
 
-use super::exit_output::unhealthy;
+use super::exit_output::failed_health_check;
 use crate::CheckContext;
 use crate::engine_history::{Restarts, engine_starts};
 use std::collections::HashMap;
@@ -29,7 +29,7 @@ pub enum EndedBy {
 }
 
 pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> EndedBy {
-    if unhealthy(task) {
+    if failed_health_check(task) {
         EndedBy::HealthCheck
     } else if ended_with_engine(task, service, ctx) {
         EndedBy::Shutdown

@@ -8,11 +8,11 @@ use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
-use swarm_facts::connection::{Line, continuation};
+use swarm_facts::connection::{Line, continuation_lines};
 use swarm_facts::service::{Service, Task};
 
 /// Finds an exited container on the examined nodes.
-pub fn exited<'a>(
+pub fn find_exited_container<'a>(
     ctx: &CheckContext<'a>,
     is_wanted: impl Fn(&Exited) -> bool,
 ) -> Option<(&'a Sourced<Apps>, &'a Exited)> {
@@ -24,13 +24,13 @@ pub fn exited<'a>(
 }
 
 /// Whether a health check ended the task.
-pub fn unhealthy(task: &Task) -> bool {
+pub fn failed_health_check(task: &Task) -> bool {
     shows(Kind::Unhealthy, &task.error)
 }
 
 /// Whether something else ended the program, so that its last lines do not tell why.
 pub fn is_killed(task: &Task) -> bool {
-    unhealthy(task) || task.exit_code == Some(137)
+    failed_health_check(task) || task.exit_code == Some(137)
 }
 
 /// The evidence for an exit: an OOM kill, the line that names the cause, and the other last lines.
@@ -102,7 +102,11 @@ pub(crate) fn is_part_of_object(line: &str) -> bool {
 }
 
 /// Finds the cause in a program's output, searching from the last line backwards.
-pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Option<Explained<'_>> {
+pub fn explain_last_lines(
+    lines: &[String],
+    writer: Writer,
+    errors: KnownErrors,
+) -> Option<Explained<'_>> {
     let lines = lines.iter().map(|line| line.trim());
     let lines: Vec<&str> = lines
         .filter(|line| !line.is_empty() && !is_part_of_object(line))
@@ -230,7 +234,7 @@ pub fn last_error(lines: &[String]) -> Option<String> {
 
     // That line may itself continue an earlier error, so take the first error that extends to it.
     for (index, line) in lines[..=last].iter().enumerate() {
-        let mut parts = continuation(line, lines[index + 1..].iter().map(String::as_str));
+        let mut parts = continuation_lines(line, lines[index + 1..].iter().map(String::as_str));
         if index + parts.len() >= last && is_error(line.trim()) {
             parts.insert(0, line.trim());
             return Some(parts.join(" "));
@@ -274,7 +278,7 @@ mod tests {
     use super::{Claim, Explained, KnownErrors, Writer, last_error};
 
     fn explained(lines: &[String]) -> Option<Explained<'_>> {
-        super::explained(lines, Writer::Exited, KnownErrors::BUILT_IN)
+        super::explain_last_lines(lines, Writer::Exited, KnownErrors::BUILT_IN)
     }
 
     #[test]

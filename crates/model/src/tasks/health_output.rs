@@ -93,7 +93,7 @@ impl Cause {
         let error = self.error().clone().with("service", service);
         let missing_program = error.claim("program").map(Claim::unconfirmed);
         let correct = if let Some(program) = missing_program
-            && let Some(command) = replace_http_client(program, &command_line(test))
+            && let Some(command) = replace_http_client(program, &health_command_line(test))
         {
             Step::update(
                 service,
@@ -117,7 +117,7 @@ impl Cause {
 }
 
 /// A health check as `--health-cmd` takes it.
-pub fn command_line(test: &[String]) -> String {
+pub fn health_command_line(test: &[String]) -> String {
     match test {
         [kind, line] if kind == "CMD-SHELL" => line.clone(),
         words => shell_line(words.iter().skip(1)),

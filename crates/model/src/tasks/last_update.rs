@@ -1,6 +1,6 @@
 //! Decides whether the last update of a service made its tasks fail, and describes what that update changed.
 
-use super::task_slots::lifetime;
+use super::task_slots::task_lifetime;
 use crate::CheckContext;
 use swarm_facts::UpdateState;
 use swarm_facts::detail::File;
@@ -75,7 +75,7 @@ pub fn changed_files<'a>(
 }
 
 /// Describes each change, worded to follow "the update".
-pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
+pub fn describe_edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
     let mut edits = Vec::new();
     for file in changed_files(service, ctx) {
         let change = describe_change(
@@ -176,7 +176,7 @@ fn tasks_blame_update(service: &Service, ctx: &CheckContext<'_>) -> Option<bool>
     });
     let new_tasks_end_soon = new
         .iter()
-        .all(|task| lifetime(task, ctx) <= MAX_FAILURE_DELAY);
+        .all(|task| task_lifetime(task, ctx) <= MAX_FAILURE_DELAY);
     Some(old_version_ran && !old_version_failed && new_tasks_end_soon)
 }
 
@@ -216,7 +216,7 @@ fn is_complete_since(log: &Log, time: Timestamp) -> bool {
 
 /// The first two changes, as one clause.
 pub fn main_edits(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    match edits(service, ctx).as_slice() {
+    match describe_edits(service, ctx).as_slice() {
         [] => None,
         [first, second, _, ..] => Some(format!("{first} and {second}, and more")),
         few => Some(few.join(" and ")),

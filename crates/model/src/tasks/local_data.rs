@@ -3,7 +3,7 @@
 use super::state::Phase;
 use super::task_slots::never_started;
 use crate::CheckContext;
-use crate::placement::satisfies;
+use crate::placement::satisfies_constraints;
 use std::fmt;
 use std::path::Path;
 use swarm_facts::service::{Mount, Service, Task};
@@ -104,7 +104,7 @@ impl fmt::Display for LocalData<'_> {
 }
 
 /// The nodes on which the service has worked most recently.
-pub fn holders<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
+pub fn data_holders<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
     machines_of(last_working_tasks(service, ctx), ctx)
 }
 
@@ -119,7 +119,7 @@ pub fn holders_before_outage<'a>(service: &'a Service, ctx: &CheckContext<'a>) -
 }
 
 /// The entry under which the machine of a down entry has joined again.
-pub fn successor<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
+pub fn rejoined_entry<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     if old.state != NodeState::Down {
         return None;
     }
@@ -154,7 +154,7 @@ fn machines_of<'a>(
     let mut nodes: Vec<&Node> = tasks
         .into_iter()
         .filter_map(|task| node_of(task, ctx))
-        .map(|node| successor(node, ctx).unwrap_or(node))
+        .map(|node| rejoined_entry(node, ctx).unwrap_or(node))
         .collect();
     nodes.sort_by_key(|node| (&node.name, &node.id));
     nodes.dedup_by_key(|node| &node.id);
@@ -194,5 +194,6 @@ fn is_awaited(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
     let was_cut_off = matches!(task.state, TaskState::Running | TaskState::Orphaned)
         && task.desired != TaskState::Running;
     was_cut_off
-        && node_of(task, ctx).is_some_and(|node| satisfies(&service.placement.constraints, node))
+        && node_of(task, ctx)
+            .is_some_and(|node| satisfies_constraints(&service.placement.constraints, node))
 }

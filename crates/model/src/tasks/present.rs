@@ -1,7 +1,7 @@
 //! Decides whether a task error in the engine's log has since been resolved.
 
 use super::missing_image::is_missing_image;
-use super::task_slots::slots;
+use super::task_slots::wanted_slots;
 use crate::CheckContext;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, SignedDuration};
@@ -30,7 +30,7 @@ pub fn starts_tasks_again(host: &Host, error: &Line, ctx: &CheckContext<'_>) -> 
     };
     is_old
         && ctx.snapshot.tasks.get().is_ok()
-        && slots(service, ctx)
+        && wanted_slots(service, ctx)
             .iter()
             .all(|slot| slot.running().is_some())
 }

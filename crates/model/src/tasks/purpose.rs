@@ -1,7 +1,7 @@
 //! What a service is meant to do. Only one that is meant to run is broken when it has no task.
 
 use super::ending::{EndedBy, ended_by};
-use super::task_slots::{Slot, lifetime, slots};
+use super::task_slots::{Slot, task_lifetime, wanted_slots};
 use crate::CheckContext;
 use std::cmp::Reverse;
 use swarm_facts::service::{RestartCondition, Service, Task};
@@ -67,7 +67,7 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
 
 /// Says why a service needs no task right now. `None` unless it has done its work, or waits for its next turn.
 pub fn describe_rest(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    let slots = slots(service, ctx);
+    let slots = wanted_slots(service, ctx);
     let last_exit = exited_tasks(service, ctx).first().copied();
     let last_run_failed = last_exit.is_some_and(|task| task.state != TaskState::Complete);
 
@@ -113,7 +113,7 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
             has_finished(last)
         }
         [last, before, ..] => {
-            has_finished(last) && has_finished(before) && lifetime(last, ctx) >= MIN_PERIOD
+            has_finished(last) && has_finished(before) && task_lifetime(last, ctx) >= MIN_PERIOD
         }
         _ => false,
     };
@@ -168,7 +168,7 @@ pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>
         RestartCondition::None => false,
         RestartCondition::OnFailure => {
             task.state != TaskState::Complete
-                || lifetime(task, ctx) >= MIN_SERVER_LIFETIME
+                || task_lifetime(task, ctx) >= MIN_SERVER_LIFETIME
                 || is_checked
                 || ended_by(task, service, ctx) == EndedBy::Shutdown
         }

@@ -6,10 +6,10 @@ use super::ending::{EndedBy, ended_by};
 use super::exit_output::is_killed;
 use super::purpose::{Purpose, describe_rest, has_clients, purpose};
 use super::task_slots::{
-    Slot, is_on_down_node, lifetime, never_started, node_name, not_replaced, slots,
+    Slot, is_on_down_node, never_started, node_name, not_replaced, task_lifetime, wanted_slots,
 };
 use crate::CheckContext;
-use crate::placement::{has_to_run, satisfies};
+use crate::placement::{has_to_run, satisfies_constraints};
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, TaskId, TaskState, Timestamp};
 
@@ -82,7 +82,7 @@ pub enum Failure {
 impl ServiceState {
     /// Prefer [`CheckContext::state_of`], which caches the result.
     pub(crate) fn new<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Self {
-        let slots = slots(service, ctx);
+        let slots = wanted_slots(service, ctx);
         let nodes = ctx.snapshot.nodes.items();
         let running: Vec<&Task> = slots
             .iter()
@@ -274,7 +274,7 @@ impl<'a> Tasks<'a, '_> {
 
         let replaced = self.slots.iter().filter_map(|slot| slot.ended().next());
         let crashes = replaced.filter(|task| self.crashed_at_start(task));
-        let longest_crash = crashes.map(|task| lifetime(task, self.ctx)).max();
+        let longest_crash = crashes.map(|task| task_lifetime(task, self.ctx)).max();
         let to_outlive = longest_crash.map_or(PROBATION, |life| life.max(PROBATION));
 
         if youngest >= to_outlive || purpose(self.service, self.ctx) != Purpose::Run {
@@ -297,7 +297,8 @@ impl<'a> Tasks<'a, '_> {
 
     /// Whether a task of the present version ended soon after it was created.
     fn was_brief(&self, task: &Task) -> bool {
-        task.template == self.service.template && lifetime(task, self.ctx) <= MAX_CRASH_LIFETIME
+        task.template == self.service.template
+            && task_lifetime(task, self.ctx) <= MAX_CRASH_LIFETIME
     }
 
     fn exited_too_soon(&self, task: &Task) -> bool {
@@ -371,5 +372,5 @@ fn is_up_to_date(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool
     }
     let node = task.node.as_ref().and_then(|id| ctx.node(id).ok()?);
     task.unplaced_template == service.unplaced_template
-        && node.is_some_and(|node| satisfies(&service.placement.constraints, node))
+        && node.is_some_and(|node| satisfies_constraints(&service.placement.constraints, node))
 }

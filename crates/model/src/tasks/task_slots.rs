@@ -19,7 +19,7 @@ pub struct Slot<'a> {
 }
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
-pub fn slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
+pub fn wanted_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
     listed_slots(service, |slot| slot.is_wanted, ctx)
 }
 
@@ -290,6 +290,6 @@ pub(super) fn node_name(id: &NodeId, ctx: &CheckContext<'_>) -> NodeName {
 }
 
 /// The time from the creation of a task to its end, which includes the restart delay.
-pub fn lifetime(task: &Task, ctx: &CheckContext<'_>) -> SignedDuration {
+pub fn task_lifetime(task: &Task, ctx: &CheckContext<'_>) -> SignedDuration {
     ctx.age_of(task.created) - ctx.age_of(task.since)
 }

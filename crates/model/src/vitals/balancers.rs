@@ -2,7 +2,7 @@
 
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
-use crate::networks::balancers::{at_rest, is_unused};
+use crate::networks::balancers::{is_unused, steady_balancers};
 use crate::phrase::join_names;
 use crate::{CheckContext, Condition, Subject};
 use std::collections::HashMap;
@@ -28,7 +28,7 @@ impl<'a> Balancer<'a> {
             else {
                 continue;
             };
-            for (sandbox, network) in at_rest(sandboxes, networks) {
+            for (sandbox, network) in steady_balancers(sandboxes, networks) {
                 let servers = network
                     .servers
                     .iter()

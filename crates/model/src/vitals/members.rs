@@ -37,7 +37,7 @@ fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
     note_answers(&mut vital, member, app);
 
     let service = member.service;
-    let (health, evidence) = match membership::standing(member, app, ctx) {
+    let (health, evidence) = match membership::member_standing(member, app, ctx) {
         Standing::Serves => {
             return vital.with(Health::Holds, format!("{program} listens on its web port"));
         }

@@ -33,7 +33,7 @@ pub enum Standing {
     Unknown,
 }
 
-pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
+pub fn member_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
     if member.is_nifi() {
         return nifi_standing(member, app, ctx);
     }
@@ -50,7 +50,7 @@ pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stand
 }
 
 fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
-    if let Some(probe) = uncertified(member, app) {
+    if let Some(probe) = probe_with_wrong_certificate(member, app) {
         return Standing::Uncertified {
             name: probe.name().to_owned(),
         };
@@ -155,7 +155,10 @@ fn has_opened_web_port(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -
 }
 
 /// Finds a probe that got a certificate without the name that the member advertises to its peers.
-pub fn uncertified<'a>(member: &Member<'_>, app: &'a App) -> Option<&'a HttpProbe> {
+pub fn probe_with_wrong_certificate<'a>(
+    member: &Member<'_>,
+    app: &'a App,
+) -> Option<&'a HttpProbe> {
     if !member.config.clustered {
         return None;
     }

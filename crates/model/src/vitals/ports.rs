@@ -5,9 +5,9 @@ use super::{Health, Part, Vital};
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, State};
 use crate::networks::mesh_ports::has_hanging_request;
-use crate::paths::listening::{ListenerMismatch, deaf};
+use crate::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use crate::paths::startup::{SET_UP_TIME, time_to_open};
-use crate::paths::{Instance, Server, unseen_reason};
+use crate::paths::{Instance, Server, guess_listener_mismatch};
 use crate::phrase::{counted, join_names};
 use crate::settling::Settling;
 use crate::{CheckContext, Condition, Flow, Subject};
@@ -389,8 +389,8 @@ impl Publisher<'_, '_> {
         };
         let mismatch = match netns {
             _ if !is_refused => None,
-            Some(netns) => deaf(&netns.listeners, &task.addrs, port.target),
-            None => unseen_reason(&self.server, &task, port.target),
+            Some(netns) => find_listener_mismatch(&netns.listeners, &task.addrs, port.target),
+            None => guess_listener_mismatch(&self.server, &task, port.target),
         };
 
         PortFailure {
@@ -499,7 +499,7 @@ fn mismatch_in(netns: &Netns, port: &PublishedPort) -> Option<ListenerMismatch> 
         .map(|address| address.addr)
         .filter(|addr| addr.is_ipv4() && !addr.is_loopback())
         .collect();
-    deaf(&netns.listeners, &addrs, port.target)
+    find_listener_mismatch(&netns.listeners, &addrs, port.target)
 }
 
 fn probes_of_port<'a>(probes: &[&'a PortProbe], port: u16) -> Vec<&'a PortProbe> {
@@ -552,10 +552,11 @@ fn container_port_vital(
         .iter()
         .filter_map(|attachment| attachment.addr)
         .chain(container.outer_address);
-    let (state, evidence) = match deaf(&container.listeners, &Vec::from_iter(addrs), target_port) {
-        Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
-        None => (State::Holds, "its socket was seen".to_owned()),
-    };
+    let (state, evidence) =
+        match find_listener_mismatch(&container.listeners, &Vec::from_iter(addrs), target_port) {
+            Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
+            None => (State::Holds, "its socket was seen".to_owned()),
+        };
     let hop = vital.saw(Condition::Published, subject, state, evidence);
     hop.object = Some(target_port.to_string());
 

@@ -6,7 +6,7 @@ use crate::conditions::observe::Observer;
 use crate::phrase::{counted, join_names};
 use crate::settling::Settling;
 use crate::tasks::state::{Failure, Phase, ServiceState, Version, last_error};
-use crate::tasks::task_slots::{nodes_of, slots};
+use crate::tasks::task_slots::{nodes_of, wanted_slots};
 use crate::tasks::{Purpose, purpose};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -116,7 +116,7 @@ fn describe_tasks(state: &ServiceState) -> String {
 
 /// Whether a missing task is on a node that has just come back.
 fn waits_for_node(service: &Service, settling: &Settling, ctx: &CheckContext<'_>) -> bool {
-    let slots = slots(service, ctx);
+    let slots = wanted_slots(service, ctx);
     let waiting = slots
         .iter()
         .filter(|slot| slot.running().is_none())

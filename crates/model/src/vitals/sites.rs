@@ -4,7 +4,7 @@ use super::{Health, Part, Site, Vital};
 use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::paths::ClientService;
-use crate::requests::{FailedBackend, PublicOutcome, Visit, describe, state_of, visits};
+use crate::requests::{FailedBackend, PublicOutcome, Visit, describe_exchange, state_of, visits};
 use crate::{CheckContext, Condition};
 use std::net::IpAddr;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
@@ -99,7 +99,7 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
             PublicOutcome::OtherPage => ", with another page",
             PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::Fails => "",
         };
-        let evidence = format!("there the request {}{remark}", describe(exchange));
+        let evidence = format!("there the request {}{remark}", describe_exchange(exchange));
         let hop = visit.observation(Condition::PublicAddress, outcome.state(), evidence);
         // Clients skip such an IPv6 address, so do not name it as one that leads to the site.
         vital.add(if outcome == PublicOutcome::FallsBack {
@@ -146,7 +146,7 @@ fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visi
         .count();
     let evidence = format!(
         "from inside the proxy it {}, at {alike} of {all} tasks",
-        describe(example)
+        describe_exchange(example)
     );
     vital.add(
         visit

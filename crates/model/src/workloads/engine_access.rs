@@ -3,7 +3,7 @@
 use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
-use crate::apps::traefik::provider;
+use crate::apps::traefik::docker_provider;
 
 const SOCKET: &str = "/var/run/docker.sock";
 /// The variable with the name by which the agents of Portainer find each other.
@@ -17,7 +17,7 @@ pub struct Access {
 }
 
 /// Recognises Portainer's agent, and a Traefik that uses the socket rather than a TCP endpoint.
-pub fn access(service: &Workload<'_>) -> Option<Access> {
+pub fn needed_engine_access(service: &Workload<'_>) -> Option<Access> {
     let (name, _) = swarm_facts::service::name_and_tag(service.image);
     if name == "portainer/agent" || name.ends_with("/portainer/agent") {
         return Some(Access {
@@ -27,7 +27,7 @@ pub fn access(service: &Workload<'_>) -> Option<Access> {
     }
 
     let env = service.env.iter().map(|(name, value)| (*name, value.value));
-    let provider = provider(service.image, service.command.iter().copied(), env)
+    let provider = docker_provider(service.image, service.command.iter().copied(), env)
         .filter(|provider| !provider.remote)?;
     let title = if provider.swarm {
         "Traefik with the swarm provider"
@@ -42,7 +42,7 @@ pub fn access(service: &Workload<'_>) -> Option<Access> {
 
 /// Finds a socket that is not mounted, and Portainer agents that look for each other at a VIP.
 pub fn flaws(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Vec<Flaw> {
-    let Some(access) = access(service) else {
+    let Some(access) = needed_engine_access(service) else {
         return Vec::new();
     };
     [

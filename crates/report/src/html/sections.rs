@@ -11,7 +11,7 @@ use swarm_diagnosis::matrix::{Layer, Path, State};
 use swarm_facts::Timestamp;
 use swarm_model::{Evidence, Finding, Remedy, Step};
 use swarm_terminal::risk_line;
-use swarm_terminal::text::{clean, count, cut, cut_end, markup};
+use swarm_terminal::text::{clean, count, cut, cut_end, escape_markup};
 
 /// How many consequences of one cause are listed.
 const MAX_CONSEQUENCES: usize = 100;
@@ -55,7 +55,7 @@ fn write_article(
 <p class="about"><span class="badge">{severity}</span> {} on <bdi>{}</bdi> · {}</p>"#,
         render_prose(&finding.summary),
         check_id(&finding.check),
-        markup(&finding.subject.to_string()),
+        escape_markup(&finding.subject.to_string()),
         confidence(finding.confidence),
     )?;
     write_hops(&finding.hops, out)?;
@@ -68,7 +68,7 @@ fn write_article(
     write_consequences(&cause.consequences, out)?;
 
     if let Some(others) = group.describe_others() {
-        writeln!(out, "<p><strong>{}</strong></p>", markup(&others))?;
+        writeln!(out, "<p><strong>{}</strong></p>", escape_markup(&others))?;
     }
     writeln!(out, "</article>")
 }
@@ -100,12 +100,12 @@ fn write_consequence(finding: &Finding, out: &mut dyn Write) -> io::Result<()> {
         r#"<li class="{severity}"><span class="badge">{severity}</span> {} <span class="about">{} on <bdi>{}</bdi></span></li>"#,
         render_prose(&finding.summary),
         check_id(&finding.check),
-        markup(&finding.subject.to_string()),
+        escape_markup(&finding.subject.to_string()),
     )
 }
 
 fn check_id(check: &str) -> String {
-    format!(r#"<span class="id">{}</span>"#, markup(check))
+    format!(r#"<span class="id">{}</span>"#, escape_markup(check))
 }
 
 /// A link to each root cause, and to the sections.
@@ -130,7 +130,7 @@ pub(super) fn write_index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Res
             finding.severity.as_str(),
             index + 1,
             render_prose(&cut_end(&headline, MAX_INDEX_COLUMNS, false)),
-            markup(&finding.subject.to_string()),
+            escape_markup(&finding.subject.to_string()),
         )?;
     }
     writeln!(out, "</ol></nav>")
@@ -143,12 +143,12 @@ fn write_hops(hops: &[String], out: &mut dyn Write) -> io::Result<()> {
     };
     write!(out, r#"<ol class="path">"#)?;
     for hop in working {
-        write!(out, "<li>✓ <bdi>{}</bdi></li>", markup(hop))?;
+        write!(out, "<li>✓ <bdi>{}</bdi></li>", escape_markup(hop))?;
     }
     writeln!(
         out,
         r#"<li class="broken">✗ <bdi>{}</bdi></li></ol>"#,
-        markup(broken)
+        escape_markup(broken)
     )
 }
 
@@ -157,11 +157,11 @@ fn write_evidence(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) ->
     for piece in pieces {
         let place = evidence::origin(piece, taken);
         let text = clean(evidence::text(piece), false);
-        let text = markup(&cut(&text, MAX_EVIDENCE_COLUMNS, false));
+        let text = escape_markup(&cut(&text, MAX_EVIDENCE_COLUMNS, false));
         writeln!(
             out,
             r#"<li><span class="place"><bdi>{}</bdi></span><code>{text}</code></li>"#,
-            markup(&place)
+            escape_markup(&place)
         )?;
     }
     writeln!(out, "</ul>")
@@ -190,7 +190,7 @@ fn write_steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
     }
     writeln!(out, r#"<ol class="steps">"#)?;
     for step in steps {
-        let node = markup(&step.target().to_string());
+        let node = escape_markup(&step.target().to_string());
         let text = render_prose(&step.text());
         write!(
             out,
@@ -199,7 +199,7 @@ fn write_steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
         let commands: Vec<String> = step
             .commands()
             .iter()
-            .map(|command| markup(command))
+            .map(|command| escape_markup(command))
             .collect();
         if !commands.is_empty() {
             write!(out, "\n<pre>{}</pre>", commands.join("\n"))?;
@@ -282,7 +282,7 @@ pub(super) fn write_paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Res
 fn node_label(map: &Map, index: usize) -> String {
     map.spots
         .get(index)
-        .map(|node| markup(&node.label))
+        .map(|node| escape_markup(&node.label))
         .unwrap_or_default()
 }
 
@@ -292,8 +292,8 @@ fn write_path_cell(path: &Path, out: &mut dyn Write) -> io::Result<()> {
     } else {
         ("well", "✓")
     };
-    let why = markup(&path.why);
-    let says = markup(&path.says);
+    let why = escape_markup(&path.why);
+    let says = escape_markup(&path.says);
     write!(
         out,
         r#"<td class="{class}" title="{why}">{symbol} {says}</td>"#
@@ -313,17 +313,17 @@ pub(super) fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::R
                 out,
                 r#"<li>{} on <bdi>{}</bdi>: {}<br>{} ({until}{})</li>"#,
                 check_id(&finding.check),
-                markup(&finding.subject.to_string()),
-                markup(&finding.summary),
-                markup(&excuse.reason),
-                markup(&excuse.by),
+                escape_markup(&finding.subject.to_string()),
+                escape_markup(&finding.summary),
+                escape_markup(&excuse.reason),
+                escape_markup(&excuse.by),
             )?;
         }
         writeln!(out, "</ul>\n</section>")?;
     }
 
     for note in &diagnosis.notes {
-        writeln!(out, "<p>Note: {}.</p>", markup(note))?;
+        writeln!(out, "<p>Note: {}.</p>", escape_markup(note))?;
     }
     Ok(())
 }
@@ -369,7 +369,7 @@ fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
             "<details>\n<summary>{}: {} <span class=\"about\">({})</span></summary>\n<ul class=\"plain\">",
             count(checks.len(), "check"),
             render_prose(&cut(&reason, MAX_EVIDENCE_COLUMNS, false)),
-            markup(&cut(&origins.join(", "), MAX_EVIDENCE_COLUMNS, false)),
+            escape_markup(&cut(&origins.join(", "), MAX_EVIDENCE_COLUMNS, false)),
         )?;
         for check in checks {
             writeln!(out, "<li>{}</li>", check_id(check))?;

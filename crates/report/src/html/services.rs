@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use swarm_diagnosis::judge::{Branch, Diagnosis, Mapped, ServiceMap};
 use swarm_model::conditions::State;
 use swarm_model::{Severity, Subject};
-use swarm_terminal::text::markup;
+use swarm_terminal::text::escape_markup;
 
 /// The most trees, single services, nodes, and services on a node that are drawn.
 const MAX_DRAWN: usize = 120;
@@ -82,7 +82,7 @@ fn write_tasks_by_node(
         writeln!(
             out,
             "<div><h3><bdi>{}</bdi></h3>{}{}</div>",
-            markup(node.as_str()),
+            escape_markup(node.as_str()),
             chips,
             mention_omitted(tasks.len())
         )?;
@@ -185,11 +185,11 @@ fn render_chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String
     let title = service
         .error
         .as_ref()
-        .map(|error| format!(r#" title="{}""#, markup(error)))
+        .map(|error| format!(r#" title="{}""#, escape_markup(error)))
         .unwrap_or_default();
     format!(
         r#"<span class="chip {}"{title}><bdi>{}</bdi> {after}{mark}</span> "#,
         health.class(),
-        markup(&service.name)
+        escape_markup(&service.name)
     )
 }

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use swarm_diagnosis::timeline::{Episode, Timeline};
 use swarm_facts::Timestamp;
-use swarm_terminal::text::{markup, utc};
+use swarm_terminal::text::{escape_markup, utc};
 
 /// How many of the last episodes are shown.
 const MAX_SHOWN: usize = 30;
@@ -74,7 +74,7 @@ fn write_strip(
         writeln!(
             out,
             r#"<span title="{}" style="{style}"></span>"#,
-            markup(&episode.what)
+            escape_markup(&episode.what)
         )?;
     }
     writeln!(out, "</div>")
@@ -91,7 +91,7 @@ fn write_list_item(episode: &Episode, out: &mut dyn Write) -> io::Result<()> {
         .unwrap_or_default();
     let mut parts = vec![format!("{}{cause}", episode.what)];
     parts.extend_from_slice(&episode.effects);
-    let text = markup(&parts.join("; "));
+    let text = escape_markup(&parts.join("; "));
 
     writeln!(
         out,

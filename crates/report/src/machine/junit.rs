@@ -8,7 +8,7 @@ use std::time::Duration;
 use swarm_diagnosis::judge::{Diagnosis, Status, Verdict};
 use swarm_model::Finding;
 use swarm_terminal::exit::FailOn;
-use swarm_terminal::text::markup;
+use swarm_terminal::text::escape_markup;
 
 /// The report as JUnit XML, for tools that show test results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,10 +64,10 @@ impl Junit {
         writeln!(
             out,
             r#"  <testsuite name="{}" id="{id}" package="swarm-doctor"{} skipped="{skipped}" timestamp="{}" hostname="{}">"#,
-            markup(name),
+            escape_markup(name),
             self.count_attributes(verdicts),
             header.taken.strftime("%Y-%m-%dT%H:%M:%S"),
-            markup(header.host.as_str()),
+            escape_markup(header.host.as_str()),
         )?;
 
         writeln!(out, "    <properties>")?;
@@ -84,7 +84,7 @@ impl Junit {
                 writeln!(
                     out,
                     r#"      <property name="{name}" value="{}"/>"#,
-                    markup(value)
+                    escape_markup(value)
                 )?;
             }
         }
@@ -107,8 +107,8 @@ impl Junit {
             .filter(|finding| finding.check == verdict.check)
             .collect();
         let outcome = self.outcome(verdict);
-        let name = markup(&verdict.check);
-        let class = markup(category(&verdict.check));
+        let name = escape_markup(&verdict.check);
+        let class = escape_markup(category(&verdict.check));
         write!(
             out,
             r#"    <testcase name="{name}" classname="swarm-doctor.{class}" time="{}""#,
@@ -121,9 +121,11 @@ impl Junit {
 
         let reasons = describe_reasons(diagnosis, verdict);
         match outcome {
-            Outcome::Skipped => writeln!(out, "      <skipped>{}</skipped>", markup(&reasons))?,
+            Outcome::Skipped => {
+                writeln!(out, "      <skipped>{}</skipped>", escape_markup(&reasons))?
+            }
             Outcome::Broken => {
-                let reasons = markup(&reasons);
+                let reasons = escape_markup(&reasons);
                 writeln!(
                     out,
                     r#"      <error type="unknown" message="{reasons}">{reasons}</error>"#
@@ -137,7 +139,7 @@ impl Junit {
                     out,
                     r#"      <failure type="{}" message="{}">{}</failure>"#,
                     verdict.status.as_str(),
-                    markup(&first.unwrap_or_default()),
+                    escape_markup(&first.unwrap_or_default()),
                     describe_findings(diagnosis, &findings)?,
                 )?;
             }
@@ -201,7 +203,7 @@ fn describe_findings(diagnosis: &Diagnosis, findings: &[&Finding]) -> io::Result
     let mut text = String::new();
     for finding in findings {
         for line in describe_finding(diagnosis, finding)? {
-            text.push_str(&markup(&line));
+            text.push_str(&escape_markup(&line));
             text.push('\n');
         }
     }

@@ -634,7 +634,7 @@ impl System for FakeSystem {
     }
 
     fn greet(&self, _addr: SocketAddr, _limit: Duration) -> Pending<'_, TlsHandshake> {
-        let digest = match swarm_facts::parse::token(TOKEN) {
+        let digest = match swarm_facts::parse::parse_join_token(TOKEN) {
             swarm_facts::join::Token::Valid { root_ca, .. } => root_ca,
             swarm_facts::join::Token::Malformed { .. } => String::new(),
         };

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use swarm_fake_host::service_diff;
 use swarm_fix::lasting::Owner;
 use swarm_fix::spec::diff::ServiceDiff;
-use swarm_fix::stack_file::{Obstacle, Origin, edited};
+use swarm_fix::stack_file::{Obstacle, Origin, apply_diff};
 
 #[test]
 fn a_value_that_comes_from_elsewhere_is_left_alone() {
@@ -25,7 +25,7 @@ fn a_value_that_comes_from_elsewhere_is_left_alone() {
         ("image: blog", Obstacle::NoService("web".into())),
     ] {
         assert_eq!(
-            edited(&format!("services: {{web: {{{service}}}}}"), &diff, "s"),
+            apply_diff(&format!("services: {{web: {{{service}}}}}"), &diff, "s"),
             Err(obstacle),
             "{service}"
         );
@@ -62,7 +62,7 @@ fn a_key_that_the_version_of_the_file_lacks_is_not_written() {
         json!("start-first"),
     );
     let edit = |version| {
-        edited(
+        apply_diff(
             &format!("version: '{version}'\nservices:\n  web:\n    image: shop\n"),
             &diff,
             "s",
@@ -80,7 +80,7 @@ fn a_replaced_item_keeps_its_comment() {
         json!(["node.role==manager"]),
     );
     let file = "services:\n  web:\n    image: shop\n    deploy:\n      placement:\n        constraints:\n          - node.role==worker # has the disk\n";
-    let after = edited(file, &diff, "s").unwrap();
+    let after = apply_diff(file, &diff, "s").unwrap();
     assert!(
         after
             .lines()

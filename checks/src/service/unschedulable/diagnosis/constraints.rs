@@ -2,7 +2,7 @@
 
 use super::{Diagnosis, Scheduling};
 use swarm_facts::swarm::Node;
-use swarm_model::placement::{Constraint, is_open, satisfies};
+use swarm_model::placement::{Constraint, accepts_tasks, satisfies_constraints};
 use swarm_model::{ServiceChange, Step, Target};
 
 impl Scheduling<'_> {
@@ -137,7 +137,7 @@ impl Scheduling<'_> {
         let candidates = self
             .nodes
             .iter()
-            .filter(|node| is_open(node) && satisfies(&others, node));
+            .filter(|node| accepts_tasks(node) && satisfies_constraints(&others, node));
         candidates.min_by_key(|node| {
             let has_data = self.data_node.is_some_and(|holder| holder.id == node.id);
             (!has_data, !self.has_run_on(node), &node.name)

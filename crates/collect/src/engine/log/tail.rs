@@ -13,7 +13,7 @@ use std::path::Path;
 use std::thread;
 use std::time::Instant;
 use swarm_facts::Timestamp;
-use swarm_facts::parse::log::{Folder, Reading, fold, read, select, written};
+use swarm_facts::parse::log::{Folder, Reading, fold, line_timestamp, read, select};
 
 /// The most bytes that are kept of one file.
 pub(super) const MAX_KEPT: usize = 8 << 20;
@@ -517,7 +517,10 @@ impl Dates {
             .filter_map(move |line| {
                 let start = end;
                 end += line.len();
-                Some((start, written(&String::from_utf8_lossy(line), &reading)?))
+                Some((
+                    start,
+                    line_timestamp(&String::from_utf8_lossy(line), &reading)?,
+                ))
             })
     }
 
@@ -526,7 +529,7 @@ impl Dates {
         let mut end = lines.len();
         while let Some(before) = lines[..end].iter().rposition(|b| *b == b'\n') {
             let line = String::from_utf8_lossy(&lines[before + 1..end]);
-            if written(&line, &self.reading()).is_some() {
+            if line_timestamp(&line, &self.reading()).is_some() {
                 return Some(before + 1);
             }
             end = before;

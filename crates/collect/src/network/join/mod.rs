@@ -72,7 +72,7 @@ pub(crate) async fn collect_join(session: &Session) -> Vec<Artifact> {
     let token = target
         .token
         .as_ref()
-        .map(|token| swarm_facts::parse::token(token.0.trim()));
+        .map(|token| swarm_facts::parse::parse_join_token(token.0.trim()));
     vec![place.collected_as_json(&Join {
         target: named,
         token,

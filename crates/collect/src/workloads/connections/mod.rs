@@ -32,8 +32,9 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use swarm_facts::connection::{
-    Client, Dependency, Line, Origin, Proxy, add_failures, errors, has_any_error, long_messages,
-    loopback_line, of_files, of_settings, quoted_setting, sockets,
+    Client, Dependency, Line, Origin, Proxy, add_failures, dependencies_in_files,
+    dependencies_in_settings, group_errors, has_any_error, long_messages, loopback_line,
+    quoted_setting, sockets,
 };
 use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::panel::Panel;
@@ -305,9 +306,10 @@ fn note_dependencies(
         .flatten()
         .filter_map(|variable| variable.split_once('='));
     client.dependencies = requested_dependencies(session, client).collect();
-    client
-        .dependencies
-        .extend(of_settings(env, inspected.args.iter().flatten()));
+    client.dependencies.extend(dependencies_in_settings(
+        env,
+        inspected.args.iter().flatten(),
+    ));
 
     if session.is_in_focus(client.label())
         && let Some(panel) = Panel::in_image(&inspected.config.image)
@@ -333,7 +335,7 @@ fn note_dependencies(
 /// Records the errors in the output, and whether they began with the container's start.
 fn note_errors(client: &mut Client, output: &Output, taken: Timestamp) {
     let lines = Line::all(&output.start).chain(Line::all(&output.tail));
-    (client.repeated, client.errors) = errors(lines.clone(), taken);
+    (client.repeated, client.errors) = group_errors(lines.clone(), taken);
     let startup_lines = lines.filter(|line| output::is_from_startup(line, client.started));
     client.fails_since_start = has_any_error(startup_lines, &client.repeated);
 }
@@ -461,7 +463,7 @@ fn has_public_ports(client: &Client, directory: &Directory) -> bool {
 
 /// Adds the servers that these files name, unless another file has named them already.
 fn add_named_in_files(dependencies: &mut Vec<Dependency>, files: &[(String, String)]) {
-    let mut named = of_files(files);
+    let mut named = dependencies_in_files(files);
     for known in dependencies
         .iter()
         .filter(|known| matches!(known.origin, Origin::File { .. }))

@@ -3,7 +3,7 @@
 use super::inspected::Inspected;
 use crate::Session;
 use std::time::Duration;
-use swarm_facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors, errors_since};
+use swarm_facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors_since, group_errors};
 use swarm_facts::{GapReason, SignedDuration, Timestamp};
 
 /// How many of the last lines of a container are read.
@@ -52,7 +52,7 @@ pub(super) async fn read_output(
         )
         .await?;
 
-    let (repeated, _) = errors(Line::all(&tail), session.taken);
+    let (repeated, _) = group_errors(Line::all(&tail), session.taken);
     let mut start = String::new();
     if !repeated.is_empty()
         && let Some(started) = inspected.state.started_at
@@ -109,7 +109,7 @@ pub(super) fn recent_failures(output: &str, now: Timestamp) -> impl Iterator<Ite
 
 /// Notes the requests in the last lines of a running task, and the errors that may be about the doctor's own.
 pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
-    client.requests = access::requests(Line::all(output), session.taken);
+    client.requests = access::count_requests(Line::all(output), session.taken);
     if !session.options.has_requests() {
         return;
     }

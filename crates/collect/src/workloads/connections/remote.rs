@@ -20,8 +20,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
-    self, Client, Line, Probe, Proxy, ServerSetting, add_failures, announced, errors,
-    loopback_line, of_files,
+    self, Client, Line, Probe, Proxy, ServerSetting, add_failures, dependencies_in_files,
+    find_announced_listeners, group_errors, loopback_line,
 };
 use swarm_facts::container::{Attachment, HostsFile};
 use swarm_facts::link::Outcome;
@@ -321,7 +321,7 @@ async fn read_client(
         service: service.name.clone(),
         elsewhere: Some(task.id.clone()),
         dependencies: service.named_servers(),
-        announced: announced(Line::all(&output)),
+        announced: find_announced_listeners(Line::all(&output)),
         unread_output,
         started: task.since,
         ..Client::default()
@@ -352,7 +352,7 @@ async fn read_client(
     let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
     if proxy.files.is_empty() {
-        client.dependencies.extend(of_files(&texts));
+        client.dependencies.extend(dependencies_in_files(&texts));
     }
     client.traefik = proxy.static_file.take();
     if let Some(mut table) = proxy.table.take()
@@ -379,7 +379,7 @@ async fn read_client(
 
 /// Records the errors of a running task. The last errors of a failed task are returned instead, because they only serve to find a setting.
 fn note_errors(client: &mut Client, task: &Task, output: &str, session: &Session) -> Vec<String> {
-    let (repeated, logged) = errors(Line::all(output), session.taken);
+    let (repeated, logged) = group_errors(Line::all(output), session.taken);
     if task.state != TaskState::Running {
         return logged
             .into_iter()

@@ -5,7 +5,7 @@ use super::inspected::{HostConfig, Inspected};
 use super::listed::RunningContainer;
 use crate::engine::api::filters;
 use crate::{Artifact, ArtifactLocation, Session, join_all};
-use swarm_facts::connection::{Line, StoppedContainer, errors, traefik_rule};
+use swarm_facts::connection::{Line, StoppedContainer, group_errors, traefik_rule};
 use swarm_facts::{GapReason, Timestamp, artifact};
 
 /// The most containers that are read. The engine lists the newest first.
@@ -85,7 +85,7 @@ async fn read_container(session: &Session, listed: &RunningContainer) -> Option<
         {
             let output = session.secrets.mask(id, &output);
             // With `Timestamp::MAX` as the current time, no error is recent enough to be set apart as repeated.
-            let (_repeated, logged) = errors(Line::all(&output), Timestamp::MAX);
+            let (_repeated, logged) = group_errors(Line::all(&output), Timestamp::MAX);
             stopped.errors = logged;
         }
     }

@@ -6,7 +6,7 @@ use crate::{Engine, Session, join_all};
 use std::time::Duration;
 use swarm_facts::connection::Line;
 use swarm_facts::container::Container;
-use swarm_facts::detail::{Folded, folded};
+use swarm_facts::detail::{Folded, fold_lines};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{TaskState, artifact};
 
@@ -57,7 +57,7 @@ pub(super) async fn read_service_log(
 
     let mut lines: Vec<Line<'_>> = Line::all(&text).collect();
     lines.sort_by_key(|line| line.at);
-    Some(folded(lines.into_iter()))
+    Some(fold_lines(lines.into_iter()))
 }
 
 /// Lists the service's tasks that have a log and no running container on this node, newest first.
@@ -106,5 +106,5 @@ pub(super) async fn read_container_log(session: &Session, id: &str) -> Option<Ve
         .timed_log(id, LAST_LINES, LOG_TIMEOUT)
         .await
         .ok()?;
-    Some(folded(Line::all(&session.secrets.mask(id, &text))))
+    Some(fold_lines(Line::all(&session.secrets.mask(id, &text))))
 }

@@ -7,7 +7,7 @@ use crate::why::connection::error_on_link;
 use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::conditions::Observation;
-use swarm_model::conditions::observe::workload::unseen;
+use swarm_model::conditions::observe::workload::unknown_condition;
 use swarm_model::tasks::state::{Failure, Phase};
 use swarm_model::vitals::{Health, Part, Vital};
 use swarm_model::{CheckContext, Condition, Finding, Severity};
@@ -141,7 +141,7 @@ pub(super) fn lost_server<'d>(
         None if vital.health == Health::Broken => None,
         _ => {
             let reason = format!("its server {} is not up yet", server.name);
-            Some(Standing::pending(unseen(
+            Some(Standing::pending(unknown_condition(
                 Condition::Progress,
                 client,
                 reason,

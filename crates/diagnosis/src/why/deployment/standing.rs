@@ -9,7 +9,7 @@ use crate::why::State;
 use crate::why::way_in::WayIn;
 use swarm_facts::service::Service;
 use swarm_facts::{SignedDuration, TaskState, Vantage};
-use swarm_model::conditions::observe::workload::{rolled_back, unseen};
+use swarm_model::conditions::observe::workload::{rolled_back, unknown_condition};
 use swarm_model::conditions::{Model, Observation};
 use swarm_model::tasks::state::{Failure, Phase};
 use swarm_model::vitals::{Health, Part, Vital};
@@ -238,7 +238,7 @@ fn find_open_question<'d>(
     diagnosis: &Diagnosis,
     ctx: &CheckContext<'_>,
 ) -> Option<Standing<'d>> {
-    let unknown = |reason: &str| unseen(Condition::Progress, &service.name, reason, ctx);
+    let unknown = |reason: &str| unknown_condition(Condition::Progress, &service.name, reason, ctx);
     if let Some(awaited) = vitals.iter().find(|vital| vital.is_awaited()) {
         return Some(Standing::pending(unknown(&awaited.evidence)));
     }

@@ -275,7 +275,7 @@ fn is_template(text: &str) -> bool {
 }
 
 /// The routes that files and labels declare for a Traefik with these options.
-pub fn declared(
+pub fn declared_routes(
     options: Vec<String>,
     files: &[(String, String)],
     labelled: &[Labelled<'_>],

@@ -22,7 +22,7 @@ pub use fold::{Folder, fold};
 pub use merge::merge;
 pub use reader::{Reading, read};
 pub use relevance::without_echoes;
-pub use select::{select, written};
+pub use select::{line_timestamp, select};
 
 use relevance::relevance;
 use syslog::Outer;
@@ -560,7 +560,7 @@ Jan  1 00:00:02 h kernel: IPVS: c
             assert!(some.lines.len() <= whole.lines.len());
             merge(vec![whole, some]);
             for line in text.lines().take(20) {
-                written(line, &reading());
+                line_timestamp(line, &reading());
             }
         });
     }

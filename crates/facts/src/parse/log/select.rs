@@ -161,7 +161,7 @@ impl<'a> EnginePrefix<'a> {
 }
 
 /// The time of a line from any program, if the line has one.
-pub fn written(line: &str, reading: &Reading) -> Option<Timestamp> {
+pub fn line_timestamp(line: &str, reading: &Reading) -> Option<Timestamp> {
     let line = syslog::trimmed(line);
     if journal::is_record(line) {
         return journal::Record::read(line)?.at();

@@ -6,7 +6,7 @@ use crate::cluster::hidden::{Hidden, password_in};
 use std::collections::BTreeMap;
 
 /// Takes the notes for each service in the unredacted response to `GET /services`.
-pub fn hidden(list: &str) -> Vec<Hidden> {
+pub fn note_hidden_values(list: &str) -> Vec<Hidden> {
     let answers: Vec<ServiceAnswer> = serde_json::from_str(list).unwrap_or_default();
     let mut password_ids = BTreeMap::new();
     answers

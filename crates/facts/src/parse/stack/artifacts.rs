@@ -4,7 +4,7 @@ use super::yaml::error_on_line;
 use super::{compose_files, line_offsets, service};
 use crate::compose::stack::{
     Compose, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, Surroundings,
-    resolved,
+    resolve_path,
 };
 use crate::node::engine::ParseError;
 use crate::parse::{RawArtifact, source_of};
@@ -103,7 +103,7 @@ fn find_invalid_utf8(bytes: &[u8], line_offset: u32) -> Option<ParseError> {
 fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<MountedFile>]) {
     for service in &mut compose.services {
         for env_file in service.env_files.clone().iter().rev() {
-            let path = resolved(directory, &env_file.value);
+            let path = resolve_path(directory, &env_file.value);
             if let Some(file) = files.iter().find(|file| file.path == path) {
                 if file.text.0.contains('\u{fffd}') {
                     let what = format!(

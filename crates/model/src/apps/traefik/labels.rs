@@ -40,7 +40,7 @@ const ENABLE_SWARM_PROVIDER: &str = "start Traefik with --providers.swarm=true (
 const NETWORK_LABELS: &[&str] = &["traefik.docker.network", "traefik.swarm.network"];
 
 /// Finds a mistake in the labels that does not depend on the proxy's configuration.
-pub fn flaw<'a>(
+pub fn label_flaw<'a>(
     labels: impl Iterator<Item = (&'a str, &'a str)> + Clone,
     on_containers: impl Iterator<Item = (&'a str, &'a str)> + Clone,
 ) -> Option<Flaw> {

@@ -37,12 +37,12 @@ pub struct Provider {
 }
 
 /// Reads Traefik's Docker or Swarm provider from its image, arguments and environment.
-pub fn provider<'a>(
+pub fn docker_provider<'a>(
     image: &str,
     words: impl Iterator<Item = &'a String>,
     env: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Option<Provider> {
-    let settings = settings(image, words, env)?;
+    let settings = static_options(image, words, env)?;
     let has_section = |section| {
         settings
             .iter()
@@ -113,7 +113,7 @@ pub fn only_stores_settings<'a>(mut words: impl Iterator<Item = &'a String>) -> 
 
 /// Reads Traefik's static options from its arguments or environment, with names in lower case.
 /// Returns `None` if the container does not run Traefik as a proxy.
-pub fn settings<'a>(
+pub fn static_options<'a>(
     image: &str,
     words: impl Iterator<Item = &'a String>,
     env: impl Iterator<Item = (&'a str, &'a str)>,
@@ -154,7 +154,7 @@ pub fn wrong_option<'a>(
     words: impl Iterator<Item = &'a String>,
     env: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Option<WrongOption> {
-    let settings = settings(image, words, env)?;
+    let settings = static_options(image, words, env)?;
     let major = version(image).map(|(major, _)| major);
 
     let rejected = match major {

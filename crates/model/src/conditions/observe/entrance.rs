@@ -1,9 +1,9 @@
 //! Observations from settings alone, for a port that no workload publishes or a URL that was not requested.
 
 use super::Observer;
-use super::workload::{observe_workload, unseen};
+use super::workload::{observe_workload, unknown_condition};
 use crate::conditions::{Observation, State};
-use crate::paths::listening::{owner, sockets};
+use crate::paths::listening::{listening_program, sockets};
 use crate::paths::{ClientService, place_of};
 use crate::{CheckContext, Condition, Subject};
 use swarm_facts::Host;
@@ -39,7 +39,7 @@ fn describe_listener(host: &Host, number: u16) -> Option<String> {
         return None;
     }
 
-    let program = match owner(listeners, number) {
+    let program = match listening_program(listeners, number) {
         "" => "a program",
         name => name,
     };
@@ -80,7 +80,7 @@ pub fn declared_routes<'a>(
     match find_routes(proxy, url, ctx) {
         Ok(routes) => routes,
         Err(reason) => vec![DeclaredRoute {
-            seen: unseen(Condition::Settings, proxy.name, reason, ctx),
+            seen: unknown_condition(Condition::Settings, proxy.name, reason, ctx),
             backends: Vec::new(),
             labelled: None,
         }],

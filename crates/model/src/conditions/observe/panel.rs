@@ -8,7 +8,11 @@ use swarm_facts::panel::Panel;
 use swarm_facts::service::Service;
 
 /// Observes whether the panel has a working socket of a manager. Returns `None` if it may use agents instead.
-pub fn engine(service: &Service, panel: &Panel, ctx: &CheckContext<'_>) -> Option<Observation> {
+pub fn socket_access(
+    service: &Service,
+    panel: &Panel,
+    ctx: &CheckContext<'_>,
+) -> Option<Observation> {
     let socket = service
         .mounts
         .iter()
@@ -70,7 +74,11 @@ fn assess_socket(service: &Service, socket_path: &str, ctx: &CheckContext<'_>) -
 }
 
 /// Observes whether the panel's database file survives the end of its task.
-pub fn data(service: &Service, panel: &Panel, ctx: &CheckContext<'_>) -> Option<Observation> {
+pub fn data_persistence(
+    service: &Service,
+    panel: &Panel,
+    ctx: &CheckContext<'_>,
+) -> Option<Observation> {
     let folder = panel.data_folder?;
     let mount = service
         .mounts

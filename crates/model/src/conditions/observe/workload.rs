@@ -2,7 +2,7 @@
 
 use super::Observer;
 use crate::conditions::{Observation, State};
-use crate::paths::listening::{shown, sockets};
+use crate::paths::listening::{describe_sockets, sockets};
 use crate::paths::{ClientService, stopped_container};
 use crate::phrase::counted;
 use crate::tasks::state::Version;
@@ -38,7 +38,7 @@ pub(super) fn observe_workload(
 }
 
 /// Records that a condition of a workload is unknown, and why.
-pub fn unseen(
+pub fn unknown_condition(
     condition: Condition,
     name: &str,
     reason: impl Into<String>,
@@ -57,7 +57,7 @@ pub fn container_runs(client_service: &ClientService<'_>, ctx: &CheckContext<'_>
             format!("on {node}"),
             ctx,
         ),
-        None => unseen(
+        None => unknown_condition(
             Condition::Running,
             client_service.name,
             "its container is on a node that was not examined",
@@ -73,11 +73,11 @@ pub fn container_stopped(name: &str, ctx: &CheckContext<'_>) -> Option<Observati
         "it has stopped on {}, with exit code {}",
         host.name, stopped.exit_code
     );
-    Some(unseen(Condition::Running, name, evidence, ctx))
+    Some(unknown_condition(Condition::Running, name, evidence, ctx))
 }
 
 /// Observes where a program listens. Returns `None` if it has no socket, because it may not be a server.
-pub fn listening(
+pub fn listening_sockets(
     name: &str,
     listeners: &[Listener],
     ctx: &CheckContext<'_>,
@@ -85,7 +85,7 @@ pub fn listening(
     sockets(listeners).next()?;
 
     let is_reachable = sockets(listeners).any(|socket| !socket.addr.is_loopback());
-    let addresses = shown(listeners);
+    let addresses = describe_sockets(listeners);
     let (state, evidence) = if is_reachable {
         (State::Holds, addresses)
     } else {
@@ -131,7 +131,7 @@ pub fn covered_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> 
                 "a volume on {} covers a newer {path} of the image",
                 host.name
             );
-            observations.push(unseen(Condition::Data, service, evidence, ctx));
+            observations.push(unknown_condition(Condition::Data, service, evidence, ctx));
         }
     }
     observations
@@ -150,7 +150,7 @@ pub fn lost_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> {
                 "its previous task left {} in {folder}",
                 counted(*files, "file")
             );
-            observations.push(unseen(Condition::Data, service, evidence, ctx));
+            observations.push(unknown_condition(Condition::Data, service, evidence, ctx));
         }
     }
     observations
@@ -179,5 +179,5 @@ pub fn intermittent_failures(
     let name = proxy.name;
     let evidence =
         format!("{failed} of the last {total} for {route} failed, says the log of {name}");
-    Some(unseen(Condition::Serving, name, evidence, ctx))
+    Some(unknown_condition(Condition::Serving, name, evidence, ctx))
 }

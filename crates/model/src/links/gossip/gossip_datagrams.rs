@@ -1,9 +1,9 @@
 //! Gossip over UDP: the complaints in the engine's log, and the captured datagrams.
 
-use super::gossip_members::event;
-use crate::links::extent::{ends, grouped};
+use super::gossip_members::parse_gossip_event;
+use crate::links::extent::{group_paths, subject_and_peers};
 use crate::links::open_port::{Direction, open_port};
-use crate::links::reachability::{Reach, by_peer};
+use crate::links::reachability::{Reach, probes_by_peer};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -56,7 +56,7 @@ impl Cut<'_> {
 }
 
 /// Reports the nodes to which TCP passes and UDP does not.
-pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let log = host.log.get().ok();
     // A node that left the swarm complains while it leaves.
     if host
@@ -67,7 +67,7 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         return;
     }
 
-    let reaches = by_peer(host.probes.items());
+    let reaches = probes_by_peer(host.probes.items());
     let logged_members = log.and_then(|log| members_by_log(log)).unwrap_or_default();
     let recent = counting_window_secs(logged_members.max(reaches.len() + 1));
     let cuts = find_cuts(host, &reaches, recent, ctx);
@@ -86,8 +86,8 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let here = &host.name;
     let port = Flow::udp(GOSSIP_PORT);
     let affects_all_peers = cuts.len() > 1 && cuts.len() >= reaches.len();
-    for (&(to, cut), group) in grouped(&cuts, affects_all_peers) {
-        let (subject, peers) = ends(host, to, affects_all_peers);
+    for (&(to, cut), group) in group_paths(&cuts, affects_all_peers) {
+        let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
         let (summary, remedy) = if affects_all_peers {
             (
                 format!(
@@ -314,7 +314,7 @@ fn addr_of(log: &Log, member: &str) -> Option<IpAddr> {
         .lines
         .iter()
         .rev()
-        .filter_map(|line| event(&line.message));
+        .filter_map(|line| parse_gossip_event(&line.message));
     events
         .find(|event| event.member == member)
         .map(|event| event.addr)

@@ -14,7 +14,7 @@ pub struct Event<'a> {
 }
 
 /// Parses a log message about a node that joined or left gossip.
-pub fn event(message: &str) -> Option<Event<'_>> {
+pub fn parse_gossip_event(message: &str) -> Option<Event<'_>> {
     let (node, action) = message.strip_prefix("Node ")?.split_once(", ")?;
     let joined = action.starts_with("joined gossip cluster");
     if !joined && !action.starts_with("left gossip cluster") {
@@ -31,13 +31,13 @@ pub fn event(message: &str) -> Option<Event<'_>> {
 
 /// The address of the node, if the message reports that it joined.
 pub fn joined_addr(message: &str) -> Option<IpAddr> {
-    event(message)
+    parse_gossip_event(message)
         .filter(|change| change.joined)
         .map(|change| change.addr)
 }
 
 /// The name in gossip of the node that did not answer, if the message reports one.
-pub fn suspect(message: &str) -> Option<&str> {
+pub fn suspected_member(message: &str) -> Option<&str> {
     message
         .strip_prefix("memberlist: Suspect ")?
         .split(' ')
@@ -45,10 +45,10 @@ pub fn suspect(message: &str) -> Option<&str> {
 }
 
 /// Addresses by gossip name, from the peers of networks and from the log.
-pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpAddr> {
+pub fn addresses_by_member<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpAddr> {
     let joined = lines
         .iter()
-        .filter_map(|line| event(&line.message))
+        .filter_map(|line| parse_gossip_event(&line.message))
         .filter(|change| change.joined)
         .map(|change| (change.member, change.addr));
     let networks = host.networks.items();

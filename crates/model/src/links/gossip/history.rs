@@ -75,7 +75,7 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
     for line in log.lines.iter().skip(start) {
         let Some(at) = line.at else { continue };
 
-        if let Some(name) = gossip_members::suspect(&line.message)
+        if let Some(name) = gossip_members::suspected_member(&line.message)
             && let Some(history) = by_address.values_mut().find(|history| history.name == name)
         {
             history.note_silence(at);
@@ -89,7 +89,7 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
             history.last_failed_dial = Some(at);
         }
 
-        if let Some(event) = gossip_members::event(&line.message) {
+        if let Some(event) = gossip_members::parse_gossip_event(&line.message) {
             by_address
                 .entry(event.addr)
                 .or_insert_with(|| GossipHistory::new(event.member, at))

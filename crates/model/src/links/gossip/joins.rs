@@ -58,7 +58,7 @@ impl<'a> Joins<'a> {
                 joins.refutation_age = Some(age);
             }
 
-            if let Some(event) = gossip_members::event(&line.message) {
+            if let Some(event) = gossip_members::parse_gossip_event(&line.message) {
                 let grace = if departed.contains(&event.addr) {
                     rejoin_grace
                 } else {
@@ -91,7 +91,7 @@ impl<'a> Joins<'a> {
 }
 
 fn is_failed_probe(message: &str) -> bool {
-    member_without_udp(message).is_some() || gossip_members::suspect(message).is_some()
+    member_without_udp(message).is_some() || gossip_members::suspected_member(message).is_some()
 }
 
 /// A busy node is suspected now and then, refutes that at once, and keeps its endpoints. So a refutation counts only if this node

@@ -70,7 +70,7 @@ impl<'a> Expected<'a> {
                 .map(|service| (&service.id, service))
                 .collect(),
             ready: ready.map(|node| (&node.id, node)).collect(),
-            node_addresses: nodes.iter().flat_map(addresses).collect(),
+            node_addresses: nodes.iter().flat_map(listed_addresses).collect(),
         })
     }
 
@@ -98,7 +98,7 @@ impl<'a> Expected<'a> {
         self.ready
             .values()
             .copied()
-            .find(|node| addresses(node).any(|listed| listed == addr))
+            .find(|node| listed_addresses(node).any(|listed| listed == addr))
     }
 
     /// Whether a service and all its tasks have been unchanged for long enough when `host` was examined.
@@ -155,7 +155,7 @@ impl<'a> Expected<'a> {
 }
 
 /// The addresses of a node in the node list.
-pub fn addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
+pub fn listed_addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
     let manager = node
         .manager
         .as_ref()
@@ -182,11 +182,11 @@ pub fn is_live(task: &Task) -> bool {
 
 /// Whether a change was old enough to have reached `host` when that was examined.
 fn has_propagated(changed: Option<Timestamp>, host: &Host) -> bool {
-    lasted(changed, host) >= PROPAGATION_GRACE.as_secs()
+    seconds_lasted(changed, host) >= PROPAGATION_GRACE.as_secs()
 }
 
 /// How many seconds a state had lasted when `host` was examined, or 0 if its start is unknown.
-pub fn lasted(since: Option<Timestamp>, host: &Host) -> i64 {
+pub fn seconds_lasted(since: Option<Timestamp>, host: &Host) -> i64 {
     since.map_or(0, |since| host.taken.as_second() - since.as_second())
 }
 

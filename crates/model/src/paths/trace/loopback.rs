@@ -2,7 +2,7 @@
 
 use super::{PathFailure, Trace};
 use crate::CheckContext;
-use crate::paths::listening::deaf;
+use crate::paths::listening::find_listener_mismatch;
 use crate::paths::{Server, usual_port};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use swarm_facts::service::Service;
@@ -27,9 +27,9 @@ impl<'a> Trace<'a, '_> {
         let client = self.client_service;
         let loopback = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
 
-        let has_socket = client
-            .container
-            .is_some_and(|(container, _)| deaf(&container.listeners, &loopback, port).is_none());
+        let has_socket = client.container.is_some_and(|(container, _)| {
+            find_listener_mismatch(&container.listeners, &loopback, port).is_none()
+        });
         let announces_port = client.log_source.is_some_and(|(container, _)| {
             container.announced.iter().any(|socket| socket.port == port)
         });
@@ -51,8 +51,9 @@ fn serves_port<'a>(
         .any(|mapping| mapping.published == port || mapping.target == port);
     let is_announced = server.announced.iter().any(|socket| socket.port == port);
     let has_socket = server.instances.iter().any(|task| {
-        task.netns
-            .is_some_and(|netns| deaf(&netns.listeners, &task.addrs, port).is_none())
+        task.netns.is_some_and(|netns| {
+            find_listener_mismatch(&netns.listeners, &task.addrs, port).is_none()
+        })
     });
 
     usual_port(&service.image) == Some(port) || is_published || is_announced || has_socket

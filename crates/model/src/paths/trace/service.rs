@@ -2,7 +2,7 @@
 
 use super::{PathFailure, Trace};
 use crate::CheckContext;
-use crate::paths::listening::{ListenerMismatch, deaf, names_loopback};
+use crate::paths::listening::{ListenerMismatch, find_listener_mismatch, names_loopback};
 use crate::paths::startup::{SET_UP_TIME, time_to_open};
 use crate::paths::{Instance, Server};
 use crate::tasks::state::Phase;
@@ -93,12 +93,12 @@ impl<'a> Trace<'a, '_> {
             (Some(Outcome::Open), _) => None,
             (Some(Outcome::Refused { .. }) | None, Some(netns)) => {
                 // A matching socket means no fault even after a refusal, because it was then opened after the probe.
-                let mismatch = deaf(&netns.listeners, &task.addrs, port)?;
+                let mismatch = find_listener_mismatch(&netns.listeners, &task.addrs, port)?;
                 Some(PathFailure::Refused(task.clone(), Some(mismatch)))
             }
             (Some(Outcome::Refused { .. }), None) => Some(PathFailure::Refused(
                 task.clone(),
-                unseen_reason(server, task, port),
+                guess_listener_mismatch(server, task, port),
             )),
             (Some(_), _) => Some(PathFailure::Unanswered(task.clone())),
             (None, None) if self.probe().is_none() => {
@@ -117,7 +117,7 @@ impl<'a> Trace<'a, '_> {
         ctx: &CheckContext<'a>,
     ) -> Option<PathFailure<'a>> {
         let failure = self.failure()?;
-        let reason = unseen_reason(server, task, port);
+        let reason = guess_listener_mismatch(server, task, port);
 
         // An error from while the server was still starting proves nothing.
         let image = server.service.map_or("", |service| &service.image);
@@ -162,12 +162,12 @@ fn explain_failed_lookup<'a>(
 }
 
 /// Guesses why a task whose sockets were not read refuses a connection, from its log or else from its specification.
-pub fn unseen_reason(
+pub fn guess_listener_mismatch(
     server: &Server<'_>,
     task: &Instance<'_>,
     port: u16,
 ) -> Option<ListenerMismatch> {
-    if let Some(mismatch) = deaf(server.announced, &task.addrs, port)
+    if let Some(mismatch) = find_listener_mismatch(server.announced, &task.addrs, port)
         && mismatch != ListenerMismatch::Silent
     {
         return Some(mismatch);

@@ -5,7 +5,7 @@ use crate::apps::app_member::Member;
 use swarm_facts::service::Service;
 
 /// Chooses a hostname that is not the name of a service, so that it resolves to the task everywhere.
-pub fn name(member: &Member<'_>) -> String {
+pub fn choose_hostname(member: &Member<'_>) -> String {
     if let Some(known) = known_name(member) {
         return known;
     }

@@ -79,7 +79,7 @@ fn replace_list_entry(list: &str, old: &str, new: &str) -> String {
 }
 
 /// Makes a server of ZooKeeper the one with this number.
-pub fn own_number(member: &Member<'_>, number: &str) -> Remedy {
+pub fn set_server_number(member: &Member<'_>, number: &str) -> Remedy {
     let name = match &member.config.identity {
         Some(setting) if setting.name != "myid" => setting.name.as_str(),
         _ => "ZOO_MY_ID",
@@ -102,7 +102,7 @@ pub fn own_number(member: &Member<'_>, number: &str) -> Remedy {
 }
 
 /// The number of the entry in ZooKeeper's list that names the server's own hostname.
-pub fn number<'m>(member: &'m Member<'_>) -> Option<&'m str> {
+pub fn own_server_number<'m>(member: &'m Member<'_>) -> Option<&'m str> {
     let hostname = member.hostname()?;
     let host_settings = member.bound().chain(member.advertised());
     let mut host_setting =

@@ -3,7 +3,9 @@
 use crate::CheckContext;
 use crate::apps::app_member::Member;
 use crate::apps::host_scope::{HostScope, scope_inside, scope_of_literal};
-use crate::remedies::app_naming::{has_single_task, known_name, name, name_like_sibling};
+use crate::remedies::app_naming::{
+    choose_hostname, has_single_task, known_name, name_like_sibling,
+};
 use std::net::IpAddr;
 use swarm_facts::app::{Endpoint, HostSetting, WEB_SERVER};
 
@@ -50,7 +52,7 @@ impl<'m> Identity<'m> {
     ) -> Self {
         let known = known_hostname(member, ctx);
         let needs_certificate = known.is_none() && member.config.tls && has_own_keystore(member);
-        let hostname = known.unwrap_or_else(|| name(member));
+        let hostname = known.unwrap_or_else(|| choose_hostname(member));
 
         let specified = member.spec.and_then(|spec| spec.hostname.as_deref());
         let is_new_hostname = specified.or(member.hostname()) != Some(&hostname);

@@ -169,7 +169,7 @@ impl Changes {
 
         let service = member.service;
         let update = if self.of_service.is_empty() {
-            crate::remedies::app_address::restart(service)
+            crate::remedies::app_address::restart_tasks_step(service)
         } else {
             let imperatives = Vec::from_iter(self.of_service.iter().map(describe_change));
             Step::update(service, imperatives.join("; "), self.of_service.clone())

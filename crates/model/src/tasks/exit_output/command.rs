@@ -6,7 +6,7 @@
 use super::Explained;
 use crate::KnownRemedy as _;
 use crate::apps::traefik_provider::with_swarm_provider;
-use crate::data_root::root;
+use crate::data_root::data_root_of;
 use crate::phrase::join_names;
 use crate::service_edit::edit_config;
 use crate::tasks::mounted_files::{
@@ -16,7 +16,7 @@ use crate::{CheckContext, Effect, Remedy, Step, Target, shell_quote};
 use std::path::Path;
 use swarm_catalogue::Kind;
 use swarm_catalogue::claim::{Claim, Writer};
-use swarm_catalogue::quote::field;
+use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{Mount, Service, name_and_tag};
 
 impl Explained<'_> {
@@ -110,7 +110,7 @@ impl Explained<'_> {
             return Some(restarting.then([step]));
         }
 
-        let data_roots: Vec<String> = ctx.snapshot.hosts.iter().map(root).collect();
+        let data_roots: Vec<String> = ctx.snapshot.hosts.iter().map(data_root_of).collect();
         let services = ctx.snapshot.services.items();
         let has_exited = self.writer == Writer::Exited;
 
@@ -189,7 +189,7 @@ impl Explained<'_> {
         );
         let added = shell_quote(&format!(
             "source={secret},{},{rights}",
-            field("target", file)
+            csv_field("target", file)
         ));
         let options = format!("--secret-rm {} --secret-add {added}", shell_quote(secret));
         Some(
@@ -245,7 +245,7 @@ impl Explained<'_> {
             known_uid(service).map_or_else(|| uid_lookup_command(service), |uid| uid.to_string());
         let added = shell_quote(&format!(
             "source={secret},{},mode=0400",
-            field("target", file)
+            csv_field("target", file)
         ));
         let options = format!(
             "--secret-rm {} --secret-add {added},uid={owner}",
@@ -304,7 +304,7 @@ impl Explained<'_> {
         let mib = (mount.size_bytes >> 20).saturating_mul(4).max(256);
         let value = format!(
             "type=tmpfs,{},tmpfs-size={mib}m",
-            field("target", &mount.target)
+            csv_field("target", &mount.target)
         );
         Some(format!("--mount-add {}", shell_quote(&value)))
     }

@@ -2,8 +2,8 @@
 
 use crate::conditions::{Basis, State};
 use crate::networks::network_names::network_name;
-use crate::paths::listening::deaf;
-use crate::paths::{ClientService, PathFailure, Server, Trace, summary};
+use crate::paths::listening::find_listener_mismatch;
+use crate::paths::{ClientService, PathFailure, Server, Trace, summarize_path_failure};
 use crate::phrase::{counted, format_millis, join_names};
 use crate::vitals::Vital;
 use crate::vitals::balancers::Balancer;
@@ -112,7 +112,7 @@ fn describe_early_fault(
             format!("not in {}", trace.client_service.name),
         ),
         GaveUp(_) => (Condition::Working, "it has given up".to_owned()),
-        Stray(_) => (Condition::Reach, summary(trace, fault, ctx)),
+        Stray(_) => (Condition::Reach, summarize_path_failure(trace, fault, ctx)),
         Itself(_) => (Condition::Reach, "it is the container itself".to_owned()),
         _ => return None,
     })
@@ -166,7 +166,10 @@ fn note_listener(
             vital.elsewhere.extend(task.node.clone());
             (State::Broken, "connection refused".to_owned())
         }
-        _ if examined.any(|(task, netns)| deaf(&netns.listeners, &task.addrs, port).is_none()) => {
+        _ if examined.any(|(task, netns)| {
+            find_listener_mismatch(&netns.listeners, &task.addrs, port).is_none()
+        }) =>
+        {
             (State::Holds, "its socket was seen".to_owned())
         }
         _ if trace.has_connected() => (State::Holds, "a probe connects".to_owned()),

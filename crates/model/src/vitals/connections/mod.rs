@@ -10,7 +10,7 @@ pub(super) use hops::note_unexamined_node;
 use super::balancers::Balancer;
 use super::{Connection, Health, Part, Vital};
 use crate::conditions::observe::Observer;
-use crate::paths::{ClientService, PathFailure, Trace, client_services, summary};
+use crate::paths::{ClientService, PathFailure, Trace, client_services, summarize_path_failure};
 use crate::requests::{self, SentRequest};
 use crate::{CheckContext, Severity};
 use swarm_facts::connection::request::Reply;
@@ -43,7 +43,7 @@ impl WeighedConnection {
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let client_services = client_services(ctx, |_, _| ());
-    let mut failed_requests: Vec<SentRequest<'_>> = requests::sent(ctx);
+    let mut failed_requests: Vec<SentRequest<'_>> = requests::sent_requests(ctx);
     failed_requests.retain(|sent| {
         matches!(
             sent.request.front.reply,
@@ -192,7 +192,7 @@ fn conclude_with_fault(
     weight: Weight,
     ctx: &CheckContext<'_>,
 ) -> Vital {
-    let evidence = summary(trace, fault, ctx);
+    let evidence = summarize_path_failure(trace, fault, ctx);
     let replicas = trace
         .server
         .as_ref()

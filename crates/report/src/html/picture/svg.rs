@@ -4,7 +4,7 @@ use super::{Health, Picture};
 use crate::html::layout::{Layout, Point};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{MapNode, Role};
-use swarm_terminal::text::{clean, cut, markup};
+use swarm_terminal::text::{clean, cut, escape_markup};
 
 /// How many broken links are drawn if nodes are dots.
 const MAX_BROKEN_LINKS: usize = 250;
@@ -36,7 +36,7 @@ impl Picture<'_> {
         writeln!(
             out,
             r#"<svg viewBox="0 0 {width} {height}" role="img" aria-label="{}">"#,
-            markup(&alt)
+            escape_markup(&alt)
         )?;
 
         self.draw_links(&layout, out)?;
@@ -163,7 +163,7 @@ impl Curve {
         let Some(label) = label else {
             return Ok(());
         };
-        let text = markup(label);
+        let text = escape_markup(label);
         // The diagonals of four nodes cross in the middle, so one label goes above and the other below.
         let is_horizontal = (self.start.x - self.end.x).abs() > (self.start.y - self.end.y).abs();
         let y = if is_horizontal { y - 14.0 } else { y + 24.0 };
@@ -195,7 +195,7 @@ fn describe_role(node: &MapNode) -> String {
 fn tooltip(node: &MapNode) -> String {
     let addr = node.addr.as_ref().filter(|addr| **addr != node.label);
     let addr = addr.map(|addr| format!(", {addr}")).unwrap_or_default();
-    markup(&format!("{}{addr}: {}", node.label, describe_role(node)))
+    escape_markup(&format!("{}{addr}: {}", node.label, describe_role(node)))
 }
 
 fn css_classes(node: &MapNode, health: Health) -> String {
@@ -231,7 +231,7 @@ fn draw_card(
         ""
     };
     let name = clean(&node.label, false);
-    let name = markup(&cut(&name, if size.x > 120.0 { 13 } else { 11 }, false));
+    let name = escape_markup(&cut(&name, if size.x > 120.0 { 13 } else { 11 }, false));
     let x = center.x - size.x / 2.0;
     let y = center.y - size.y / 2.0;
 
@@ -249,7 +249,7 @@ fn draw_card(
         center.y - 3.0,
         center.x,
         center.y + 15.0,
-        markup(&describe_role(node)),
+        escape_markup(&describe_role(node)),
     )
 }
 
@@ -298,7 +298,7 @@ fn draw_name(
         _ => "middle",
     };
     let text = clean(&node.label, false);
-    let text = markup(&cut(&text, 20, false));
+    let text = escape_markup(&cut(&text, 20, false));
 
     // The halo keeps the shapes behind the name from running into its letters.
     for class in ["tag halo", "tag"] {

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::io::{self, Write};
-use swarm_terminal::text::misleads;
+use swarm_terminal::text::is_misleading;
 
 pub(crate) fn write_pretty(value: &impl Serialize, out: &mut dyn Write) -> io::Result<()> {
     write_escaped(&serde_json::to_string_pretty(value)?, out)
@@ -23,7 +23,7 @@ fn escape_misleading_chars(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     let mut units = [0; 2];
     for char in json.chars() {
-        if char != '\n' && misleads(char) {
+        if char != '\n' && is_misleading(char) {
             for unit in char.encode_utf16(&mut units) {
                 escaped.push_str(&format!("\\u{unit:04x}"));
             }
@@ -46,7 +46,7 @@ mod tests {
             write(&value, &mut out).unwrap();
             let text = String::from_utf8(out).unwrap();
             assert!(
-                !text.chars().any(|char| char != '\n' && misleads(char)),
+                !text.chars().any(|char| char != '\n' && is_misleading(char)),
                 "{text:?}"
             );
             assert_eq!(

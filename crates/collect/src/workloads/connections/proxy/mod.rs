@@ -183,7 +183,7 @@ impl Configuration {
         if let Some(pattern) = traefik_routes(&options) {
             self.add(Proxy::Traefik, reader.read_tree(&pattern));
         }
-        traefik::declared(options, self.files_of(Proxy::Traefik), labelled)
+        traefik::declared_routes(options, self.files_of(Proxy::Traefik), labelled)
     }
 
     fn add(&mut self, proxy: Proxy, files: Files) {
