@@ -114,10 +114,24 @@ fn split_yaml_pair(line: &str) -> Option<(&str, &str)> {
 
 /// Reads the lines of the form `<name>text</name>`.
 pub(super) fn xml_leaves(text: &str) -> Vec<Leaf> {
-    text.lines()
+    strip_xml_comments(text)
+        .lines()
         .enumerate()
         .filter_map(|(index, line)| parse_xml_line(index, line))
         .collect()
+}
+
+/// Removes the comments but keeps their line breaks, so that line numbers stay the same.
+fn strip_xml_comments(text: &str) -> String {
+    let mut stripped = String::new();
+    let mut rest = text;
+    while let Some((before, opened)) = rest.split_once("<!--") {
+        let (comment, after) = opened.split_once("-->").unwrap_or((opened, ""));
+        stripped.push_str(before);
+        stripped.extend(comment.matches('\n'));
+        rest = after;
+    }
+    stripped + rest
 }
 
 fn parse_xml_line(index: usize, line: &str) -> Option<Leaf> {
@@ -218,5 +232,11 @@ mod tests {
             shown(&xml_leaves(text)),
             ["2 public-address=localhost:5701"]
         );
+    }
+
+    #[test]
+    fn elements_in_xml_comments_are_ignored() {
+        let text = "<!--\n<a>1</a>\n--> <b>2</b>\n<c>3</c> <!-- unclosed\n<d>4</d>";
+        assert_eq!(shown(&xml_leaves(text)), ["3 b=2", "4 c=3"]);
     }
 }
