@@ -35,6 +35,13 @@ impl Setting {
             origin: Origin::Unset,
         }
     }
+
+    fn file(&self) -> Option<&str> {
+        match &self.origin {
+            Origin::File { path, .. } => Some(path),
+            _ => None,
+        }
+    }
 }
 
 /// Where a setting is set.
@@ -166,6 +173,31 @@ impl Settings {
         names.iter().find_map(|name| {
             self.first(&[name])
                 .filter(|setting| !setting.value.is_empty())
+        })
+    }
+
+    /// Like [`Self::value`], for a list. A file has one entry for each item, so these are joined with commas.
+    pub(super) fn list(&self, names: &[&str]) -> Option<Setting> {
+        let last = self.value(names)?;
+        let Some(file) = last.file() else {
+            return Some(last.clone());
+        };
+
+        let mut items: Vec<&Setting> = Vec::new();
+        for setting in &self.entries {
+            // The same file may have been added twice.
+            if setting.name == last.name
+                && setting.file() == Some(file)
+                && !items.contains(&setting)
+            {
+                items.push(setting);
+            }
+        }
+        let values: Vec<&str> = items.iter().map(|item| item.value.as_str()).collect();
+        Some(Setting {
+            name: last.name.clone(),
+            value: values.join(","),
+            origin: items.first()?.origin.clone(),
         })
     }
 

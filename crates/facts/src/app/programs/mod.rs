@@ -362,4 +362,18 @@ mod tests {
         );
         assert!(config.clustered);
     }
+
+    #[test]
+    fn all_items_of_a_block_list_in_the_last_file_count() {
+        for (name, key) in [
+            ("elasticsearch", "discovery.seed_hosts"),
+            ("patroni", "etcd3.hosts"),
+        ] {
+            let program = Program::named(name).unwrap();
+            let mut settings = Settings::default();
+            settings.add_file("/a.yml", &format!("{key}: old"), &|_| true);
+            settings.add_file("/b.yml", &format!("{key}:\n- a\n- b"), &|_| true);
+            assert_eq!((program.read)(&settings, None).peers, ["a", "b"]);
+        }
+    }
 }

@@ -62,7 +62,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         endpoints: api.into_iter().chain(server).collect(),
         identity: settings.value(&["PATRONI_NAME", "name"]).cloned(),
         peers: settings
-            .value(&store_options)
+            .list(&store_options)
             .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()

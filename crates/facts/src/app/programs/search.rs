@@ -65,12 +65,13 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     let is_single_node = settings
         .first(&["discovery.type"])
         .is_some_and(|setting| setting.value == "single-node");
-    let seeds = settings.value(&["discovery.seed_hosts", "discovery.zen.ping.unicast.hosts"]);
-    let masters = settings.value(&[
+    let seeds = settings.list(&["discovery.seed_hosts", "discovery.zen.ping.unicast.hosts"]);
+    let masters = settings.list(&[
         "cluster.initial_master_nodes",
         "cluster.initial_cluster_manager_nodes",
     ]);
     let master_names = masters
+        .as_ref()
         .map(|masters| parse_hosts(&masters.value))
         .unwrap_or_default();
     let node_name = settings.value(&["node.name"]);
@@ -83,7 +84,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     if clustered {
         requirements.extend(one_network_requirement(settings));
         requirements.extend(masters.map(|setting| Requirement::NodeName {
-            setting: setting.clone(),
+            setting,
             names: master_names,
             own: node_name.map(|name| name.value.clone()),
         }));
