@@ -107,15 +107,22 @@ fn join_words(yaml: &Yaml) -> WithLine<String> {
     WithLine::new(yaml.line, words.join(" "))
 }
 
-/// Adds those variables of an `env_file` that the service does not have yet.
+/// Adds those variables of an `env_file` that the service does not have yet. Of two equal names, the last wins.
 pub(super) fn add_env_file(service: &mut StackService, file: &WithLine<String>, text: &str) {
     let lines = text
         .trim_start_matches('\u{feff}')
         .lines()
         .map(str::trim_start);
+    let mut variables: Vec<(&str, &str)> = Vec::new();
     for entry in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (name, value) = entry.split_once('=').unwrap_or((entry, ""));
-        let name = WithLine::new(file.line, name.trim().to_owned());
+        variables.push((name.trim(), value));
+    }
+    let last_values: BTreeMap<&str, &str> = variables.iter().copied().collect();
+
+    for (name, _) in variables {
+        let value = last_values[name];
+        let name = WithLine::new(file.line, name.to_owned());
         if service.env.contains_key(&name.value) {
             continue;
         }
@@ -306,4 +313,17 @@ fn always_restarts(yaml: &Yaml, deploy: &Yaml) -> bool {
         .text_of("restart")
         .is_some_and(|policy| policy.starts_with("on-failure"));
     !is_job && !has_policy && !only_on_failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_of_two_equal_names_in_an_env_file_wins() {
+        let mut service = StackService::default();
+        add_env_file(&mut service, &WithLine::default(), "A='1'\nA=2\n");
+        assert_eq!(service.env["A"].value, "2");
+        assert!(service.quoted.is_empty());
+    }
 }
