@@ -9,7 +9,7 @@ use rustix::fs::{
     openat, renameat, unlinkat,
 };
 use rustix::io::Errno;
-use std::ffi::{CString, OsStr};
+use std::ffi::{CStr, CString, OsStr};
 use std::fmt::Display;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write as _};
@@ -288,14 +288,18 @@ fn copy_extended_attributes(new: &File, old: &File) -> io::Result<()> {
         let mut value = vec![0; MAX_XATTR_SIZE];
         let length = fgetxattr(old, &name, &mut value)?;
 
-        let existing_length = fgetxattr(new, &name, &mut vec![0; MAX_XATTR_SIZE][..]);
-        let has_security_label =
-            name.as_bytes().starts_with(b"security.") && existing_length == Ok(length);
-        if !has_security_label {
+        // Setting a security label may be denied, even if it stays the same.
+        if !has_attribute(new, &name, &value[..length]) {
             fsetxattr(new, &name, &value[..length], XattrFlags::empty())?;
         }
     }
     Ok(())
+}
+
+fn has_attribute(file: &File, name: &CStr, value: &[u8]) -> bool {
+    let mut existing = vec![0; MAX_XATTR_SIZE];
+    let length = fgetxattr(file, name, &mut existing);
+    length.is_ok_and(|length| existing[..length] == *value)
 }
 
 /// The temporary file to which the new content is written first.
@@ -306,7 +310,7 @@ fn partial(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use super::{Place, content, partial, replace};
+    use super::{Errno, Place, XattrFlags, content, fsetxattr, has_attribute, partial, replace};
     use crate::error::FixError;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
@@ -358,5 +362,17 @@ mod tests {
         assert!(root.join("moved/nifi.properties").exists());
         assert!(!root.join("other/nifi.properties").exists());
         assert!(matches!(content(&path), Err(FixError::Protected { .. })));
+    }
+
+    #[test]
+    fn attributes_of_equal_length_are_told_apart() {
+        let file = tempfile::tempfile().unwrap();
+        let name = c"user.label";
+        match fsetxattr(&file, name, b"etc_t", XattrFlags::empty()) {
+            Err(Errno::NOTSUP) => return,
+            result => result.unwrap(),
+        }
+        assert!(has_attribute(&file, name, b"etc_t"));
+        assert!(!has_attribute(&file, name, b"tmp_t"));
     }
 }
