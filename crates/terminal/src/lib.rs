@@ -130,9 +130,10 @@ fn follows_links(variable: &dyn Fn(&str) -> String) -> bool {
 /// The width of the page: the value of `COLUMNS`, or else the terminal's width, or else 80.
 pub fn width(columns: Option<&str>, terminal: Option<u16>) -> u16 {
     let columns = columns.and_then(|columns| columns.trim().parse().ok());
-    columns
-        .or(terminal)
-        .filter(|width| *width > 0)
+    [columns, terminal]
+        .into_iter()
+        .flatten()
+        .find(|width| *width > 0)
         .unwrap_or(DEFAULT_WIDTH)
 }
 
@@ -187,6 +188,7 @@ mod tests {
     fn the_width_follows_columns_then_the_terminal() {
         assert_eq!(width(Some("100"), Some(120)), 100);
         assert_eq!(width(Some("wide"), Some(120)), 120);
+        assert_eq!(width(Some("0"), Some(120)), 120);
         assert_eq!(width(Some("0"), None), 80);
         assert_eq!(width(None, None), 80);
     }
