@@ -177,16 +177,32 @@ impl Pseudonyms {
     }
 
     fn anonymize_gap(&self, why: &mut GapReason) {
-        let (GapReason::NotAsked { reason: what }
-        | GapReason::NotApplicable { reason: what }
-        | GapReason::Denied { what }
-        | GapReason::Unreachable { what }
-        | GapReason::Refused { what, .. }
-        | GapReason::Undecidable { what }
-        | GapReason::Malformed { what, .. }) = why
-        else {
-            return;
+        match why {
+            GapReason::NotAsked { reason: what }
+            | GapReason::NotApplicable { reason: what }
+            | GapReason::Denied { what }
+            | GapReason::Unreachable { what }
+            | GapReason::Refused { what, .. }
+            | GapReason::Undecidable { what }
+            | GapReason::Starting { what }
+            | GapReason::Malformed { what, .. } => *what = self.text(what),
+            GapReason::TimedOut { .. } => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_of_a_starting_gap_is_anonymized() {
+        let mut pseudonyms = Pseudonyms::default();
+        pseudonyms.addresses.add_subnet([10, 20, 7, 9].into(), 16);
+        let mut why = GapReason::Starting {
+            what: "10.20.7.9 is starting".into(),
         };
-        *what = self.text(what);
+        pseudonyms.anonymize_gap(&mut why);
+        assert!(!why.to_string().contains("10.20.7.9 "));
     }
 }
