@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use swarm_facts::firewall::{Bytes, Expr, Family, Load, Net, Ruleset, Xt};
 
-/// Replaces the addresses in a serialized ruleset. Returns `None` if it cannot be parsed.
+/// Replaces the addresses in a serialized ruleset, and removes its comments. Returns `None` if it cannot be parsed.
 pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>> {
     let mut ruleset: Ruleset = serde_json::from_str(str::from_utf8(content).ok()?).ok()?;
     for table in &mut ruleset.tables {
@@ -17,6 +17,8 @@ pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option
             [12, 16]
         };
         for rule in table.chains.iter_mut().flat_map(|chain| &mut chain.rules) {
+            // A comment is free text, so it may have names that no pseudonym covers.
+            rule.comment = None;
             anonymize_rule(
                 &mut rule.exprs,
                 address_offsets,
@@ -190,5 +192,13 @@ mod tests {
         anonymize_rule(&mut exprs, [12, 16], &addresses, &mut BTreeSet::new());
         assert_ne!(exprs[0], constant(addr));
         assert_eq!(exprs[0], constant(addresses.map_ipv4(addr)));
+    }
+
+    #[test]
+    fn the_comment_of_a_rule_is_removed() {
+        let ruleset = br#"{"tables": [{"family": "ip", "name": "filter", "chains": [
+            {"name": "INPUT", "rules": [{"comment": "from ledger", "exprs": []}]}]}]}"#;
+        let anonymized = anonymize_ruleset(ruleset, &Addresses::default()).unwrap();
+        assert!(!String::from_utf8(anonymized).unwrap().contains("ledger"));
     }
 }
