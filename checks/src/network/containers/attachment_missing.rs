@@ -16,12 +16,12 @@ check! {
     /// ## Why it matters
     /// The node reports "node is missing network attachments, ip addresses may be exhausted", which names a lack of
     /// addresses as one possible reason. If the network has free addresses, the cause is different: engines before 24
-    /// lose the attachment when a service reserves generic resources, managers with different versions disagree about
+    /// lose the attachment when a service reserves generic resources, nodes with different versions disagree about
     /// attachments, and the leader may count addresses of removed tasks as used.
     ///
     /// ## How to fix it
     /// If the service reserves generic resources: upgrade the engines, or replace the reservation by a node label and a
-    /// placement constraint. Otherwise upgrade all managers to one version, and restart the engine of the leader: the next
+    /// placement constraint. Otherwise upgrade all nodes to one version, and restart the engine of the leader: the next
     /// leader counts the addresses again.
     ///
     /// ## When it is wrong
@@ -186,7 +186,8 @@ enum Reason {
         kinds: Vec<String>,
         engines: Vec<String>,
     },
-    /// The managers have different engine versions.
+    /// The nodes have different major versions. Workers count too: a new engine expects attachments that an old leader does not
+    /// allocate (moby#39198).
     MixedVersions(Vec<String>),
     Unknown,
 }
