@@ -246,7 +246,7 @@ fn property_names(text: &str) -> impl Iterator<Item = String> {
 }
 
 /// The options in a command line or in a variable such as `JAVA_OPTS`: `-name=value`, `--name value`, `-Dname=value`. A URL
-/// that belongs to no option has no name.
+/// that belongs to no option has no name, and a Java class has no value.
 fn parse_options(line: &str) -> Vec<(&str, &str)> {
     let words: Vec<&str> = line
         .split_whitespace()
@@ -261,10 +261,18 @@ fn parse_options(line: &str) -> Vec<(&str, &str)> {
             options.extend(parse_option(option, next_word.copied()));
         } else if word.contains("://") && !expects_value {
             options.push(("", *word));
+        } else if is_class_name(word) {
+            options.push((*word, ""));
         }
         expects_value = word.starts_with('-') && !word.contains('=');
     }
     options
+}
+
+/// Whether a word has the form of `org.example.Main`.
+fn is_class_name(word: &str) -> bool {
+    let class = word.rsplit('.').next().unwrap_or_default();
+    word.starts_with("org.") && class.starts_with(char::is_uppercase)
 }
 
 /// Splits an option, given without its dashes, into name and value.

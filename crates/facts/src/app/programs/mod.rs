@@ -376,4 +376,13 @@ mod tests {
             assert_eq!((program.read)(&settings, None).peers, ["a", "b"]);
         }
     }
+
+    #[test]
+    fn a_spark_worker_does_not_bind_the_host_of_its_master() {
+        let env = [("SPARK_MASTER_HOST", "spark1")];
+        let master = ["spark-class", "org.apache.spark.deploy.master.Master"];
+        let worker = ["spark-class", "org.apache.spark.deploy.worker.Worker"];
+        assert_eq!(binds(&config("spark", &env, &master)), ["spark1"]);
+        assert!(binds(&config("spark", &env, &worker)).is_empty());
+    }
 }

@@ -4,6 +4,8 @@ use super::url_host_and_port;
 use crate::app::program::{Config, Endpoint, HostSetting, Malformed, Program, Version};
 use crate::app::settings::Settings;
 
+const WORKER_CLASS: &str = "org.apache.spark.deploy.worker.Worker";
+
 pub(in crate::app) const SPARK: Program = Program {
     name: "spark",
     title: "Spark",
@@ -16,6 +18,7 @@ pub(in crate::app) const SPARK: Program = Program {
         "SPARK_MASTER_URL",
         "SPARK_MASTER",
         "master",
+        WORKER_CLASS,
         "",
     ],
     read: read_config,
@@ -25,10 +28,7 @@ pub(in crate::app) const SPARK: Program = Program {
 /// connection, whatever address the master advertises.
 fn read_config(settings: &Settings, _: Version) -> Config {
     // A worker may have the variables of its master.
-    let is_worker = settings
-        .entries
-        .iter()
-        .any(|setting| setting.value.contains("deploy.worker.Worker"));
+    let is_worker = settings.first(&[WORKER_CLASS]).is_some();
     let host = if is_worker {
         None
     } else {
