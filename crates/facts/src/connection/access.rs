@@ -1,4 +1,7 @@
 //! Parses access logs and counts their requests. The formats are the common log format, HAProxy's format and JSON.
+//!
+//! [`count_requests`] parses each line, drops old requests and the doctor's own, counts the rest by site and route, and keeps the
+//! routes with the most failures. Here a route is the start of a path: `/api/orders/17` counts for `/api/orders`.
 
 use super::{Line, PROXY_FILES, Proxy};
 use crate::Timestamp;
@@ -13,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr};
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_mins(2);
 /// A request is slow if it takes at least this many seconds.
 const SLOW_SECONDS: f64 = 2.0;
-/// How soon after a success a failure counts as a lapse.
+/// A failure this soon after a success counts as a lapse, which is a passing failure rather than a lasting outage.
 const MAX_LAPSE_DELAY: SignedDuration = SignedDuration::from_secs(3);
 /// The status that nginx and Traefik log if the client has stopped waiting.
 const ABANDONED: u16 = 499;
@@ -62,7 +65,7 @@ struct AccessEntry {
     seconds: Option<f64>,
     upstream: Option<IpAddr>,
     /// Traefik numbers all requests, including those that it does not log.
-    number: Option<u64>,
+    traefik_number: Option<u64>,
     /// Caddy logs the reason for a 502 in a line of its own, even if it has no access log.
     is_error_line: bool,
 }
@@ -127,6 +130,7 @@ pub fn count_requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp)
     let mut entries: Vec<(Line<'_>, AccessEntry)> = lines
         .filter_map(|line| Some((line, parse_entry(line.text)?)))
         .collect();
+    // Caddy's error lines only stand in for a missing access log. Otherwise they would count each failure twice.
     let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
     if has_access_log {
         entries.retain(|(_, entry)| !entry.is_error_line);
@@ -140,7 +144,7 @@ pub fn count_requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp)
         let is_during_run = line.at >= Some(now);
 
         // Traefik logs no user agent by default, so any of its requests during this run may be ours.
-        let is_traefik = entry.number.is_some();
+        let is_traefik = entry.traefik_number.is_some();
         if line.text.contains("swarm-doctor/") || (is_traefik && is_during_run) {
             // Our own success still shows that an outage is over.
             let is_quick_success =
@@ -194,15 +198,17 @@ fn private_sender(line: &str) -> Option<IpAddr> {
 
 /// Whether a log has only failures, although its numbers show many more requests.
 fn skips_successes(entries: &[(Line<'_>, AccessEntry)]) -> bool {
-    let numbers = entries.iter().filter_map(|(_, entry)| entry.number);
+    let numbers = entries.iter().filter_map(|(_, entry)| entry.traefik_number);
     let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else {
         return false;
     };
-    last - first >= 2 * entries.len() as u64 && entries.iter().all(|(_, entry)| entry.status >= 400)
+    let omits_many_requests = last - first >= 2 * entries.len() as u64;
+    omits_many_requests && entries.iter().all(|(_, entry)| entry.status >= 400)
 }
 
 /// Marks the routes of a proxy that is configured to log only failures. `read` returns a file of its container.
 pub fn note_log_filter(routes: &mut [Requests], read: impl Fn(&str) -> Option<String>) {
+    // A logged success shows that the log is not filtered.
     if routes.is_empty() || routes.iter().any(|route| route.status < 400) {
         return;
     }
@@ -222,6 +228,7 @@ fn logs_only_failures(proxy: Proxy, config: &str) -> bool {
         .collect();
     statements.iter().any(|words| match (proxy, &words[..]) {
         (Proxy::Haproxy, ["option", "dontlog-normal"]) => true,
+        // As in `map $status $failed { ... }` with `access_log ... if=$failed`.
         (Proxy::Nginx, ["map", "$status", variable, ..]) => statements
             .iter()
             .flatten()
@@ -232,7 +239,7 @@ fn logs_only_failures(proxy: Proxy, config: &str) -> bool {
 
 fn parse_entry(line: &str) -> Option<AccessEntry> {
     if line.starts_with('{') {
-        return parse_json_entry(line, "");
+        return parse_json_entry(line, None);
     }
 
     // Caddy's console format has the time, the level, the logger and the message before its JSON.
@@ -241,7 +248,7 @@ fn parse_entry(line: &str) -> Option<AccessEntry> {
         .nth(2)
         .filter(|logger| logger.starts_with("http.log."))
     {
-        return parse_json_entry(line.rsplit('\t').next()?, logger);
+        return parse_json_entry(line.rsplit('\t').next()?, Some(logger));
     }
 
     // Servers escape the quotes that a client sends, so the first pair holds the request, or the host before it.
@@ -310,7 +317,7 @@ fn parse_traefik_fields(text: &str) -> Option<AccessEntry> {
         entry.site = router.to_owned();
     }
     if router.starts_with('"') && server.starts_with('"') {
-        entry.number = number.parse().ok();
+        entry.traefik_number = number.parse().ok();
     }
     Some(entry)
 }
@@ -343,7 +350,9 @@ fn path_in(request: &str) -> Option<&str> {
 }
 
 /// The keys are those of Traefik, of Caddy, and the names of the variables of nginx.
-fn parse_json_entry(line: &str, logger: &str) -> Option<AccessEntry> {
+///
+/// `console_logger` is the logger's name, if Caddy's console format has put it before the JSON.
+fn parse_json_entry(line: &str, console_logger: Option<&str>) -> Option<AccessEntry> {
     // Parse only lines with a key such as `status` or `DownstreamStatus`.
     if !line.contains("tatus\"") {
         return None;
@@ -369,10 +378,10 @@ fn parse_json_entry(line: &str, logger: &str) -> Option<AccessEntry> {
             .or(number("duration"))
             .or(number("request_time")),
         upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(upstream_address),
-        number: entry["RequestCount"].as_u64(),
+        traefik_number: entry["RequestCount"].as_u64(),
         is_error_line: text(&["/logger"])
-            .unwrap_or(logger)
-            .starts_with("http.log.error"),
+            .or(console_logger)
+            .is_some_and(|logger| logger.starts_with("http.log.error")),
     })
 }
 

@@ -115,7 +115,7 @@ pub fn dependencies_in_files(files: &[(String, String)]) -> Vec<Dependency> {
             lines: code_lines(text).collect(),
         };
         for line in &file.lines {
-            // Such a line says where the program listens, or whom it admits.
+            // Skip lines that say where the program listens or which clients it admits, because they name no server.
             if line.words.iter().any(|word| is_inbound(word)) {
                 continue;
             }
@@ -217,6 +217,7 @@ fn score_loopback_line(
         .filter_map(|word| Address::parse(word))
         .filter(|address| ["127.0.0.1", "localhost"].contains(&address.host))
         .find(|address| address.port.is_none_or(|port| ports.contains(&port)))?;
+    // These directives may name localhost, but do not set the listening address.
     if line.mentions(&["server_name", "allow", "proxy_pass"]) {
         return None;
     }
@@ -227,7 +228,8 @@ fn score_loopback_line(
         has_port: address.port.is_some() || numbers.any(|number| ports.contains(&number)),
         mentions_address: line.mentions(&["host", "addr", "interface"]),
     };
-    if score == BindScore::default() {
+    let has_no_sign = score == BindScore::default();
+    if has_no_sign {
         return None;
     }
     Some((score, FileLine::new(path, line.number, address.host)))

@@ -20,22 +20,25 @@ struct PrefixMatch {
 
 impl Configuration<'_> {
     /// What happens to the request, and the directive that decides it. `None` if the files leave that open.
+    ///
+    /// Like nginx, this narrows the `server` blocks by port, then by host name, and then looks for a `location` in the one that is left.
     fn route(&self, url: &Url) -> Option<(Routed, usize)> {
         if self.is_cut_off {
             return None;
         }
 
         let servers = self.listening_servers(url);
-        let mut named = servers.clone();
-        named.retain(|&server| {
+        let mut servers_for_host = servers.clone();
+        servers_for_host.retain(|&server| {
             self.name_directives(server)
                 .any(|(_, name)| url.is_for(name))
         });
-        if named.len() > 1 {
-            named.retain(|&server| self.listens_with(server, "ssl") == url.tls);
+        if servers_for_host.len() > 1 {
+            servers_for_host.retain(|&server| self.listens_with(server, "ssl") == url.tls);
         }
 
-        match (&named[..], &servers[..]) {
+        match (&servers_for_host[..], &servers[..]) {
+            // A sole server on the port gets the request even if it has another name.
             ([server], _) | ([], [server]) => self.route_in_server(*server, url.path_alone()),
             ([], _) => self.route_unknown_host(&servers, &url.host),
             _ => None,
@@ -68,6 +71,7 @@ impl Configuration<'_> {
             .inside(server, "listen")
             .filter_map(|(_, words)| words.first())
             .collect();
+        // A server without `listen` uses port 80.
         if addresses.is_empty() {
             return port == 80;
         }
@@ -126,6 +130,7 @@ impl Configuration<'_> {
                 .min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path))?;
             return Some((Routed::NoLocation, nearest));
         };
+        // Rewrites and nested locations are not followed, so the outcome is unknown.
         if self.may_reroute(location) || self.has(location, "location") {
             return None;
         }
@@ -156,7 +161,7 @@ impl Configuration<'_> {
                 [prefix] | ["^~", prefix] if path.starts_with(prefix) => {
                     best_prefix = best_prefix.max(Some(PrefixMatch {
                         length: prefix.len(),
-                        beats_regex: words.len() == 2,
+                        beats_regex: matches!(words, ["^~", _]),
                         location,
                     }));
                 }
@@ -202,25 +207,27 @@ pub(super) fn directives_on_route<'a>(
     files: &'a [(String, String)],
     url: &Url,
 ) -> Option<(Routed, Vec<Vec<&'a str>>)> {
-    // nginx decodes the path and merges its slashes before it chooses a location.
+    // nginx decodes the path and merges its slashes before it chooses a location, so such a path cannot be matched as it is.
     if url.path_alone().contains('%') || url.path_alone().contains("//") {
         return None;
     }
 
     let configuration = Configuration::read(files);
     let (routed, deciding) = configuration.route(url)?;
-    let all = &configuration.directives;
-    let own_blocks: Vec<usize> = configuration.enclosing(deciding).collect();
+    let directives = &configuration.directives;
+    let route_blocks: Vec<usize> = configuration.enclosing(deciding).collect();
     let is_other_route = |block: usize| {
-        matches!(all[block].words[..], ["server"] | ["location", ..])
-            && !own_blocks.contains(&block)
+        matches!(directives[block].words[..], ["server"] | ["location", ..])
+            && !route_blocks.contains(&block)
     };
 
     let applying =
-        (0..all.len()).filter(|&index| !configuration.enclosing(index).any(is_other_route));
+        (0..directives.len()).filter(|&index| !configuration.enclosing(index).any(is_other_route));
     Some((
         routed,
-        applying.map(|index| all[index].words.clone()).collect(),
+        applying
+            .map(|index| directives[index].words.clone())
+            .collect(),
     ))
 }
 

@@ -1,4 +1,7 @@
-//! Failed connections in the output of any program. The C library and the runtimes have few words for them.
+//! Finds failed connections in the output of any program. This works because libc and the runtimes use few phrases for them.
+//!
+//! [`Line::failure`] recognises the phrase, `find_targets` extracts the hosts from that line, and [`add_failures`] attaches the
+//! failure to the matching dependency, which is a server that the container is known to connect to.
 
 use super::address::Address;
 use super::{Dependency, Error, Failure, Origin};
@@ -25,7 +28,7 @@ pub(super) static WORDS: LazyLock<OutputWords> =
 /// The longest line that is kept, in characters.
 const MAX_CHARS: usize = 600;
 /// The most dependencies that only the output names.
-const MAX_NEW: usize = 4;
+const MAX_NEW_DEPENDENCIES: usize = 4;
 /// The first port that the kernel gives to clients.
 const FIRST_EPHEMERAL_PORT: u16 = 32768;
 
@@ -75,7 +78,12 @@ impl<'a> Line<'a> {
             .iter()
             .any(|start| self.text.trim_start().starts_with(start))
             && self.text.starts_with("  ");
-        is_code || (super::access::status(self.text).is_some() && !self.text.starts_with('{'))
+        if is_code {
+            return true;
+        }
+
+        let is_access_log_line = super::access::status(self.text).is_some();
+        is_access_log_line && !self.text.starts_with('{')
     }
 
     /// Whether the line names a specific network failure. An unspecific one may also be a refused login.
@@ -114,7 +122,7 @@ pub fn add_failures<'a>(
     newest_first: impl Iterator<Item = Line<'a>>,
     addresses_of: impl Fn(&str) -> Vec<IpAddr>,
 ) {
-    let max_dependencies = dependencies.len() + MAX_NEW;
+    let max_dependencies = dependencies.len() + MAX_NEW_DEPENDENCIES;
     let mut without_host = None;
     for line in newest_first {
         let Some(error) = line.failure() else {
@@ -127,23 +135,10 @@ pub fn add_failures<'a>(
         let lower = line.text.to_ascii_lowercase();
         let targets = find_targets(&lower, error);
 
-        let mut is_known = false;
-        for dependency in dependencies.iter_mut() {
-            let target = targets
-                .iter()
-                .find(|target| target.matches(dependency, &addresses_of));
-            if dependency.port.is_none()
-                && let Some(port) = target.and_then(|target| target.port)
-            {
-                dependency.port = Some(port);
-                dependency.port_is_logged = true;
-            }
-            if target.is_some() || (targets.is_empty() && mentions_host(&lower, &dependency.host)) {
-                record_failure(&mut dependency.failure, &failure);
-                is_known = true;
-            }
-        }
+        let is_known =
+            record_at_named_dependencies(dependencies, &failure, &lower, &targets, &addresses_of);
         if is_known {
+            // The line is accounted for, so it adds no dependency.
             continue;
         }
 
@@ -160,7 +155,47 @@ pub fn add_failures<'a>(
         }
     }
 
-    // A failure without a host is too weak a reason to probe hosts outside the swarm.
+    attribute_to_swarm_dependencies(dependencies, without_host.as_ref(), &addresses_of);
+}
+
+/// Records the failure at each dependency that its line names, and returns whether there was any.
+///
+/// A dependency without a port also takes the port from the line.
+fn record_at_named_dependencies(
+    dependencies: &mut [Dependency],
+    failure: &Failure,
+    lowercase_line: &str,
+    targets: &[Target<'_>],
+    addresses_of: impl Fn(&str) -> Vec<IpAddr>,
+) -> bool {
+    let mut names_any = false;
+    for dependency in dependencies {
+        let target = targets
+            .iter()
+            .find(|target| target.matches(dependency, &addresses_of));
+        if dependency.port.is_none()
+            && let Some(port) = target.and_then(|target| target.port)
+        {
+            dependency.port = Some(port);
+            dependency.port_is_logged = true;
+        }
+
+        let is_named = target.is_some()
+            || (targets.is_empty() && mentions_host(lowercase_line, &dependency.host));
+        if is_named {
+            record_failure(&mut dependency.failure, failure);
+            names_any = true;
+        }
+    }
+    names_any
+}
+
+/// A failure that names no host may concern any dependency, but it is too weak a reason to probe hosts outside the swarm.
+fn attribute_to_swarm_dependencies(
+    dependencies: &mut [Dependency],
+    failure: Option<&Failure>,
+    addresses_of: impl Fn(&str) -> Vec<IpAddr>,
+) {
     for dependency in dependencies {
         let lacks_specific_failure = dependency
             .failure
@@ -168,9 +203,9 @@ pub fn add_failures<'a>(
             .is_none_or(|failure| failure.error == Error::Unspecified);
         if lacks_specific_failure
             && is_in_swarm(dependency, &addresses_of)
-            && without_host.is_some()
+            && let Some(failure) = failure
         {
-            dependency.failure.clone_from(&without_host);
+            dependency.failure = Some(failure.clone());
         }
     }
 }
@@ -306,6 +341,7 @@ fn find_targets(line: &str, error: Error) -> Vec<Target<'_>> {
                 host,
                 port: separate_port,
             }),
+            // In a line of nginx, an IP address without a port may be that of nginx's client.
             None if is_ip && !is_nginx => targets.push(Target { host, port }),
             _ => {}
         }

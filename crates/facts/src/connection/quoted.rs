@@ -55,6 +55,7 @@ fn parse_settings(files: &[(String, String)]) -> Vec<Setting<'_>> {
             let (name, value) = match Vec::from_iter(super::output::words(line))[..] {
                 [name, value] => (name, Some(value)),
                 [section] if section.starts_with('[') => (section.trim_matches(['[', ']']), None),
+                // Any other line is neither a simple setting nor a section header.
                 _ => continue,
             };
             if is_reportable_name(name) {

@@ -52,6 +52,7 @@ impl Failed<'_> {
             return false;
         }
 
+        // If the request's route through nginx is known, only the directives on that route matter.
         if proxy == Proxy::Nginx
             && let Some((routed, directives)) = directives_on_route(files, self.url)
         {
@@ -61,6 +62,7 @@ impl Failed<'_> {
                     .any(|words| self.may_result_from(proxy, words));
         }
 
+        // The route is unknown, so any directive may apply.
         let mut directives = files.iter().flat_map(|(_, text)| statements(proxy, text));
         // HAProxy answers 503 to a request that it has no backend for.
         let may_lack_route =
@@ -75,13 +77,14 @@ impl Failed<'_> {
         services: &[Service],
         files: &[(String, String)],
     ) -> bool {
-        // A router that Traefik has dropped, say for a missing login middleware, is still in the labels.
+        // Traefik's own 404 is a refusal even if the labels have a router: Traefik may have dropped it, say for a missing login middleware.
         if self.reply == Reply::Status(404) && self.length == Some(TRAEFIK_NOT_FOUND.len() as u64) {
             return true;
         }
         if self.is_forwarded() {
             return false;
         }
+        // Middlewares in the static options apply to a whole entry point, whichever router takes the request.
         if options
             .iter()
             .any(|option| option.to_ascii_lowercase().contains("middlewares"))
@@ -90,13 +93,14 @@ impl Failed<'_> {
         }
 
         if let Some(router) = Router::taking(self.url, services) {
-            return is_guarded(router, services);
+            return has_refusing_middleware(router, services);
         }
 
+        // The router is unknown, so consider each one that may match, and the route files.
         let mut possible =
             Router::all(services).filter(|router| router.matches(self.url) != Some(false));
         self.is_client_error()
-            || possible.any(|router| is_guarded(router, services))
+            || possible.any(|router| has_refusing_middleware(router, services))
             || self.may_be_refused_by(Proxy::Traefik, files)
     }
 
@@ -123,6 +127,7 @@ impl Failed<'_> {
                 .iter()
                 .filter_map(|word| word.strip_prefix('='))
                 .any(is_reply_status),
+            // These directives contain numbers that look like a status, but they refuse nothing.
             ["errorfile" | "maxconn" | "proxy_cache_valid", ..] => false,
             ["internal"] | ["deny" | "secure_link" | "ssl_verify_client", ..] => {
                 self.is_client_error()
@@ -137,6 +142,7 @@ impl Failed<'_> {
             }
             ["error", ..] if self.reply == Reply::Status(500) => true,
             _ if mentions(words, &["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
+            // Any other directive counts if it names the status, as `return 503` does.
             _ => words.iter().copied().any(is_reply_status),
         }
     }
@@ -148,7 +154,7 @@ fn mentions(words: &[&str], keywords: &[&str]) -> bool {
 }
 
 /// Whether one of the router's middlewares may refuse a request.
-fn is_guarded(router: Router<'_>, services: &[Service]) -> bool {
+fn has_refusing_middleware(router: Router<'_>, services: &[Service]) -> bool {
     let Some(middlewares) = router.option("middlewares") else {
         return false;
     };

@@ -70,6 +70,7 @@ pub fn dependencies_in_settings<'a>(
 fn find_in_variables(env: &[(&str, &str)]) -> Vec<Dependency> {
     let mut dependencies = Vec::new();
     for &(variable, value) in env {
+        // Docker sets `HOSTNAME` to the container's own name, so like a listening address it names no server.
         if variable == "HOSTNAME" || is_inbound(variable) {
             continue;
         }

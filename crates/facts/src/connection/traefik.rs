@@ -66,6 +66,7 @@ pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>)
     // The runtime sets HOME if the container does not, and the image runs as root in `/`.
     let home = variable("HOME").unwrap_or_else(|| "/root".to_owned());
     let xdg = variable("XDG_CONFIG_HOME").unwrap_or_default();
+    // The last, empty entry stands for the working directory `/`.
     for folder in ["/etc/traefik", &xdg, &format!("{home}/.config"), ""] {
         let folder = folder.trim_end_matches('/');
         for extension in ["toml", "yaml", "yml"] {
@@ -124,6 +125,7 @@ fn harmless_option(name: &str, value: &str) -> Option<String> {
         | ["entrypoints", _, "address"]
         | ["core", "defaultrulesyntax"]
         | ["api", "insecure"] => Some(format!("--{name}={value}")),
+        // The remaining options are kept without their value, so one that is turned off must be left out.
         _ if value == "false" => None,
         ["providers" | "entrypoints" | "core", _]
         | ["providers", _, "constraints"]

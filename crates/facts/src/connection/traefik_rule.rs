@@ -43,7 +43,15 @@ pub(super) fn matches(rule: &str, url: &Url) -> Option<bool> {
         url,
     };
     let truth = evaluator.evaluate_expression()?;
-    (evaluator.tokens.is_empty() && truth != Truth::Unknown).then_some(truth == Truth::Yes)
+    if !evaluator.tokens.is_empty() {
+        // Tokens after the end of the expression are a syntax error.
+        return None;
+    }
+    match truth {
+        Truth::Yes => Some(true),
+        Truth::No => Some(false),
+        Truth::Unknown => None,
+    }
 }
 
 /// A router's priority, given its `priority` option. If that is missing or 0, Traefik uses the length of the rule.
@@ -97,6 +105,7 @@ pub fn for_version_3(rule: &str) -> Option<String> {
             .map(|value| format!("{name}(`{value}`)"))
             .collect();
         let either = singles.join(" || ");
+        // A matcher that is the whole rule needs no parentheses.
         if span.len() == rule.len() {
             return Some(either);
         }

@@ -1,4 +1,7 @@
 //! The servers to which nginx forwards, and the lines that name them.
+//!
+//! An address may be spread over several directives, as in `set $app web; proxy_pass http://$app:80;`. Directives are identified
+//! by their index in [`Configuration::directives`].
 
 use super::configuration::{Configuration, FORWARDING};
 use crate::connection::FileLine;
@@ -41,6 +44,8 @@ impl Target {
     }
 
     /// Appends `text` from the directive `written_in`. Variables have the values that they have at the directive `forwarder`.
+    ///
+    /// Returns `None` if no `set` defines a variable, or if there are too many variables.
     fn expand<'a>(
         &mut self,
         text: &'a str,
@@ -53,6 +58,8 @@ impl Target {
         for piece in pieces {
             let end = piece.find(|char: char| !char.is_ascii_alphanumeric() && char != '_');
             let (variable, rest) = piece.split_at(end.unwrap_or(piece.len()));
+
+            // Variables in the path do not affect which server gets the request.
             let has_path = self.address.rsplit("://").next()?.contains('/');
             self.has_reached_path |= has_path || PATH_VARIABLES.contains(&variable);
             if self.has_reached_path {
@@ -64,13 +71,9 @@ impl Target {
                 return None;
             }
 
-            let set = configuration.assignment(forwarder, variable)?;
-            self.expand(
-                configuration.directives[set].words[2],
-                set,
-                forwarder,
-                configuration,
-            )?;
+            let set_index = configuration.assignment(forwarder, variable)?;
+            let assigned_value = configuration.directives[set_index].words[2];
+            self.expand(assigned_value, set_index, forwarder, configuration)?;
             self.push(rest, written_in);
         }
         Some(())
@@ -90,9 +93,12 @@ impl Target {
     }
 
     /// The `upstream` block that the address names.
-    pub(in crate::connection) fn group(&self, configuration: &Configuration<'_>) -> Option<usize> {
+    pub(in crate::connection) fn upstream_block(
+        &self,
+        configuration: &Configuration<'_>,
+    ) -> Option<usize> {
         let host = self.address.rsplit("://").next()?.split('/').next()?;
-        configuration.group(host)
+        configuration.upstream_block(host)
     }
 
     /// The directives with the host and with the port. `None` if the host is put together from several.
@@ -104,7 +110,8 @@ impl Target {
         let part_at = |offset: usize| self.parts.iter().find(|(range, _)| range.contains(&offset));
         let (range, host_index) = part_at(start)?;
         let (_, port_index) = part_at(start + address.written.len() - 1)?;
-        (start + address.host.len() <= range.end).then_some((*host_index, *port_index))
+        let is_host_in_one_part = start + address.host.len() <= range.end;
+        is_host_in_one_part.then_some((*host_index, *port_index))
     }
 
     /// The server at this address. It gets a source line only if its host and port are written in the same file.
@@ -146,9 +153,9 @@ pub(in crate::connection) fn route_line(
         for part in [host_index, port_index] {
             let set = &configuration.directives[part];
             if set.file != forwarder.file {
-                return set.place("");
+                return set.place_without_address();
             }
         }
     }
-    forwarder.place("")
+    forwarder.place_without_address()
 }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 const MAX_STATEMENTS: usize = 250_000;
 const MAX_FORWARDING: usize = 10_000;
 const MAX_INCLUDE_DEPTH: usize = 16;
-/// This many paths are compared with a pattern in the time that one statement takes.
+/// Matching paths against a pattern also counts towards [`MAX_STATEMENTS`]: this many take as long as one statement.
 const PATHS_PER_STATEMENT: usize = 16;
 
 /// The directives that pass a request on to a TCP server.
@@ -25,8 +25,13 @@ pub(in crate::connection) struct Directive<'a> {
 }
 
 impl Directive<'_> {
+    /// The directive's file and line, with an address as it is `written` there.
     pub(in crate::connection) fn place(&self, written: &str) -> FileLine {
         FileLine::new(self.file, self.line, written)
+    }
+
+    pub(in crate::connection) fn place_without_address(&self) -> FileLine {
+        self.place("")
     }
 }
 
@@ -42,7 +47,7 @@ pub(in crate::connection) struct Configuration<'a> {
     /// The last `set` of each variable in each block.
     assignments: BTreeMap<(usize, &'a str), usize>,
     /// The `upstream` blocks, by name.
-    groups: BTreeMap<&'a str, usize>,
+    upstream_blocks: BTreeMap<&'a str, usize>,
 }
 
 impl<'a> Configuration<'a> {
@@ -60,7 +65,7 @@ impl<'a> Configuration<'a> {
             matches: BTreeMap::new(),
             open_files: Vec::new(),
             statements: 0,
-            forwarding: 0,
+            forwarding_count: 0,
             configuration: Self::default(),
         };
         expansion.add_file(main, None);
@@ -105,14 +110,14 @@ impl<'a> Configuration<'a> {
     }
 
     /// The `upstream` block with this name.
-    pub(in crate::connection) fn group(&self, name: &str) -> Option<usize> {
-        self.groups.get(name).copied()
+    pub(in crate::connection) fn upstream_block(&self, name: &str) -> Option<usize> {
+        self.upstream_blocks.get(name).copied()
     }
 
     fn push(&mut self, directive: Directive<'a>) -> usize {
         let index = self.directives.len();
         if let ["upstream", name] = directive.words[..] {
-            self.groups.insert(name, index);
+            self.upstream_blocks.insert(name, index);
         }
         if let (Some(block), Some(name)) = (directive.parent, directive.words.first()) {
             self.by_name.entry((block, *name)).or_default().push(index);
@@ -138,7 +143,7 @@ struct Expansion<'a> {
     /// The file that is being read, and those that include it.
     open_files: Vec<&'a str>,
     statements: usize,
-    forwarding: usize,
+    forwarding_count: usize,
     configuration: Configuration<'a>,
 }
 
@@ -150,7 +155,7 @@ impl<'a> Expansion<'a> {
 
         self.open_files.push(file);
         let mut open_blocks = Vec::new();
-        let mut previous = None;
+        let mut last_directive = None;
         for (line, words) in statements.iter() {
             if !self.take_statement() {
                 break;
@@ -165,6 +170,7 @@ impl<'a> Expansion<'a> {
             if let ["include", pattern] = words[..]
                 && self.include(pattern, parent)
             {
+                // The included directives have taken the place of the `include`.
                 continue;
             }
 
@@ -172,16 +178,18 @@ impl<'a> Expansion<'a> {
             if words[..] != ["{"] {
                 let bare = words.iter().map(|word| word.trim_end_matches('{'));
                 let bare = bare.filter(|word| !word.is_empty()).collect();
-                self.forwarding += usize::from(FORWARDING.contains(&words[0]));
-                previous = Some(self.configuration.push(Directive {
+                self.forwarding_count += usize::from(FORWARDING.contains(&words[0]));
+                last_directive = Some(self.configuration.push(Directive {
                     file,
                     line: *line,
                     words: bare,
                     parent,
                 }));
             }
-            if last.ends_with('{') {
-                open_blocks.extend(previous);
+            if last.ends_with('{')
+                && let Some(block) = last_directive
+            {
+                open_blocks.push(block);
             }
         }
         self.open_files.pop();
@@ -190,7 +198,8 @@ impl<'a> Expansion<'a> {
     /// Counts one statement, and returns whether the limits allow it.
     fn take_statement(&mut self) -> bool {
         self.statements += 1;
-        let is_allowed = self.statements <= MAX_STATEMENTS && self.forwarding <= MAX_FORWARDING;
+        let is_allowed =
+            self.statements <= MAX_STATEMENTS && self.forwarding_count <= MAX_FORWARDING;
         self.configuration.is_cut_off |= !is_allowed;
         is_allowed
     }
@@ -202,6 +211,7 @@ impl<'a> Expansion<'a> {
             if !self.take_statement() {
                 break;
             }
+            // Skip a file that includes itself, or that is nested too deeply.
             if self.open_files.contains(&file) || self.open_files.len() > MAX_INCLUDE_DEPTH {
                 self.configuration.is_cut_off = true;
                 continue;

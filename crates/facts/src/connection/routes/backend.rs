@@ -120,6 +120,7 @@ impl RouteTable {
                 .filter_map(|backend| backend.to_dependency(self.proxy, &route.hosts))
         });
 
+        // The key is the file, the lines of the host and the port, and the address. The set holds the merged sites.
         let mut by_line: BTreeMap<_, (Dependency, BTreeSet<String>)> = BTreeMap::new();
         for server in route_servers.chain(self.other_servers.iter().cloned()) {
             let Origin::File {
@@ -154,9 +155,11 @@ impl RouteTable {
 
     /// Adds the servers in its files, and the backends of its routes that are not among the dependencies yet.
     pub fn add_dependencies(&self, dependencies: &mut Vec<Dependency>) {
+        // Traefik labels on a service make it a dependency, unless they turn out to route elsewhere.
         dependencies.retain(|known| known.origin != Origin::Label || !self.bypasses(known));
         dependencies.extend(self.servers_in_files());
 
+        // A server that the user only asked about still needs an entry with its real origin.
         let named = dependencies
             .iter()
             .filter(|known| known.origin != Origin::Asked);
@@ -166,8 +169,8 @@ impl RouteTable {
         for route in &self.routes {
             for backend in &route.backends {
                 if known.insert((backend.host.clone(), Some(backend.port))) {
-                    let is_labelled = route.owner.as_ref() == Some(&backend.host);
-                    let origin = if is_labelled {
+                    let is_from_own_labels = route.owner.as_ref() == Some(&backend.host);
+                    let origin = if is_from_own_labels {
                         Origin::Label
                     } else {
                         Origin::LoadedRoute
@@ -178,18 +181,19 @@ impl RouteTable {
         }
     }
 
-    /// Whether the workload's own labels route requests somewhere, but no route leads to the workload itself.
-    fn bypasses(&self, named: &Dependency) -> bool {
+    /// Whether the labels of this service or container declare routes with backends, but no route leads to it.
+    fn bypasses(&self, labelled: &Dependency) -> bool {
         let mut own_routes = self
             .routes
             .iter()
-            .filter(|route| route.owner.as_ref() == Some(&named.host));
+            .filter(|route| route.owner.as_ref() == Some(&labelled.host));
         own_routes.any(|route| !route.backends.is_empty())
-            && self.leading_to(named).next().is_none()
+            && self.leading_to(labelled).next().is_none()
     }
 
     /// The servers that may be meant for a URL that no route takes: those declared for its host, or else those for any host.
     pub fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
+        // Each server is paired with the host names that it serves. No names means any host.
         let declared = self
             .routes
             .iter()
@@ -210,9 +214,9 @@ impl RouteTable {
 
         let servers = route_servers.chain(others);
         let names_host = |sites: &[String]| sites.iter().any(|site| url.is_for(site));
-        let is_named = servers.clone().any(|(sites, _)| names_host(sites));
-        let meant =
-            servers.filter(|(sites, _)| names_host(sites) || (!is_named && sites.is_empty()));
+        let has_server_for_host = servers.clone().any(|(sites, _)| names_host(sites));
+        let meant = servers
+            .filter(|(sites, _)| names_host(sites) || (!has_server_for_host && sites.is_empty()));
         meant.map(|(_, server)| server).collect()
     }
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 /// One route for each line with servers in a Caddyfile. Paths and ports are known only from what Caddy has loaded.
 pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
+    // With on-demand TLS a request may order a certificate, and with Sablier it may wake a service.
     let is_on_demand = files
         .iter()
         .any(|(_, text)| text.contains("on_demand") || text.contains("sablier"));
@@ -17,11 +18,13 @@ pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
         for (line, words) in statements(Proxy::Caddy, text) {
             match &words[..] {
                 ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..] => {
+                    // A word with `@` is a named matcher.
                     let servers = servers.iter().filter(|word| !word.starts_with('@'));
                     let backends: Vec<_> = servers
                         .filter_map(|word| Upstream::parse_in_file(word, path, line))
                         .collect();
                     let Some(file) = backends.first().map(|first| first.file.clone()) else {
+                        // The line has no literal address, so it declares no route that can be followed.
                         continue;
                     };
                     routes.push(Route {
@@ -77,13 +80,14 @@ pub fn add_labels(table: &mut RouteTable, labelled: &[Labelled<'_>]) {
     }
 }
 
-/// Replaces the declared routes by the loaded ones, and keeps those whose site Caddy does not have.
+/// Replaces the declared routes by those that Caddy has loaded. A declared route whose site Caddy lacks stays, marked as not loaded.
 pub fn compare(table: &mut RouteTable, loaded: &Value) {
     let mut routes = loaded_routes(loaded);
     table.keep_servers();
 
     let mut missing = Vec::new();
     for declared in std::mem::take(&mut table.routes) {
+        // A route without hosts cannot be looked up by its site, so it is never reported as missing.
         let mut is_loaded = declared.hosts.is_empty();
         for route in routes
             .iter_mut()
@@ -169,10 +173,12 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
             }
         }
 
+        let has_added_route = routes.len() != count_before;
+        let is_new_site = route.hosts != outer.hosts;
         if entry.get("match").is_none() {
             // An entry without matchers, such as a login, also applies to the entries after it.
             outer = route;
-        } else if routes.len() == count_before && route.hosts != outer.hosts {
+        } else if is_new_site && !has_added_route {
             // A module that we do not know serves this site.
             routes.push(route);
         }
@@ -187,7 +193,7 @@ fn apply_matchers(route: &mut Route, matchers: &Value) {
             ("path", [path]) if path.starts_with('/') => {
                 route.path = masked_path(path.trim_end_matches('*'));
             }
-            // No path prefix describes any other matcher.
+            // No path prefix describes any other matcher, which an empty path stands for.
             _ => route.path.clear(),
         }
     }

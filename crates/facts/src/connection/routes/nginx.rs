@@ -1,4 +1,6 @@
 //! The routes in the files of nginx: one for each directive that forwards, and one for each server that forwards nothing.
+//!
+//! Blocks and other directives are identified by their index in [`Configuration::directives`].
 
 use super::{Route, RouteTable, Upstream, listening_port, masked_path};
 use crate::GapReason;
@@ -34,8 +36,8 @@ pub(super) fn parse_routes(files: &[(String, String)]) -> RouteTable {
     }
 
     RouteTable {
-        unread: find_gap(files, &configuration),
-        other_servers: unused_members(&routes, &configuration),
+        unread: why_routes_may_be_missing(files, &configuration),
+        other_servers: unused_upstream_servers(&routes, &configuration),
         ..RouteTable::new(Proxy::Nginx, routes)
     }
 }
@@ -51,7 +53,10 @@ fn local_route(server: usize, configuration: &Configuration<'_>) -> Option<Route
 }
 
 /// The reason why some routes may be missing, if there is one.
-fn find_gap(files: &[(String, String)], configuration: &Configuration<'_>) -> Option<GapReason> {
+fn why_routes_may_be_missing(
+    files: &[(String, String)],
+    configuration: &Configuration<'_>,
+) -> Option<GapReason> {
     let used_files: BTreeSet<&str> = configuration
         .directives
         .iter()
@@ -72,22 +77,22 @@ fn find_gap(files: &[(String, String)], configuration: &Configuration<'_>) -> Op
 }
 
 /// The backend in a `server` directive of an `upstream` block.
-fn upstream_member(index: usize, configuration: &Configuration<'_>) -> Option<Upstream> {
+fn parse_upstream_server(index: usize, configuration: &Configuration<'_>) -> Option<Upstream> {
     let directive = &configuration.directives[index];
     Upstream::parse_in_file(directive.words.get(1)?, directive.file, directive.line)
 }
 
 /// The servers of the `upstream` blocks that no route names. nginx resolves them too, and a `map` may choose them.
-fn unused_members(routes: &[Route], configuration: &Configuration<'_>) -> Vec<Dependency> {
+fn unused_upstream_servers(routes: &[Route], configuration: &Configuration<'_>) -> Vec<Dependency> {
     let used: BTreeSet<&Upstream> = routes.iter().flat_map(|route| &route.backends).collect();
-    let is_group =
+    let is_upstream_block =
         |index: &usize| configuration.directives[*index].words.first() == Some(&"upstream");
-    let groups = (0..configuration.directives.len()).filter(is_group);
+    let upstream_blocks = (0..configuration.directives.len()).filter(is_upstream_block);
 
-    groups
-        .flat_map(|group| configuration.inside(group, "server"))
+    upstream_blocks
+        .flat_map(|upstream_block| configuration.inside(upstream_block, "server"))
         .filter(|(_, words)| !words.contains(&"down") && !words.contains(&"backup"))
-        .filter_map(|(index, _)| upstream_member(index, configuration))
+        .filter_map(|(index, _)| parse_upstream_server(index, configuration))
         .filter(|server| !used.contains(server))
         .filter_map(|server| server.to_dependency(Proxy::Nginx, &[]))
         .collect()
@@ -96,25 +101,27 @@ fn unused_members(routes: &[Route], configuration: &Configuration<'_>) -> Vec<De
 fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<Route> {
     let mut route = route_around(index, configuration)?;
     let Some(target) = Target::of(index, configuration) else {
+        // The server depends on the request, so the route has no known backends.
         return Some(route);
     };
     for part in target.directives() {
         note_file(&mut route, part, configuration);
     }
 
-    let Some(group) = target.group(configuration) else {
+    let Some(upstream_block) = target.upstream_block(configuration) else {
+        // The address names one server. nginx resolves it only at startup, unless it contains a variable.
         route.backends.extend(target.backend(configuration));
         route.resolves_once = !configuration.directives[index].words[1].contains('$');
         return Some(route);
     };
 
     for (server, words) in configuration
-        .inside(group, "server")
+        .inside(upstream_block, "server")
         .filter(|(_, words)| !words.contains(&"down"))
     {
         route
             .backends
-            .extend(upstream_member(server, configuration));
+            .extend(parse_upstream_server(server, configuration));
         route.resolves_once = !words.contains(&"resolve");
         note_file(&mut route, server, configuration);
     }
@@ -130,7 +137,7 @@ fn note_file(route: &mut Route, index: usize, configuration: &Configuration<'_>)
         .chain(&route.other_files)
         .all(|known| known.path != directive.file)
     {
-        route.other_files.push(directive.place(""));
+        route.other_files.push(directive.place_without_address());
     }
 }
 
@@ -147,6 +154,7 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
         let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
         route.is_guarded |= has_guard(block, configuration);
         match configuration.directives[block].words[..] {
+            // The innermost block comes first, so a path that is already set stays.
             ["location", prefix] | ["location", "^~" | "=", prefix]
                 if route.path.is_empty() && prefix.starts_with('/') =>
             {
@@ -161,6 +169,7 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
                     route.plain_listen_line = line_of_listen_443(block, &place.path, configuration);
                 }
             }
+            // Any other block gives the route neither a host nor a path.
             _ => continue,
         }
 
@@ -202,7 +211,7 @@ fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
     })
 }
 
-/// A file that was cut off leaves a block open.
+/// Detects a file that was cut off, which leaves a block open. Escaped and quoted braces, and those in comments, do not count.
 fn has_unbalanced_braces(text: &str) -> bool {
     // Lua scripts may have braces of their own.
     if text.contains("_by_lua") {

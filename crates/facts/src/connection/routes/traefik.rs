@@ -1,9 +1,13 @@
 //! The routes of Traefik. Its labels, its files and the answer of its API all describe routers, services and middlewares.
+//!
+//! Each source is flattened into settings such as `http.routers.shop.rule`, and these are grouped into `Objects`. Each router then
+//! becomes a [`Route`]. [`declared_routes`] does this for the files and labels. [`compare`] does it for the answer of the API, to
+//! find out which of the declared routes Traefik has loaded.
 
 use super::traefik_file::{parse_route_file, without_actions};
 use super::{Labelled, Route, RouteTable, Upstream, listening_port, masked_path};
 use crate::connection::refusal::PASSING_MIDDLEWARES;
-use crate::connection::{FileLine, Proxy, traefik_rule};
+use crate::connection::{Dependency, FileLine, Proxy, traefik_rule};
 use crate::parse::YamlLeaf;
 use crate::{GapReason, only};
 use serde_json::Value;
@@ -22,6 +26,7 @@ struct Object<'a> {
     file: Option<FileLine>,
     /// The servers of a service in a file.
     servers: Vec<Upstream>,
+    /// The service or container whose labels declare the object.
     owner: Option<&'a Labelled<'a>>,
 }
 
@@ -59,7 +64,9 @@ struct Objects<'a> {
 }
 
 impl<'a> Objects<'a> {
-    /// Notes one setting, such as `http.routers.shop.rule`, and returns its object.
+    /// Records one setting, such as `http.routers.shop.rule`, and returns its object.
+    ///
+    /// `provider` is used only if the object's name has no `@PROVIDER`. Returns `None` for a setting outside the HTTP objects.
     fn set(
         &mut self,
         key: &[impl AsRef<str>],
@@ -79,8 +86,9 @@ impl<'a> Objects<'a> {
 
         let object = of_kind.entry(qualified_name(name, provider)).or_default();
         let setting = (option.join(".").to_ascii_lowercase(), value.to_owned());
-        // The replicas of a container repeat its labels.
-        if object.owner.is_none() || !object.options.contains(&setting) {
+        // The replicas of a container repeat its labels, so each label is recorded only once.
+        let is_repeated_label = object.owner.is_some() && object.options.contains(&setting);
+        if !is_repeated_label {
             object.options.push(setting);
         }
         Some(object)
@@ -115,6 +123,8 @@ impl<'a> Objects<'a> {
             let Some(object) = self.set(&leaf.key, &leaf.value, "file") else {
                 continue;
             };
+
+            // An object is located at the line of its rule, or else at its first line.
             if object.file.is_none() || leaf.key.last().is_some_and(|option| option == "rule") {
                 object.file = Some(FileLine::new(path, leaf.line, ""));
             }
@@ -152,24 +162,8 @@ impl<'a> Objects<'a> {
                 continue;
             };
 
-            let mut redirects_to_https = false;
-            for name in router.names("middlewares") {
-                let name = qualified_name(name, provider);
-                if let Some(middleware) = self.middlewares.get(&name) {
-                    redirects_to_https |= middleware.has_section("redirectscheme");
-                    route.is_on_demand |= middleware
-                        .options
-                        .iter()
-                        .any(|(name, _)| name.starts_with("plugin.sablier"));
-                    route.is_guarded |= !PASSING_MIDDLEWARES
-                        .iter()
-                        .any(|kind| middleware.has_section(kind));
-                } else {
-                    // An unknown middleware may refuse requests.
-                    route.is_guarded = true;
-                    route.lacks_middleware |= self.has_all_files && name.ends_with("@file");
-                }
-            }
+            self.apply_middlewares(&mut route, router, provider);
+            let redirects_to_https = self.redirects_to_https(router, provider);
 
             for (tls, ports) in ports_by_tls(router, options) {
                 let mut route = Route {
@@ -185,6 +179,35 @@ impl<'a> Objects<'a> {
             }
         }
         routes
+    }
+
+    /// Records whether the router's middlewares may refuse a request, wake a service, or are missing.
+    fn apply_middlewares(&self, route: &mut Route, router: &Object<'_>, provider: &str) {
+        for name in router.names("middlewares") {
+            let name = qualified_name(name, provider);
+            if let Some(middleware) = self.middlewares.get(&name) {
+                let wakes_service = middleware
+                    .options
+                    .iter()
+                    .any(|(name, _)| name.starts_with("plugin.sablier"));
+                let always_passes = PASSING_MIDDLEWARES
+                    .iter()
+                    .any(|kind| middleware.has_section(kind));
+                route.is_on_demand |= wakes_service;
+                route.is_guarded |= !always_passes;
+            } else {
+                // An unknown middleware may refuse requests.
+                route.is_guarded = true;
+                route.lacks_middleware |= self.has_all_files && name.ends_with("@file");
+            }
+        }
+    }
+
+    fn redirects_to_https(&self, router: &Object<'_>, provider: &str) -> bool {
+        router
+            .names("middlewares")
+            .filter_map(|name| self.middlewares.get(&qualified_name(name, provider)))
+            .any(|middleware| middleware.has_section("redirectscheme"))
     }
 
     /// A router's route, before middlewares and entry points are applied. Returns `None` if the router has no rule.
@@ -245,6 +268,7 @@ impl<'a> Objects<'a> {
         let port = service
             .values("loadbalancer.server.port")
             .find_map(|port| port.parse().ok());
+        // The service was declared in labels, or in a file, or is known only by its URLs.
         match service.owner.zip(port) {
             Some((owner, port)) => vec![Upstream::new(owner.name, port)],
             None if service.file.is_some() => service.servers.clone(),
@@ -287,20 +311,12 @@ pub fn declared_routes(
         if is_template(text) {
             // Only Traefik knows which routes a template produces, so take only its literal servers.
             let settings = parse_route_file(path, &without_actions(text)).unwrap_or_default();
-            servers.extend(
-                settings
-                    .iter()
-                    .filter_map(|setting| server_in(setting, path)),
-            );
+            servers.extend(servers_in(&settings, path));
             continue;
         }
         match parse_route_file(path, text) {
             Ok(settings) => {
-                servers.extend(
-                    settings
-                        .iter()
-                        .filter_map(|setting| server_in(setting, path)),
-                );
+                servers.extend(servers_in(&settings, path));
                 objects.add_file(path, &settings);
             }
             Err(line) => {
@@ -323,22 +339,33 @@ pub fn declared_routes(
     objects.has_all_files = !has_file_provider || are_files_known;
 
     let routes = objects.routes(&options);
-    let used: BTreeSet<_> = routes
-        .iter()
-        .flat_map(|route| &route.backends)
-        .filter_map(line_of)
-        .collect();
-    servers.retain(|server| line_of(server).is_none_or(|line| !used.contains(&line)));
-    let other_servers = servers
-        .iter()
-        .filter_map(|server| server.to_dependency(Proxy::Traefik, &[]))
-        .collect();
+    let other_servers = servers_outside_routes(&servers, &routes);
     RouteTable {
         options,
         unread,
         other_servers,
         ..RouteTable::new(Proxy::Traefik, routes)
     }
+}
+
+/// The servers in the route files that no route leads to, such as those of TCP routers.
+fn servers_outside_routes(servers: &[Upstream], routes: &[Route]) -> Vec<Dependency> {
+    let used_lines: BTreeSet<_> = routes
+        .iter()
+        .flat_map(|route| &route.backends)
+        .filter_map(line_of)
+        .collect();
+    servers
+        .iter()
+        .filter(|server| line_of(server).is_none_or(|line| !used_lines.contains(&line)))
+        .filter_map(|server| server.to_dependency(Proxy::Traefik, &[]))
+        .collect()
+}
+
+fn servers_in(settings: &[YamlLeaf], path: &str) -> impl Iterator<Item = Upstream> {
+    settings
+        .iter()
+        .filter_map(move |setting| server_in(setting, path))
 }
 
 /// The TCP server in a setting of a service or of a middleware.
@@ -371,7 +398,6 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
         loaded.entry(route.rule.clone()).or_default().push(route);
     }
 
-    // Labels that a constraint rules out are meant for another Traefik.
     let has_constraints = table
         .options
         .iter()
@@ -379,15 +405,17 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
     table.keep_servers();
     table.routes.retain_mut(|route| {
         if let Some(same_rule) = loaded.get(&route.rule)
-            && let Some(twin) = find_loaded_twin(route, same_rule)
+            && let Some(counterpart) = find_loaded_counterpart(route, same_rule)
         {
-            update_from_loaded(route, twin, &reached_at);
+            update_from_loaded(route, counterpart, &reached_at);
             return true;
         }
         // A redacted rule cannot be compared with the loaded ones.
         let is_redacted = route.rule.as_ref().is_some_and(|rule| rule.contains("***"));
         route.is_loaded = if is_redacted { None } else { Some(false) };
-        route.file.is_some() || !has_constraints
+        // Labels that a constraint rules out are meant for another Traefik, so their routes are dropped.
+        let may_be_for_other_traefik = has_constraints && route.file.is_none();
+        !may_be_for_other_traefik
     });
 
     // Add the loaded routes that match no declaration.
@@ -399,7 +427,7 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
     table.routes.extend(loaded.into_values().flatten());
 }
 
-fn find_loaded_twin<'a>(declared: &Route, same_rule: &'a [Route]) -> Option<&'a Route> {
+fn find_loaded_counterpart<'a>(declared: &Route, same_rule: &'a [Route]) -> Option<&'a Route> {
     // If Traefik splits a router, it puts the entry point's name before the router's.
     same_rule
         .iter()
@@ -414,6 +442,7 @@ fn update_from_loaded(route: &mut Route, loaded: &Route, reached_at: impl Fn(&st
     route.is_on_demand |= loaded.is_on_demand;
     route.errors.clone_from(&loaded.errors);
 
+    // Labels name a workload while Traefik lists its addresses, so those are merged. Otherwise the loaded backends win.
     if route.file.is_some() || route.backends.is_empty() {
         let declared = std::mem::replace(&mut route.backends, loaded.backends.clone());
         route.take_lines_from(&declared);
@@ -458,7 +487,11 @@ fn provider_of(workload: &Labelled<'_>, options: &[String]) -> Option<&'static s
         _ => "docker",
     };
 
-    option_value(options, &format!("providers.{provider}"))?;
+    let has_provider = option_value(options, &format!("providers.{provider}")).is_some();
+    if !has_provider {
+        return None;
+    }
+
     let is_enabled = match workload.labels.get("traefik.enable") {
         Some(value) => value.eq_ignore_ascii_case("true"),
         None => {
@@ -480,11 +513,12 @@ fn ports_by_tls(router: &Object<'_>, options: &[String]) -> BTreeMap<bool, Vec<u
         .map(str::to_ascii_lowercase)
         .collect();
 
+    // A router that names no entry point uses all of them.
     if names.is_empty() {
-        let all = options
+        let entry_points = options
             .iter()
             .filter_map(|option| option.strip_prefix("--entrypoints.")?.split('.').next());
-        names = all.map(str::to_owned).collect();
+        names = entry_points.map(str::to_owned).collect();
     }
 
     let mut ports_by_tls: BTreeMap<bool, Vec<u16>> = BTreeMap::new();

@@ -60,6 +60,7 @@ fn disable_wildcards(route: &mut Route) -> Option<Route> {
         .cloned()
         .partition(|host| is_wildcard(host));
     let rule = route.rule.as_deref().unwrap_or_default();
+    // Joining N `Host` matchers takes N - 1 `||`, so any further `||` adds an alternative of another kind.
     let has_other_alternative = rule.matches("||").count() >= rule.matches("Host(").count();
     let partly_works = !names.is_empty() || has_other_alternative;
     let working_part = partly_works.then(|| Route {
@@ -73,7 +74,9 @@ fn disable_wildcards(route: &mut Route) -> Option<Route> {
     working_part
 }
 
-/// A wildcard beside a regular expression, or in a router without a backend, is there to order a certificate.
+/// Whether the route is meant to receive requests through a wildcard host.
+///
+/// A wildcard beside a regular expression, or in a router without a backend, is only there to order a certificate.
 fn relies_on_wildcard(route: &Route) -> bool {
     let is_plain = route
         .rule
