@@ -1,4 +1,6 @@
-//! Parses artifacts into facts. Parsing never fails: an artifact that cannot be read becomes a gap.
+//! Parses artifacts, which are the raw files and API responses in a bundle, into facts.
+//!
+//! Parsing never fails: an artifact that cannot be read becomes a gap, which records why the fact is missing.
 
 pub(crate) mod certificate;
 pub(crate) mod containers;

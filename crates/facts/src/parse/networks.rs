@@ -142,6 +142,7 @@ fn prefer_inspection(list: RawArtifact<'_>, listed: Answer) -> Answer {
             ..listed
         },
         Some(inspected) => inspected,
+        // Without an inspection, the peers are unknown.
         None => Answer {
             peers: None,
             ..listed

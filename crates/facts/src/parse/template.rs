@@ -34,16 +34,16 @@ impl<'de> Deserialize<'de> for Template {
         }
         .deserialize(from)?;
         Ok(Self {
-            digest: (digest != EMPTY && digest != NULL).then_some(digest),
+            digest: (digest != EMPTY_OBJECT && digest != NULL).then_some(digest),
             ..template
         })
     }
 }
 
 /// The digests of `{}`, `null` and `[]`.
-const EMPTY: u64 = 0;
+const EMPTY_OBJECT: u64 = 0;
 const NULL: u64 = 1;
-const NO_ITEMS: u64 = 2;
+const EMPTY_ARRAY: u64 = 2;
 
 fn hash(value: impl Hash) -> u64 {
     FixedState::default().hash_one(value)
@@ -126,7 +126,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<u64, A::Error> {
-        let mut digest = NO_ITEMS;
+        let mut digest = EMPTY_ARRAY;
         while let Some(item) = items.next_element_seed(self.child(Place::Other))? {
             digest = hash((digest, item));
         }
@@ -134,7 +134,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<u64, A::Error> {
-        let mut digest = EMPTY;
+        let mut digest = EMPTY_OBJECT;
         while let Some(key) = entries.next_key_seed(self.child(Place::Other))? {
             // Keys are reduced to digests too, so they are compared by hash.
             let place = match self.place {
@@ -152,7 +152,8 @@ impl<'de> Visitor<'de> for Reader<'_> {
                 self.template.placement = hash((key, value));
             }
             // The engine names the runtime only in services, so it must not make a task differ from its service.
-            if self.place != Place::Top || key != hash("Runtime") {
+            let is_runtime = self.place == Place::Top && key == hash("Runtime");
+            if !is_runtime {
                 digest = digest.wrapping_add(hash((key, value)));
             }
         }

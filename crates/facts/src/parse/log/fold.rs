@@ -1,4 +1,8 @@
 //! Shortens a long log by replacing most of a series of similar lines with their count.
+//!
+//! Each line gets a kind, which is shared by lines that differ only in times and IDs. Lines of one kind that follow each other
+//! closely form a series. Of a series of 100 lines, the first 8 and the last 8 are kept, and the 9th is rewritten to count the 84
+//! in between.
 
 use super::kinds::Kinds;
 use super::syslog::{self, Outer};
@@ -10,7 +14,7 @@ use std::collections::VecDeque;
 
 /// How many lines of a series are kept at its beginning, and again at its end.
 const KEPT_AT_EACH_END: usize = 8;
-/// A series that drops more lines than this is the routine of a busy engine.
+/// A series that drops more lines than this is the routine of a busy engine, so fewer of its lines are kept.
 const ROUTINE_THRESHOLD: u32 = 500;
 const ROUTINE_KEPT_AT_EACH_END: usize = 2;
 /// A series ends after so many bytes of other lines, so that each burst keeps its own beginning and end.
@@ -91,6 +95,8 @@ impl Folder {
             }
             None => self.kinds.find_or_insert(text),
         };
+
+        // Kinds are numbered consecutively, so a new kind has the next index.
         if kind == self.open.len() {
             self.open.push(Series::default());
         }
@@ -134,7 +140,7 @@ impl Series {
     fn push(&mut self, offset: usize, text: &[u8]) -> usize {
         if self.head.len() <= KEPT_AT_EACH_END || !self.is_foldable {
             // Only the line right after the kept ones can carry the count, so that line decides for the series.
-            self.is_foldable = self.head.len() == KEPT_AT_EACH_END && with_count(text, 2).is_some();
+            self.is_foldable = self.head.len() == KEPT_AT_EACH_END && can_carry_count(text);
             self.head.push(StoredLine {
                 offset,
                 text: text.to_vec(),
@@ -187,6 +193,11 @@ impl Series {
     }
 }
 
+fn can_carry_count(line: &[u8]) -> bool {
+    const SAMPLE_COUNT: u32 = 2;
+    with_count(line, SAMPLE_COUNT).is_some()
+}
+
 /// Rewrites a line as `message repeated N times`. Returns `None` if the parser would not read the count back.
 fn with_count(line: &[u8], times: u32) -> Option<String> {
     let line = std::str::from_utf8(line)
@@ -205,6 +216,7 @@ fn with_count(line: &[u8], times: u32) -> Option<String> {
         return Some(folded);
     }
 
+    // Parse the folded line as a trial. The file name and the time do not matter for that.
     let reading = Reading {
         written: Timestamp::UNIX_EPOCH,
         offset_seconds: 0,

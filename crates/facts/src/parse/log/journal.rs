@@ -1,4 +1,4 @@
-//! The outer layer of `journalctl -o json`.
+//! Parses the records of `journalctl -o json`. The message inside a record is parsed elsewhere.
 
 use super::relevance::relevance;
 use jiff::Timestamp;
@@ -54,6 +54,7 @@ pub(super) fn is_relevant(line: &str) -> bool {
     }
 
     let Some(tag) = find_simple_string(line, "\"SYSLOG_IDENTIFIER\":\"") else {
+        // The tag is unknown until the record is parsed, so keep the record.
         return true;
     };
     let depends_on_message = matches!(tag, "kernel" | "systemd" | "root" | "journal")
@@ -71,6 +72,7 @@ fn find_simple_string<'a>(line: &'a str, key: &str) -> Option<&'a str> {
 }
 
 impl Record {
+    /// Returns `None` for invalid JSON, and for the output of a container.
     pub(super) fn read(line: &str) -> Option<Self> {
         serde_json::from_str::<Self>(line)
             .ok()

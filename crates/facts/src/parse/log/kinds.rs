@@ -2,6 +2,9 @@
 //!
 //! Lines that differ in an address, a name or a short number such as an exit code are of different kinds. The counters in
 //! gossip statistics are ignored, because no check reads them.
+//!
+//! A line's kind is found in one of two ways. The slow path finds the varying words and hashes the rest. Once a kind repeats, it
+//! also gets a [`Shape`], which is a byte mask that recognises further lines of the same length without looking for words.
 
 use foldhash::HashMap;
 use foldhash::fast::FixedState;
@@ -125,11 +128,11 @@ const COLONS_SHIFT: u32 = 48;
 /// The amount that each byte adds to the counters, or 0 if the byte ends a word.
 ///
 /// A table avoids branches, which the processor would mispredict in random identifiers.
-static CLASSES: [u64; 256] = {
-    let mut classes = [0; 256];
+static COUNTER_INCREMENTS: [u64; 256] = {
+    let mut increments = [0; 256];
     let mut byte = 0;
-    while byte < classes.len() {
-        classes[byte] = match byte as u8 {
+    while byte < increments.len() {
+        increments[byte] = match byte as u8 {
             b'0'..=b'9' => 1,
             b'a'..=b'z' | b'A'..=b'Z' | b'-' | b'_' => 1 << LETTERS_SHIFT,
             b'.' => 1 << DOTS_SHIFT,
@@ -138,7 +141,7 @@ static CLASSES: [u64; 256] = {
         };
         byte += 1;
     }
-    classes
+    increments
 };
 
 /// Finds the times, identifiers, long numbers and counters of a line.
@@ -159,35 +162,36 @@ fn find_gossip_counters(line: &[u8]) -> Option<usize> {
 }
 
 fn for_each_varying_word(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
-    let class = |byte: &u8| CLASSES[usize::from(*byte)];
+    let increment = |byte: &u8| COUNTER_INCREMENTS[usize::from(*byte)];
     let mut offset = 0;
     // A word without a digit never varies, so skip to the word around the next digit.
     while let Some(digit) = line[offset..].iter().position(u8::is_ascii_digit) {
         let start = line[offset..offset + digit]
             .iter()
-            .rposition(|byte| class(byte) == 0)
+            .rposition(|byte| increment(byte) == 0)
             .map_or(offset, |end| offset + end + 1);
 
-        let mut counts = 0_u64;
+        // Walk to the end of the word, and count its digits, letters, dots and colons on the way.
+        let mut packed_counts = 0_u64;
         offset = start;
-        for class in line[start..]
+        for increment in line[start..]
             .iter()
-            .map(class)
-            .take_while(|class| *class != 0)
+            .map(increment)
+            .take_while(|increment| *increment != 0)
         {
-            counts = counts.wrapping_add(class);
+            packed_counts = packed_counts.wrapping_add(increment);
             offset += 1;
         }
-        if is_varying_word(counts, offset - start) {
+        if is_varying_word(packed_counts, offset - start) {
             visit(start..offset);
         }
     }
 }
 
-fn is_varying_word(counts: u64, length: usize) -> bool {
-    let digits = counts as u16;
-    let letters = (counts >> LETTERS_SHIFT) as u16;
-    let dots = (counts >> DOTS_SHIFT) as u16;
+fn is_varying_word(packed_counts: u64, length: usize) -> bool {
+    let digits = packed_counts as u16;
+    let letters = (packed_counts >> LETTERS_SHIFT) as u16;
+    let dots = (packed_counts >> DOTS_SHIFT) as u16;
 
     let is_address = letters == 0 && dots == 3;
     let is_identifier = length >= 12;

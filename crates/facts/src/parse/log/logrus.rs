@@ -1,4 +1,6 @@
-//! The inner layer: a line of the engine in the formats of logrus.
+//! Parses a message in the formats of logrus, the engine's logging library: text, JSON and terminal.
+//!
+//! This is the inner layer of a log line. The outer layer is the header that syslog or the journal puts around it.
 
 use super::escape::{unescape_controls, unquote, without_colours};
 use super::stamp::rfc3339;
@@ -48,6 +50,7 @@ impl Inner {
             return Self::parse_text(text);
         }
         if is_json(text) {
+            // JSON that does not parse is taken to have been cut off.
             return Self::parse_json(text).unwrap_or_else(|| Self {
                 truncated: true,
                 ..Self::plain(text)

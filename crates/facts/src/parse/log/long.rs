@@ -171,8 +171,15 @@ impl GeneratedLog {
         writeln!(self.text, "{line}").unwrap();
     }
 
-    /// Compares the lines that were read with the planted ones. Line numbers match only if the log was not filtered.
-    fn assert_matches(&self, lines: &[Line], numbered: bool) {
+    /// Line numbers match only if the log was not filtered.
+    fn assert_line_numbers(&self, lines: &[Line]) {
+        for (line, planted) in lines.iter().zip(&self.planted) {
+            assert_eq!(line.number, planted.number);
+        }
+    }
+
+    /// Compares the lines that were read with the planted ones, apart from their line numbers.
+    fn assert_matches(&self, lines: &[Line]) {
         assert_eq!(lines.len(), self.planted.len());
         for (line, planted) in lines.iter().zip(&self.planted) {
             let seen = (
@@ -194,7 +201,6 @@ impl GeneratedLog {
                 "line {}",
                 planted.number
             );
-            assert!(!numbered || line.number == planted.number);
         }
     }
 }
@@ -233,17 +239,20 @@ fn finds_in_a_long_log_just_what_was_put_there() {
     for (seed, one_in) in [(1, 2), (2, 10), (3, 100)] {
         let log = GeneratedLog::new(seed, 300_000, one_in);
         assert!(log.planted.len() > 5);
-        log.assert_matches(&read("messages", &log.text, &reading(&log)).lines, true);
+        let lines = read("messages", &log.text, &reading(&log)).lines;
+        log.assert_matches(&lines);
+        log.assert_line_numbers(&lines);
 
         // The filter keeps exactly the planted lines, and their `last message repeated` lines.
         let kept = filtered(&log.text);
-        log.assert_matches(&read("messages", &kept, &reading(&log)).lines, false);
-        let twice = log
+        log.assert_matches(&read("messages", &kept, &reading(&log)).lines);
+        // Only the format with a `last message repeated` line stands for three messages.
+        let repetition_lines = log
             .planted
             .iter()
             .filter(|planted| planted.repeated == 3)
             .count();
-        assert_eq!(kept.lines().count(), log.planted.len() + twice);
+        assert_eq!(kept.lines().count(), log.planted.len() + repetition_lines);
 
         let mut selected = Vec::new();
         select(log.text.as_bytes(), &mut selected);

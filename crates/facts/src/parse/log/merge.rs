@@ -65,7 +65,7 @@ impl Key<'_> {
 struct SameText<'a> {
     kept: Vec<Kept<'a>>,
     /// For each log, how many leading items it already contains. Skipping those keeps a very frequent line from taking quadratic time.
-    known: HashMap<usize, usize>,
+    skippable_by_log: HashMap<usize, usize>,
 }
 
 /// An item that is kept.
@@ -78,7 +78,7 @@ struct Kept<'a> {
 impl<'a> SameText<'a> {
     /// Records an item from the log `source`. Returns `false` if it is a copy of an item from another log.
     fn insert(&mut self, key: Key<'a>, source: usize) -> bool {
-        let skipped = self.known.entry(source).or_default();
+        let skipped = self.skippable_by_log.entry(source).or_default();
         *skipped += self.kept[*skipped..]
             .iter()
             .take_while(|kept| kept.sources.contains(&source))
@@ -108,6 +108,7 @@ struct Entry<T> {
     item: T,
 }
 
+/// Gives each item a time to sort by, sorts the items, and drops the copies among those with the same time.
 fn merge_items<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
     let mut items = Vec::with_capacity(logs.iter().map(Vec::len).sum());
     for (source, log) in logs.into_iter().enumerate() {
@@ -117,7 +118,7 @@ fn merge_items<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T
             .unwrap_or(Timestamp::MIN);
         for item in log {
             if let Some(at) = key(&item).at
-                && !is_within(last_time, at)
+                && !may_be_same_moment(last_time, at)
             {
                 last_time = at;
             }
@@ -143,7 +144,7 @@ fn merge_items<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T
 }
 
 /// Whether a stamp in whole seconds may denote the same moment as a finer one.
-fn is_within(fine: Timestamp, coarse: Timestamp) -> bool {
+fn may_be_same_moment(fine: Timestamp, coarse: Timestamp) -> bool {
     coarse.subsec_nanosecond() == 0 && fine.as_second() == coarse.as_second()
 }
 

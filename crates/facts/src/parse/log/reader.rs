@@ -1,4 +1,6 @@
-//! Reads a file of log lines.
+//! Parses a log file in two passes: the first parses each line, and the second goes backwards to complete the timestamps.
+//!
+//! A line's outer layer is the header that syslog or the journal adds. An engine that writes to the file itself has none.
 
 use super::escape::unescape_controls;
 use super::journal::{self, Message, Record};
@@ -28,7 +30,7 @@ pub fn read(file: &str, text: &str, reading: &Reading) -> Log {
     let mut reader = FileReader {
         file,
         items: Vec::new(),
-        last: None,
+        previous_index: None,
         engine_owns_file: false,
     };
     for (line, number) in text.lines().zip(1..) {
@@ -42,7 +44,7 @@ struct FileReader<'a> {
     file: &'a str,
     items: Vec<(Option<Stamp>, Item)>,
     /// The index in `items` of the previous line, if that line was kept.
-    last: Option<usize>,
+    previous_index: Option<usize>,
     /// Whether an engine writes to the file directly, so that any line may be its own.
     engine_owns_file: bool,
 }
@@ -68,7 +70,7 @@ impl FileReader<'_> {
             return;
         }
 
-        let last = self.last.take();
+        let previous_index = self.previous_index.take();
         if journal::is_record(line) {
             if journal::is_relevant(line) {
                 self.add_journal_record(number, line);
@@ -76,7 +78,7 @@ impl FileReader<'_> {
         } else if let Some(outer) = Outer::parse(line) {
             self.engine_owns_file = false;
             match outer.repeats() {
-                Some(times) => self.add_repetitions(last, times),
+                Some(times) => self.add_repetitions(previous_index, times),
                 None => self.add_syslog_line(number, &outer),
             }
         } else {
@@ -121,6 +123,7 @@ impl FileReader<'_> {
                 }
             }
             Some(Message::TooLong) => {
+                // The text is missing, so only the tag can show that the message mattered.
                 if let Some(Relevance::Line(program)) = relevance(&record.tag(), "") {
                     self.add_lost_lines(
                         origin,
@@ -154,6 +157,7 @@ impl FileReader<'_> {
             && line[..at].contains("docker")
             && line[at..].contains("\" level=")
         {
+            // An unknown header that mentions docker precedes an engine line, so drop the header.
             self.add_message(origin, engine, &line[at..]);
         }
     }
@@ -173,7 +177,7 @@ impl FileReader<'_> {
             Program::Engine | Program::Containerd => Inner::read(text),
         };
 
-        self.last = Some(self.items.len());
+        self.previous_index = Some(self.items.len());
         self.items.push((
             origin.stamp,
             Item::Line(Line {
@@ -211,13 +215,13 @@ impl FileReader<'_> {
         self.items.push((origin.stamp, Item::LostLines(lost)));
     }
 
-    fn add_repetitions(&mut self, last: Option<usize>, times: u32) {
-        if let Some(index) = last
+    fn add_repetitions(&mut self, previous_index: Option<usize>, times: u32) {
+        if let Some(index) = previous_index
             && let Some((_, Item::Line(line))) = self.items.get_mut(index)
         {
             line.repeated = line.repeated.saturating_add(times);
         }
-        self.last = last;
+        self.previous_index = previous_index;
     }
 
     /// Dates the lines, and drops those before `reading.since`.
@@ -230,10 +234,10 @@ impl FileReader<'_> {
 
         let mut log = Log::default();
         // A line without a time is as old as the one before.
-        let mut last = None;
+        let mut last_time = None;
         for (_, mut item) in self.items {
-            last = item.time_mut().or(last);
-            if let (Some(at), Some(since)) = (last, reading.since)
+            last_time = item.time_mut().or(last_time);
+            if let (Some(at), Some(since)) = (last_time, reading.since)
                 && at < since
             {
                 continue;

@@ -1,4 +1,4 @@
-//! Which lines are relevant, by their tag and a few words.
+//! Decides which lines of a host's log concern Docker, by their tag (the program's name in syslog) and a few words.
 
 use super::syslog::unfolded;
 use super::{logrus, select};
@@ -47,7 +47,7 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
         "containerd" | "docker-containerd" | "docker-containerd-current" | "containerd.service" => {
             line(Program::Containerd)
         }
-        // AppArmor loads so many profiles that each boot drops some audit records.
+        // AppArmor loads so many profiles that each boot drops some audit records, so that loss is ignored.
         "kernel" if text.contains("kauditd_printk_skb") => None,
         "kernel" if text.contains(" callbacks suppressed") => {
             Some(Relevance::Lost(Some(Program::Kernel)))
@@ -70,6 +70,8 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
 }
 
 /// A quick test on the first bytes of a tag, which rules out most lines of a host's log.
+///
+/// Each tag in [`relevance`] must begin with one of these prefixes.
 pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
     matches!(
         tag,

@@ -1,4 +1,8 @@
 //! Selects the relevant lines of a large log by searching for keywords, so that most of the log is never split into lines.
+//!
+//! The search works only if lines have a syslog header (an "outer layer"), because the program's tag in that header is a keyword.
+//! Other logs are read line by line. Relevant lines come in bursts, so after each hit the next lines are classified by comparing
+//! their header with that of the last engine line, until the burst ends.
 
 use super::relevance::{keywords, may_be_relevant, relevance};
 use super::syslog::{self, Outer};
@@ -25,7 +29,7 @@ pub fn select(piece: &[u8], into: &mut Vec<u8>) {
 
 /// Calls `visit` for each line that [`select`] takes.
 pub(super) fn for_each_relevant_line(piece: &[u8], visit: impl FnMut(&[u8])) {
-    if has_outer_layers(piece)
+    if mostly_has_syslog_headers(piece)
         && let Some(search) = SEARCH.as_ref()
     {
         scan_by_keywords(piece, search, visit);
@@ -52,7 +56,7 @@ fn scan_every_line(piece: &[u8], mut visit: impl FnMut(&[u8])) {
 /// Jumps to the next line with a keyword, and reads on from there while relevant lines keep coming.
 fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8])) {
     let mut offset = 0;
-    let mut engine = EnginePrefix::default();
+    let mut engine_prefix = EnginePrefix::default();
     while let Some(keyword) = search.find_in(piece, (offset..piece.len()).into()) {
         if let Some(line_break) = memrchr(b'\n', &piece[offset..keyword.start()]) {
             offset += line_break + 1;
@@ -61,7 +65,7 @@ fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8]
         let mut irrelevant_lines = 0;
         for line in lines(&piece[offset..]) {
             // A line of unknown origin may continue the previous one, so it matters only after a relevant line.
-            let sender = engine.sender(line);
+            let sender = engine_prefix.sender(line);
             if irrelevant_lines > MAX_IRRELEVANT_LINES
                 || (sender == Sender::Unknown && irrelevant_lines > 0)
             {
@@ -72,8 +76,8 @@ fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8]
             let is_relevant = match sender {
                 Sender::Engine => true,
                 Sender::Irrelevant => false,
-                Sender::Other if search.find(line).is_none() => false,
-                Sender::Other | Sender::Unknown => super::is_relevant(&lossy(line)),
+                Sender::DependsOnText if search.find(line).is_none() => false,
+                Sender::DependsOnText | Sender::Unknown => super::is_relevant(&lossy(line)),
             };
             if !is_relevant {
                 irrelevant_lines += 1;
@@ -82,7 +86,8 @@ fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8]
 
             irrelevant_lines = 0;
             if sender != Sender::Engine {
-                engine = EnginePrefix::parse(line).unwrap_or(engine);
+                // The date or the pid may have changed, so try this line as the new reference.
+                engine_prefix = EnginePrefix::parse(line).unwrap_or(engine_prefix);
             }
             visit(line);
         }
@@ -108,7 +113,7 @@ enum Sender {
     /// No line of the program is relevant.
     Irrelevant,
     /// Only its words can make the line relevant.
-    Other,
+    DependsOnText,
     /// The line may be a part of the one before.
     Unknown,
 }
@@ -118,8 +123,11 @@ impl<'a> EnginePrefix<'a> {
         let text = std::str::from_utf8(line).ok()?;
         let outer = Outer::parse(text)
             .filter(|outer| !outer.text.is_empty() && text.starts_with(outer.stamp))?;
-        // Only a program that is relevant regardless of its message can serve as the reference.
-        relevance(outer.tag, "")?;
+        // Only a program that is relevant even with an empty message can serve as the reference.
+        let is_always_relevant = relevance(outer.tag, "").is_some();
+        if !is_always_relevant {
+            return None;
+        }
 
         let stamp_length = outer.stamp.len();
         let sender = text.get(stamp_length..text.len() - outer.text.len())?;
@@ -151,11 +159,14 @@ impl<'a> EnginePrefix<'a> {
         }
 
         // If the engine's lines have no host, the supposed tag may be the host of this line.
+        let has_host = self.host.len() > " ".len();
         match rest.strip_prefix(self.host) {
-            Some(tag @ [b'!'..=b'~', ..]) if !may_be_relevant(tag) && self.host.len() > 1 => {
+            Some(tag @ [first, ..])
+                if first.is_ascii_graphic() && !may_be_relevant(tag) && has_host =>
+            {
                 Sender::Irrelevant
             }
-            _ => Sender::Other,
+            _ => Sender::DependsOnText,
         }
     }
 }
@@ -181,16 +192,16 @@ pub fn line_timestamp(line: &str, reading: &Reading) -> Option<Timestamp> {
     stamp::Calendar::new(reading.written, reading.offset_seconds).resolve(outer, inner)
 }
 
-fn has_outer_layers(piece: &[u8]) -> bool {
-    let mut with = 0;
-    let mut without = 0;
+fn mostly_has_syslog_headers(piece: &[u8]) -> bool {
+    let mut with_header = 0;
+    let mut without_header = 0;
     for line in lines(piece).take(SAMPLE_LINES) {
         match Outer::parse(syslog::trimmed(&lossy(line))) {
-            Some(_) => with += 1,
-            None => without += 1,
+            Some(_) => with_header += 1,
+            None => without_header += 1,
         }
     }
-    with >= without
+    with_header >= without_header
 }
 
 /// Splits into lines, each including its line break.

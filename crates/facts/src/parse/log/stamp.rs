@@ -1,4 +1,7 @@
 //! Parses the timestamps of log lines, and infers a missing year or time zone.
+//!
+//! There are three steps. [`split`] cheaply cuts the stamp off a line. [`Stamp::parse`] reads it, if the line is relevant.
+//! [`Calendar`] then fills in what the stamp lacks, from the lines after it.
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::Offset;
@@ -42,20 +45,23 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
     let line = padded.unwrap_or(line);
     let bytes = line.as_bytes();
 
-    let month = bytes
+    let month_end = bytes
         .iter()
         .take(LONGEST_MONTH + 1)
         .position(|b| *b == b' ')?;
     let is_name = bytes
-        .get(..month)?
+        .get(..month_end)?
         .iter()
         .any(|b| b.is_ascii_alphabetic() || !b.is_ascii());
 
-    let day = skip_spaces(bytes, month);
-    let after = word_end(bytes, day);
-    let is_day =
-        (1..=2).contains(&(after - day)) && bytes.get(day..after)?.iter().all(u8::is_ascii_digit);
-    let time = skip_spaces(bytes, after);
+    let day_start = skip_spaces(bytes, month_end);
+    let day_end = word_end(bytes, day_start);
+    let is_day = (1..=2).contains(&(day_end - day_start))
+        && bytes
+            .get(day_start..day_end)?
+            .iter()
+            .all(u8::is_ascii_digit);
+    let time = skip_spaces(bytes, day_end);
     if !is_name || !is_day || !starts_with_time(bytes.get(time..)?) {
         return None;
     }
@@ -270,7 +276,7 @@ impl Calendar {
         }
     }
 
-    /// The time of a line from the stamps of its outer and inner layers.
+    /// The time of a line, from the stamp in its syslog header (`outer`) and the time that the engine wrote itself (`inner`).
     pub(super) fn resolve(
         &mut self,
         outer: Option<Stamp>,
@@ -306,6 +312,9 @@ impl Calendar {
 /// Derives the log's time zone from the two timestamps of an engine line.
 fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
     const QUARTER_HOUR_SECONDS: i64 = 900;
+    const MAX_DELAY_SECONDS: i64 = 5;
+    const MAX_ZONE_SECONDS: i64 = 14 * 3600;
+
     let utc = Offset::UTC.to_datetime(inner);
     let civil = match outer {
         Stamp::Exact(_) => return None,
@@ -321,12 +330,13 @@ fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
         )?,
     };
 
+    // Every time zone is a multiple of a quarter hour, so round to the nearest one.
     let difference = Offset::UTC.to_timestamp(civil).ok()?.as_second() - inner.as_second();
     let rounded = (difference + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS)
         * QUARTER_HOUR_SECONDS;
 
     // If the difference is not a plausible zone offset, the line was delayed on its way to the log.
-    if (difference - rounded).abs() > 5 || rounded.abs() > 14 * 3600 {
+    if (difference - rounded).abs() > MAX_DELAY_SECONDS || rounded.abs() > MAX_ZONE_SECONDS {
         return None;
     }
     Offset::from_seconds(i32::try_from(rounded).ok()?).ok()

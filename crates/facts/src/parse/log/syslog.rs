@@ -1,11 +1,11 @@
-//! The outer layer: the prefix of syslog and `journalctl`.
+//! Parses the outer layer of a log line: the header that syslog or `journalctl` puts before the message.
 
 use super::stamp;
 
 /// The parts of a line, by its syntax only.
 #[derive(Debug, PartialEq)]
 pub(super) struct Outer<'a> {
-    /// The unparsed stamp, for [`stamp::Stamp::parse`].
+    /// The unparsed stamp, for [`stamp::Stamp::parse`]. Empty if the line has no date.
     pub(super) stamp: &'a str,
     pub(super) host: Option<&'a str>,
     /// The program's name, empty if there is none.
@@ -40,6 +40,7 @@ impl<'a> Outer<'a> {
             return Self::parse_traditional(line);
         };
 
+        // The line begins with a priority of up to three digits, as in `<30>`. In RFC 5424, the version `1` follows.
         let (priority, rest) = rest.split_once('>')?;
         if priority.is_empty() || priority.len() > 3 {
             return None;
@@ -147,6 +148,7 @@ impl<'a> Outer<'a> {
         let stamp = if since_boot {
             ""
         } else {
+            // Skip the weekday.
             stamp::split(stamp.get(4..)?).map(|(stamp, _year)| stamp)?
         };
         Some(Self {
@@ -206,7 +208,7 @@ fn structured_data_end(text: &str) -> Option<usize> {
     (offset > 0).then_some(offset)
 }
 
-/// Unfolds rsyslog's `message repeated 5 times: [ text]`.
+/// Splits rsyslog's `message repeated 5 times: [ text]` into the count and the text. Any other message counts once.
 pub(super) fn unfolded(text: &str) -> (u32, &str) {
     if let Some(rest) = text.trim_start().strip_prefix("message repeated ")
         && let Some((times, message)) = rest.split_once(" times: [")

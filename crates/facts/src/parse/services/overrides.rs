@@ -55,6 +55,7 @@ impl ContainerSpec {
                         values.insert(key.to_owned(), format_value(&value[part]));
                     }
                 }
+                // The engine writes `default` for an `Isolation` that is not set.
                 Some(key) if value != "default" => {
                     values.insert(key.to_owned(), format_value(&value));
                 }
@@ -91,7 +92,7 @@ impl ContainerSpec {
             .iter()
             .map(|(key, value)| (key.as_str(), value.clone()))
             .chain(typed);
-        // `Withheld` is a mark of bundles, not a setting.
+        // Redaction adds the key `Withheld` to the specifications in a bundle. It is not a setting.
         settings.filter(|(key, value)| *key != "Withheld" && is_set(value))
     }
 }

@@ -105,6 +105,7 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<Mounte
         for env_file in service.env_files.clone().iter().rev() {
             let path = resolve_path(directory, &env_file.value);
             if let Some(file) = files.iter().find(|file| file.path == path) {
+                // Decoding has put U+FFFD in place of each invalid byte sequence.
                 if file.text.0.contains('\u{fffd}') {
                     let what = format!(
                         "line {} of {} is not UTF-8; save that file as UTF-8",

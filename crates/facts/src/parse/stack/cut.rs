@@ -1,6 +1,7 @@
 //! Redacts secrets that YAML cuts in two, so that neither half looks like a secret.
 //!
 //! Without quotes, `: ` turns a list entry into a mapping, and ` #` begins a comment.
+//! For example, `- PASSWORD=ab: cd` has the key `PASSWORD=ab` and the value `cd`.
 
 use super::redact::MARK;
 use saphyr_parser::{Event, Parser, ScalarStyle};
@@ -12,31 +13,32 @@ use swarm_redaction::redact;
 pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
     let byte_offset = super::yaml::byte_offsets(text);
     let mut clean = String::new();
-    let mut copied = 0;
+    let mut copied_until = 0;
 
     let mut events = Parser::new_from_str(text).map_while(Result::ok).peekable();
     while let Some((event, span)) = events.next() {
         let Event::Scalar(value, ScalarStyle::Plain, ..) = event else {
+            // YAML cuts only scalars without quotes.
             continue;
         };
         let start = byte_offset(span.start.index());
         let end = byte_offset(span.end.index());
         // Skip a scalar that was already replaced, or that differs from its source text.
-        if start < copied || text.get(start..end) != Some(&value) {
+        if start < copied_until || text.get(start..end) != Some(&value) {
             continue;
         }
 
         let next_end = events.peek().map(|(_, next)| byte_offset(next.end.index()));
         if let Some((original, replacement)) = find_cut_secret(text, start..end, next_end) {
-            clean.extend([&text[copied..start], &replacement]);
-            copied = start + original.len();
+            clean.extend([&text[copied_until..start], &replacement]);
+            copied_until = start + original.len();
         }
     }
 
-    if copied == 0 {
+    if copied_until == 0 {
         Cow::Borrowed(text)
     } else {
-        Cow::Owned(clean + &text[copied..])
+        Cow::Owned(clean + &text[copied_until..])
     }
 }
 

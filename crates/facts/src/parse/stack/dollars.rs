@@ -1,6 +1,9 @@
 //! Preserves the effect of each `$` in a redacted secret.
 //!
 //! Docker takes a `$` in a password for a variable, or refuses it. Checks see only the redacted file, so that file needs the same faults.
+//!
+//! For example, docker reads `$Def` in the password `abc$Def` as an unset variable. The password becomes the mark `***`, and
+//! [`restore_dollars`] appends a placeholder variable, which tells the checks about the fault without revealing `Def`.
 
 use super::interpolate::{Piece, Reference, is_refused, name_length, split_pieces};
 use super::redact::MARK;
@@ -38,6 +41,7 @@ pub(super) fn masked(value: &str) -> String {
             {
                 return value.to_owned();
             }
+            // Adjacent parts of the secret share one mark.
             _ if clean.ends_with(MARK) => {}
             _ => clean.push_str(MARK),
         }
@@ -99,8 +103,9 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
     let original_references = references(&original);
     let has_hash = find_unescaped_hash(value).is_some();
     let clean = remove_leftover_dollars(clean, &original_references);
-    let kept = references(&split_pieces(&clean));
+    let kept_references = references(&split_pieces(&clean));
 
+    // Restore each reference that was meant as a variable. Any other one is a part of the secret that docker would drop.
     let mut added = String::new();
     let mut is_secret_mangled = original.contains(&Piece::InvalidDollar);
     for (index, piece) in original.iter().enumerate() {
@@ -109,7 +114,10 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
         };
         // A variable that has a value needs no check, and its value must not get into the text.
         let has_default = reference.braced && reference.operator.ends_with('-');
-        if has_variable(&kept, reference) || is_set(variable_name(reference)) || has_default {
+        if has_variable(&kept_references, reference)
+            || is_set(variable_name(reference))
+            || has_default
+        {
             continue;
         }
 
@@ -124,22 +132,27 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
     let has_unbraced_variable = original_references
         .iter()
         .any(|reference| !reference.braced);
-    let mut end = "";
+    let mut refused_dollar = "";
     if has_hash && (is_secret_mangled || has_unbraced_variable) {
         added.push_str(&format!("${{{SINGLE_DOLLAR_HASH}}}"));
     } else if is_refused(&original) {
-        end = "$";
+        // Docker refuses a `$` at the end, just as it refuses the original.
+        refused_dollar = "$";
     } else if is_secret_mangled {
         added.push_str(&format!("${{{SINGLE_DOLLAR_SECRET}}}"));
     }
 
-    // Insert after the last mark, unless that mark is the default of a variable.
+    insert_after_last_mark(&clean, &added) + refused_dollar
+}
+
+/// Appends to the whole text instead if there is no mark, or if the last mark is the default of a variable.
+fn insert_after_last_mark(clean: &str, added: &str) -> String {
     match clean
         .rsplit_once(MARK)
         .filter(|(_, after)| !after.starts_with('}'))
     {
-        Some((before, after)) => format!("{before}{MARK}{added}{after}{end}"),
-        None => format!("{clean}{added}{end}"),
+        Some((before, after)) => format!("{before}{MARK}{added}{after}"),
+        None => format!("{clean}{added}"),
     }
 }
 
@@ -172,7 +185,7 @@ fn looks_intended(reference: &Reference<'_>, preceding: &[Piece<'_>]) -> bool {
 
 /// The offset of a password hash whose `$` is not doubled.
 fn find_unescaped_hash(text: &str) -> Option<usize> {
-    let begins = |offset: &usize| {
+    let begins_hash = |offset: &usize| {
         !text[..*offset].ends_with('$')
             && HASHES
                 .iter()
@@ -180,5 +193,5 @@ fn find_unescaped_hash(text: &str) -> Option<usize> {
     };
     text.match_indices('$')
         .map(|(offset, _)| offset)
-        .find(begins)
+        .find(begins_hash)
 }

@@ -115,6 +115,7 @@ fn ignored_by_older_versions(service: &Yaml) -> Vec<WithLine<Ignored>> {
 
 fn host_without_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
     let host = entry.text()?;
+    // A `*` is part of a redacted value, which may have had an address.
     if host.is_empty() || host.contains([':', '=', '*']) {
         return None;
     }

@@ -122,12 +122,14 @@ pub(super) fn interpolate(
 fn split_expression(text: &str) -> Option<(&str, &str)> {
     let braced = text.strip_prefix('{');
     let inner = braced.unwrap_or(text);
-    let name = name_length(inner);
-    let operator = inner[name..].strip_prefix(':').unwrap_or(&inner[name..]);
+    let name_end = name_length(inner);
+    let operator = inner[name_end..]
+        .strip_prefix(':')
+        .unwrap_or(&inner[name_end..]);
     let end = if operator.starts_with(['-', '?']) {
         inner.find('}').unwrap_or(inner.len())
     } else {
-        name
+        name_end
     };
 
     let (expression, after) = inner.split_at(end);
@@ -136,7 +138,7 @@ fn split_expression(text: &str) -> Option<(&str, &str)> {
     } else {
         after
     };
-    (name > 0).then_some((expression, after))
+    (name_end > 0).then_some((expression, after))
 }
 
 /// Splits into name, operator and operand. Like docker, this tries the operators in a fixed order, regardless of their position.

@@ -1,31 +1,36 @@
 //! Several files of one stack, merged as `docker stack deploy -c A -c B` merges them.
 //!
 //! The rules are those that `docker stack config` of 28.2 and 29.7 shows. They differ from those of `docker compose`.
+//!
+//! Services are merged key by key: mappings recursively, lists by appending, and scalars by replacing. `merge_setting` lists the
+//! exceptions. A network, volume, secret or config is replaced as a whole.
 
 use super::values::{parse_mount, parse_ports};
 use super::yaml::{Style, Yaml, YamlValue};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lays a later file over the earlier ones.
-pub(super) fn merge(base: &mut Yaml, over: Yaml) {
-    merge_by_key(base, over, &|key, base, over| match key {
-        "services" => merge_by_key(base, over, &|_, base, over| merge_service(base, over)),
-        "networks" | "volumes" | "secrets" | "configs" => replace_by_key(base, over),
+pub(super) fn merge(base: &mut Yaml, overriding: Yaml) {
+    merge_by_key(base, overriding, &|key, base, overriding| match key {
+        "services" => merge_by_key(base, overriding, &|_, base, overriding| {
+            merge_service(base, overriding)
+        }),
+        "networks" | "volumes" | "secrets" | "configs" => replace_by_key(base, overriding),
         _ => {}
     });
 }
 
-fn replace_by_key(base: &mut Yaml, over: Yaml) {
-    merge_by_key(base, over, &|_, base, over| *base = over);
+fn replace_by_key(base: &mut Yaml, overriding: Yaml) {
+    merge_by_key(base, overriding, &|_, base, overriding| *base = overriding);
 }
 
 /// Adds the keys that are new, and combines the values of the others.
-fn merge_by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
+fn merge_by_key(base: &mut Yaml, overriding: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
     let YamlValue::Map(entries) = &mut base.kind else {
-        *base = over;
+        *base = overriding;
         return;
     };
-    let YamlValue::Map(added) = over.kind else {
+    let YamlValue::Map(added) = overriding.kind else {
         return;
     };
 
@@ -52,8 +57,8 @@ fn merge_by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Y
     }
 }
 
-fn merge_service(base: &mut Yaml, over: Yaml) {
-    merge_by_key(base, over, &merge_setting);
+fn merge_service(base: &mut Yaml, overriding: Yaml) {
+    merge_by_key(base, overriding, &merge_setting);
 
     // Docker keeps one entry for each published number, whatever its protocol, even if only one file has ports.
     let YamlValue::Map(entries) = &mut base.kind else {
@@ -89,37 +94,37 @@ fn source_name(entry: &Yaml) -> Option<String> {
 }
 
 /// Merges one key of a service, at any depth.
-fn merge_setting(key: &str, base: &mut Yaml, over: Yaml) {
+fn merge_setting(key: &str, base: &mut Yaml, overriding: Yaml) {
     match key {
-        _ if over.is_null() => {}
-        "command" | "entrypoint" | "replicas" | "parallelism" => *base = over,
-        "ulimits" => replace_by_key(base, over),
-        "logging" if has_other_driver(base, &over) => *base = over,
+        _ if overriding.is_null() => {}
+        "command" | "entrypoint" | "replicas" | "parallelism" => *base = overriding,
+        "ulimits" => replace_by_key(base, overriding),
+        "logging" if has_other_driver(base, &overriding) => *base = overriding,
         "networks" => {
             *base = as_map(base);
-            merge_by_key(base, as_map(&over), &|_, base, over| {
-                if !over.is_null() {
-                    *base = over;
+            merge_by_key(base, as_map(&overriding), &|_, base, overriding| {
+                if !overriding.is_null() {
+                    *base = overriding;
                 }
             });
         }
-        "environment" => merge_environment(base, &over),
-        "labels" | "sysctls" => merge_assignments(base, as_list(&over, '=')),
-        "dns" | "dns_search" | "env_file" | "extra_hosts" | "tmpfs" => append(base, &over),
-        _ => match &over.kind {
-            YamlValue::Map(_) => merge_by_key(base, over, &merge_setting),
-            YamlValue::List(_) => append(base, &over),
-            // Go cannot tell these from a key that is absent.
+        "environment" => merge_environment(base, &overriding),
+        "labels" | "sysctls" => merge_assignments(base, as_list(&overriding, '=')),
+        "dns" | "dns_search" | "env_file" | "extra_hosts" | "tmpfs" => append(base, &overriding),
+        _ => match &overriding.kind {
+            YamlValue::Map(_) => merge_by_key(base, overriding, &merge_setting),
+            YamlValue::List(_) => append(base, &overriding),
+            // Go cannot tell these values from an absent key, so the earlier value stays.
             YamlValue::Scalar(text, _) if matches!(text.as_str(), "" | "0" | "false") => {}
-            YamlValue::Scalar(..) => *base = over,
+            YamlValue::Scalar(..) => *base = overriding,
         },
     }
 }
 
 /// In the environment, an empty value does not replace an earlier one.
-fn merge_environment(base: &mut Yaml, over: &Yaml) {
+fn merge_environment(base: &mut Yaml, overriding: &Yaml) {
     let known: BTreeSet<_> = as_list(base, '=').iter().map(assigned_name).collect();
-    let mut added = as_list(over, '=');
+    let mut added = as_list(overriding, '=');
     added.retain(|entry| assigns_value(entry) || !known.contains(&assigned_name(entry)));
     merge_assignments(base, added);
 }
@@ -148,15 +153,15 @@ fn assigns_value(entry: &Yaml) -> bool {
         .is_some_and(|(_, value)| !value.is_empty())
 }
 
-fn has_other_driver(base: &Yaml, over: &Yaml) -> bool {
-    match (base.text_of("driver"), over.text_of("driver")) {
+fn has_other_driver(base: &Yaml, overriding: &Yaml) -> bool {
+    match (base.text_of("driver"), overriding.text_of("driver")) {
         (Some(earlier), Some(later)) => earlier != later,
         _ => false,
     }
 }
 
-fn append(base: &mut Yaml, over: &Yaml) {
-    base.kind = YamlValue::List([as_list(base, ':'), as_list(over, ':')].concat());
+fn append(base: &mut Yaml, overriding: &Yaml) {
+    base.kind = YamlValue::List([as_list(base, ':'), as_list(overriding, ':')].concat());
 }
 
 /// Removes each item that shares a key with a later one.
@@ -217,10 +222,10 @@ mod tests {
 
     #[test]
     fn a_later_file_is_merged_as_docker_stack_config_shows() {
-        let over = "services:\n  web:\n    command: c\n    environment: {A: '5', B: ''}\n    ports: ['80:81']\n    \
+        let overriding = "services:\n  web:\n    command: c\n    environment: {A: '5', B: ''}\n    ports: ['80:81']\n    \
             volumes: ['/y:/b']\n    networks: {two: }\n    \
             deploy: {replicas: 0, placement: {constraints: [node.labels.a==b]}}\nvolumes: {v: }\n";
-        let compose = compose_files(&[BASE, over], &BTreeMap::new()).unwrap();
+        let compose = compose_files(&[BASE, overriding], &BTreeMap::new()).unwrap();
         assert_eq!(compose.faults, []);
         let web = &compose.services[0];
         assert_eq!(web.command, ["c"]);

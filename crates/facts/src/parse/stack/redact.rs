@@ -2,6 +2,9 @@
 //!
 //! [`swarm_redaction::redact`] works on lines and knows no YAML: `KEY: hunter2` becomes `KEY: ***`, which
 //! is an alias that no anchor defines. Here the file is parsed first, and only values are replaced.
+//!
+//! A value is masked as a whole if its key or the flag before it names a secret. Otherwise, secrets are looked for inside the value.
+//! Checks see only the redacted file, so faults such as a stray `$` or a syntax error are then put back.
 
 use super::cut;
 use super::dollars::{IsSet, masked, restore_dollars};
@@ -63,6 +66,8 @@ fn is_secret_file(value: &str) -> bool {
 }
 
 /// The value without its secret, or `None` if it has none.
+///
+/// `level` is the mapping or list that directly contains the value.
 fn redact_value(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option<String> {
     if is_secret_file(value) {
         return None;
@@ -121,6 +126,7 @@ fn redact_url(value: &str) -> Option<String> {
         return None;
     }
 
+    // `redact_text` treats the URL as a secret only under a telling name, so wrap it in an assignment and unwrap the result.
     let entry = redact_text(&format!("'SECRET={value}'")).into_owned();
     Some(
         entry
@@ -166,14 +172,15 @@ fn redact_by_line(text: &str) -> Cow<'_, str> {
 /// If the original's syntax error was inside a secret, reproduces that error by leaving the mark without quotes.
 fn restore_syntax_error(original: &str, clean: String) -> String {
     let error_line = |text: &str| parse_yaml(text).err().map(|fault| fault.line as usize);
-    let Some(line) = error_line(original) else {
+    let Some(original_error_line) = error_line(original) else {
         return clean;
     };
 
+    // Only the last secret up to the error's line can have contained the error.
     let mut lines: Vec<&str> = clean.split('\n').collect();
     let Some(index) = lines
         .iter()
-        .take(line)
+        .take(original_error_line)
         .rposition(|line| line.contains(MARK))
     else {
         return clean;
@@ -184,27 +191,30 @@ fn restore_syntax_error(original: &str, clean: String) -> String {
         .trim_end()
         .trim_end_matches('"')
         .ends_with(MARK);
-    let is_error_kept = error_line(&clean).is_some_and(|other| other <= line);
-    if is_error_kept && (mark_ends_line || index + 1 < line) {
+    let is_error_kept = error_line(&clean).is_some_and(|line| line <= original_error_line);
+    let is_mark_on_earlier_line = index + 1 < original_error_line;
+    if is_error_kept && (mark_ends_line || is_mark_on_earlier_line) {
         return clean;
     }
 
-    let before = lines[index]
+    let invalid_line = end_with_unquoted_mark(lines[index]);
+    lines[index] = &invalid_line;
+    lines.join("\n")
+}
+
+/// Reduces a line to `KEY: ***`, or else to its indentation and `***`. YAML refuses both as an unknown alias.
+fn end_with_unquoted_mark(line: &str) -> String {
+    let before_mark = line
         .split(MARK)
         .next()
         .unwrap_or_default()
         .trim_end_matches('"');
-    let indent = before.len() - before.trim_start_matches([' ', '\t', '-']).len();
-    let bare = format!(
-        "{}{MARK}",
-        if before.ends_with(": ") {
-            before
-        } else {
-            &before[..indent]
-        }
-    );
-    lines[index] = &bare;
-    lines.join("\n")
+    if before_mark.ends_with(": ") {
+        return format!("{before_mark}{MARK}");
+    }
+
+    let indent = before_mark.len() - before_mark.trim_start_matches([' ', '\t', '-']).len();
+    format!("{}{MARK}", &before_mark[..indent])
 }
 
 #[cfg(test)]

@@ -24,6 +24,7 @@ const SENDING_DRIVERS: [(&str, &str); 7] = [
 ];
 
 pub(super) fn check_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
+    // The schema check reports a service that is not a mapping.
     if !yaml.is_map() {
         return Vec::new();
     }
@@ -144,10 +145,12 @@ impl ServiceChecker<'_> {
             }
             if !text.is_empty() && !seen_entries.insert(text) {
                 self.refuse(entry.line, &keys, &format!("repeats {text:?}"));
+                // Its ports would only be reported again as published twice.
                 continue;
             }
 
             for port in ports {
+                // Port 0 asks swarm to choose a port, so it cannot collide.
                 if let Some(outside @ 1..) = port.value.published
                     && !published.insert((outside, port.value.protocol))
                 {
@@ -317,6 +320,7 @@ impl ServiceChecker<'_> {
         };
         let driver = logging.text_of("driver").unwrap_or_default();
         let sends_logs = SENDING_DRIVERS.iter().any(|(known, _)| *known == driver);
+        // The options of any other driver, such as a plugin, are unknown.
         if !sends_logs && !matches!(driver, "json-file" | "local") {
             return;
         }

@@ -76,19 +76,24 @@ fn find_replacements(
     mut edit_value: impl FnMut(&[Level], &str) -> Option<String>,
     comment: fn(&str) -> String,
 ) -> Option<Vec<Replacement>> {
-    let byte = super::yaml::byte_offsets(text);
+    let byte_offset = super::yaml::byte_offsets(text);
     let mut levels: Vec<Level> = Vec::new();
     let mut replacements = Vec::new();
-    let mut end_of_last = 0;
+    let mut previous_scalar_end = 0;
 
     for event in Parser::new_from_str(text) {
         let (event, span) = event.ok()?;
         match event {
             Event::Scalar(value, style, ..) => {
-                let start = value_start(text, end_of_last, byte(span.start.index()), style);
-                let end = byte(span.end.index());
-                replace_comments(text, end_of_last, start, comment, &mut replacements);
-                end_of_last = end;
+                let start = value_start(
+                    text,
+                    previous_scalar_end,
+                    byte_offset(span.start.index()),
+                    style,
+                );
+                let end = byte_offset(span.end.index());
+                replace_comments(text, previous_scalar_end, start, comment, &mut replacements);
+                previous_scalar_end = end;
 
                 let replacement = if levels.last().is_some_and(Level::expects_key) {
                     redact_key(&value)
@@ -120,7 +125,13 @@ fn find_replacements(
             _ => {}
         }
     }
-    replace_comments(text, end_of_last, text.len(), comment, &mut replacements);
+    replace_comments(
+        text,
+        previous_scalar_end,
+        text.len(),
+        comment,
+        &mut replacements,
+    );
     Some(replacements)
 }
 
@@ -207,25 +218,26 @@ fn replace_comments(
 }
 
 /// The text in double quotes, on as many lines as the value has in the file.
-fn quote_over_lines(value: &str, lines: usize, span: Span) -> String {
+fn quote_over_lines(value: &str, line_breaks: usize, span: Span) -> String {
     let mut quoted = serde_json::Value::from(value).to_string();
+    // Remove the closing quote, so that the line breaks go inside the string.
     quoted.pop();
     // After a backslash at the end of a line, YAML skips the line break and the indentation.
-    let more = format!("\\\n{}", " ".repeat(span.start.col() + 1));
-    quoted.push_str(&more.repeat(lines));
+    let escaped_line_break = format!("\\\n{}", " ".repeat(span.start.col() + 1));
+    quoted.push_str(&escaped_line_break.repeat(line_breaks));
     quoted.push('"');
     quoted
 }
 
 fn apply_replacements(text: &str, replacements: &[Replacement]) -> String {
     let mut clean = String::with_capacity(text.len());
-    let mut copied = 0;
+    let mut copied_until = 0;
     for Replacement { start, end, value } in replacements {
-        clean.push_str(text.get(copied..*start).unwrap_or_default());
+        clean.push_str(text.get(copied_until..*start).unwrap_or_default());
         clean.push_str(value);
-        copied = *end;
+        copied_until = *end;
     }
-    clean.push_str(text.get(copied..).unwrap_or_default());
+    clean.push_str(text.get(copied_until..).unwrap_or_default());
     clean
 }
 

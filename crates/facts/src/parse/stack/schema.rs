@@ -1,4 +1,7 @@
 //! The schema of compose files: their keys, the types of the values, and the version that introduced each key.
+//!
+//! The tables describe the file from [`ROOT`] down. For example, `("init", 7, Literal(&Bool))` says that `init` needs format 3.7 and
+//! takes a boolean without a variable. [`validate`] walks a file along these tables, and records faults and required versions.
 
 use super::values::{is_redacted, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
@@ -52,11 +55,11 @@ enum Shape {
     /// A text or a number, or a mapping with these keys.
     TextOrNumberOrMap(&'static [Key]),
     /// A whole number, or a mapping with these keys, all of which are required.
-    IntegerOrAll(&'static [Key]),
+    IntegerOrCompleteMap(&'static [Key]),
     /// A string, or a mapping with these keys. Other keys need this minor version.
     TextOrOpenMap(&'static [Key], u32),
     /// Null, or a value of this shape.
-    Maybe(&'static Shape),
+    Nullable(&'static Shape),
 }
 
 /// A key, the minor version of format 3 that introduced it, and the shape of its value.
@@ -67,8 +70,8 @@ use Shape::*;
 const ROOT: &[Key] = &[
     ("version", 0, Any),
     ("services", 0, Named(&Map(SERVICE))),
-    ("networks", 0, Named(&Maybe(&Map(NETWORK)))),
-    ("volumes", 0, Named(&Maybe(&Map(VOLUME)))),
+    ("networks", 0, Named(&Nullable(&Map(NETWORK)))),
+    ("volumes", 0, Named(&Nullable(&Map(VOLUME)))),
     ("secrets", 1, Named(&Map(SECRET))),
     ("configs", 3, Named(&Map(CONFIG))),
 ];
@@ -92,7 +95,7 @@ const SERVICE: &[Key] = &[
         ]),
     ),
     ("depends_on", 0, Unique(&List(&Text))),
-    ("deploy", 0, Maybe(&Map(DEPLOY))),
+    ("deploy", 0, Nullable(&Map(DEPLOY))),
     ("devices", 0, Unique(&List(&Text))),
     ("dns", 0, Unique(&TextOrList)),
     ("dns_search", 0, Unique(&TextOrList)),
@@ -116,7 +119,7 @@ const SERVICE: &[Key] = &[
         0,
         Map(&[
             ("driver", 0, Text),
-            ("options", 0, Named(&Maybe(&TextOrNumber))),
+            ("options", 0, Named(&Nullable(&TextOrNumber))),
         ]),
     ),
     ("mac_address", 0, Text),
@@ -124,10 +127,10 @@ const SERVICE: &[Key] = &[
     (
         "networks",
         0,
-        Unique(&TextsOrNamed(&Maybe(&Map(ATTACHMENT)))),
+        Unique(&TextsOrNamed(&Nullable(&Map(ATTACHMENT)))),
     ),
     ("oom_score_adj", 13, Integer),
-    ("pid", 0, Maybe(&Text)),
+    ("pid", 0, Nullable(&Text)),
     ("ports", 0, List(&TextOrNumberOrMap(PORT))),
     ("privileged", 0, Bool),
     ("read_only", 0, Bool),
@@ -144,7 +147,10 @@ const SERVICE: &[Key] = &[
     (
         "ulimits",
         0,
-        Named(&IntegerOrAll(&[("soft", 0, Integer), ("hard", 0, Integer)])),
+        Named(&IntegerOrCompleteMap(&[
+            ("soft", 0, Integer),
+            ("hard", 0, Integer),
+        ])),
     ),
     ("user", 0, Text),
     ("userns_mode", 0, Text),
@@ -320,7 +326,7 @@ const CONFIG: &[Key] = &[
 pub(super) struct Validation {
     /// What docker refuses in every version.
     pub(super) faults: Vec<Refused>,
-    /// The keys that need a format above 3.0, each after its minor version.
+    /// The keys that need a format above 3.0, as pairs of the minor version and the key.
     pub(super) since: Vec<WithLine<(u32, String)>>,
     /// What docker refuses from a major version on.
     pub(super) refused_from: Vec<WithLine<(u32, String)>>,
@@ -394,6 +400,7 @@ pub(super) fn validate(root: &Yaml) -> Validation {
     validation
 }
 
+/// Checks a value against a shape. A shape with alternatives picks one by the value's form, and checks the value against that.
 fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
     let value = field.value;
     let is_list = matches!(value.kind, YamlValue::List(_));
@@ -406,14 +413,14 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
         }
 
         // Modifiers of another shape.
-        Maybe(_) if value.is_null() => {}
+        Nullable(_) if value.is_null() => {}
         Literal(_) if matches!(value.kind, YamlValue::Scalar(_, Style::Replaced)) => {
             out.refuse(
                 field,
                 "has a variable, which docker reads as a string there; write the value",
             );
         }
-        Maybe(shape) | Literal(shape) => check(field, shape, out),
+        Nullable(shape) | Literal(shape) => check(field, shape, out),
         Unique(shape) => {
             check(field, shape, out);
             check_unique(field, out);
@@ -441,6 +448,7 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
         FileReference if is_map => check_open_map(field, FILE_REFERENCE, out),
         TextOrMap(keys) | TextOrNumberOrMap(keys) if is_map => {
             check_map(field, keys, out);
+            // A mount in its long form must have a type.
             if matches!(&field.path[..], [.., list, _] if list == "volumes") {
                 require_key(field, "type", out);
             }
@@ -452,12 +460,13 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
                 out.require_version(*line, *since, name);
             }
         }
-        IntegerOrAll(keys) if is_map => {
+        IntegerOrCompleteMap(keys) if is_map => {
             check_map(field, keys, out);
             for (key, ..) in *keys {
                 require_key(field, key, out);
             }
         }
+        // Only secrets and configs may have unknown keys under `external`.
         External if is_map => match field.path.first().map(String::as_str) {
             Some("secrets" | "configs") => check_open_map(field, EXTERNAL, out),
             _ => check_map(field, EXTERNAL, out),
@@ -467,14 +476,14 @@ fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
         TextOrList | TextOrMap(_) | TextOrOpenMap(..) | FileReference => check(field, &Text, out),
         TextsOrNamed(_) => check(field, &List(&Text), out),
         TextOrNumberOrMap(_) => check(field, &TextOrNumber, out),
-        IntegerOrAll(_) => check(field, &Integer, out),
+        IntegerOrCompleteMap(_) => check(field, &Integer, out),
         External => check(field, &Bool, out),
 
         ListOrMap if is_list => check(field, &Unique(&List(&Text)), out),
         ListOrMap if value.is_null() => {
             out.refuse(field, "is empty; add an entry or remove the key")
         }
-        ListOrMap => check(field, &Named(&Maybe(&TextOrNumber)), out),
+        ListOrMap => check(field, &Named(&Nullable(&TextOrNumber)), out),
     }
 }
 
@@ -542,13 +551,13 @@ fn check_scalar(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
         (Some(problem), None) => {
             let message = format!("{place} {problem}: docker reads {text} as a text from 28 on");
             out.refused_from
-                .push(WithLine::new(field.line, (YAML_1_2, message)));
+                .push(WithLine::new(field.line, (STRICT_BOOLEANS_SINCE, message)));
         }
         (None, Some(problem)) => {
             let message =
                 format!("{place} {problem}: docker before 28 reads {text} as true or false");
             out.refused_before
-                .push(WithLine::new(field.line, (YAML_1_2, message)));
+                .push(WithLine::new(field.line, (STRICT_BOOLEANS_SINCE, message)));
         }
     }
 }
@@ -603,9 +612,9 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
 }
 
 /// The first major version of docker in which only `true` and `false` are booleans (gopkg.in/yaml.v3).
-const YAML_1_2: u32 = 28;
+const STRICT_BOOLEANS_SINCE: u32 = 28;
 
-/// The boolean that an unquoted `yes` or `off` meant before [`YAML_1_2`].
+/// The boolean that an unquoted `yes` or `off` meant before [`STRICT_BOOLEANS_SINCE`].
 fn as_legacy_boolean(value: &Yaml) -> Option<Yaml> {
     let YamlValue::Scalar(text, Style::Plain) = &value.kind else {
         return None;

@@ -77,7 +77,7 @@ pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService 
             .then(|| WithLine::new(update_order.line, ())),
         uses: used_resources(yaml),
         secret_files: secret_files(yaml),
-        open_secrets: open_secrets(yaml),
+        open_secrets: secrets_readable_by_others(yaml),
         decimal_modes: decimal_modes(yaml),
         ignored: find_ignored(yaml),
         mounts: yaml
@@ -120,6 +120,7 @@ pub(super) fn add_env_file(service: &mut StackService, file: &WithLine<String>, 
     }
     let last_values: BTreeMap<&str, &str> = variables.iter().copied().collect();
 
+    // Go through the variables in the file's order, but give each its last value.
     for (name, _) in variables {
         let value = last_values[name];
         let name = WithLine::new(file.line, name.to_owned());
@@ -226,7 +227,7 @@ fn secret_files(yaml: &Yaml) -> Vec<String> {
 }
 
 /// The names of the secrets that the group or others may read.
-fn open_secrets(yaml: &Yaml) -> Vec<WithLine<String>> {
+fn secrets_readable_by_others(yaml: &Yaml) -> Vec<WithLine<String>> {
     let mut names = Vec::new();
     for secret in yaml.items_of("secrets") {
         let mode = secret

@@ -172,6 +172,7 @@ pub(super) fn parse_duration(text: &str) -> Option<u64> {
             "m" => 60.0,
             "s" => 1.0,
             "ms" => 0.001,
+            // Smaller and unknown units are ignored.
             _ => 0.0,
         };
         seconds += number * factor;

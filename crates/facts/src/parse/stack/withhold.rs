@@ -30,7 +30,10 @@ pub fn withhold(text: &str, harmless: &mut Harmless) -> String {
     }
 }
 
-/// Returns `None` for a value that is part of the file's structure.
+/// Masks a value according to its place in the file. Returns `None` for a value that is part of the file's structure.
+///
+/// `levels` are the mappings and lists around the value, outermost first. Each method of `harmless` masks one form of text, and
+/// keeps only the parts that are known not to be secret.
 fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<String> {
     let keys: Vec<&str> = levels.iter().filter_map(Level::current_key).collect();
     let key = keys.last().copied().unwrap_or_default();
@@ -41,6 +44,7 @@ fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<
     let is_extension = keys.first().is_some_and(|key| key.starts_with("x-"));
     let option_keys = keys.iter().skip(if is_extension { 1 } else { 2 });
     let is_free_form = option_keys.clone().any(|key| has_word(FREE_FORM_KEYS, key));
+    // A key below a free-form key is the user's own, such as a variable in `environment`.
     let is_key_chosen_by_user = option_keys
         .rev()
         .skip(1)
@@ -55,11 +59,13 @@ fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<
 
     match (key, earlier_items) {
         (_, None) if is_key_chosen_by_user => Some(harmless.value(key, value)),
+        // The whole command, or its first item, begins with the name of a program.
         ("entrypoint" | "test", None | Some([])) => Some(harmless.command(value)),
         ("command" | "entrypoint" | "test", items) => {
             Some(harmless.argument(items.unwrap_or_default(), value))
         }
         _ if is_structure => None,
+        // A list item such as `NAME=value`.
         (_, Some(_)) if value.contains('=') || is_free_form => Some(harmless.entry(value)),
         (_, Some(items)) => Some(harmless.argument(items, value)),
         (_, None) => Some(harmless.value(key, value)),

@@ -14,8 +14,10 @@ const MAX_VALUES: usize = 100_000;
 const MAX_BYTES: usize = 16 << 20;
 /// The deepest nesting of lists and mappings.
 const MAX_DEPTH: usize = 64;
-/// How many lines [`normalise_whitespace`] moves.
-const MAX_MOVED: usize = 256;
+/// The most corrections that [`normalise_whitespace`] makes.
+const MAX_CORRECTIONS: usize = 256;
+/// The parser numbers anchors from 1, and gives this number to a value without one.
+const NO_ANCHOR: usize = 0;
 /// The parser's errors for a line between brackets that is not indented enough.
 const TOO_FAR_LEFT: [&str; 2] = [
     "invalid indentation",
@@ -210,12 +212,17 @@ impl OpenCollection {
 /// not indented enough, such as a `]` below the key of its list.
 pub(super) fn normalise_whitespace(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for _ in 0..MAX_MOVED {
+    // The parser stops at its first error, so each round corrects one place and parses again.
+    for _ in 0..MAX_CORRECTIONS {
         let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else {
             break;
         };
-        let before = error.marker().line().saturating_sub(1);
-        let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
+        let lines_before = error.marker().line().saturating_sub(1);
+        let start: usize = text
+            .split_inclusive('\n')
+            .take(lines_before)
+            .map(str::len)
+            .sum();
 
         if TOO_FAR_LEFT.contains(&error.info()) {
             text.to_mut().insert_str(start, "    ");
@@ -237,11 +244,14 @@ pub(super) fn parse(text: &str) -> Result<Yaml, ParseError> {
 }
 
 /// Reads the first document of a text, and notes the mistakes in its mappings.
+///
+/// Each event either opens a collection or completes a value. A complete value is counted against the limits, stored under its
+/// anchor, and added to the innermost open collection. If none is open, the value is the document.
 pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, ParseError> {
     let mut open: Vec<OpenCollection> = Vec::new();
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
     let mut size = Size::default();
-    let mut last_plain_line = 0;
+    let mut last_line_checked_for_tab = 0;
     let text = normalise_whitespace(text);
     let lines: Vec<&str> = text.lines().collect();
 
@@ -250,19 +260,20 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
         let line = saturate_to_u32(span.start.line());
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
+                // Look for a tab after each line that ends with an unquoted value, once per line.
                 let is_plain_text = style == ScalarStyle::Plain && !is_null(&text);
                 if is_plain_text
-                    && line > last_plain_line
+                    && line > last_line_checked_for_tab
                     && line_at(&lines, span.start)
                         .is_some_and(|source| source.trim_end().ends_with(&*text))
                 {
-                    last_plain_line = line;
-                    notes.faults.extend(tab_after(line, &lines));
+                    last_line_checked_for_tab = line;
+                    notes.faults.extend(find_tab_on_next_line(line, &lines));
                 }
 
-                let is_text =
+                let has_string_tag =
                     tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
-                let style = if style == ScalarStyle::Plain && !is_text {
+                let style = if style == ScalarStyle::Plain && !has_string_tag {
                     Style::Plain
                 } else {
                     Style::Quoted
@@ -277,7 +288,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
                     .ok_or_else(|| error_at(span.start, "an alias of what is not complete yet"))?;
                 value.line = line;
                 size.add(&value);
-                (value, 0)
+                (value, NO_ANCHOR)
             }
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 let is_mapping = matches!(event, Event::MappingStart(..));
@@ -310,8 +321,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
         size.check_limits()
             .map_err(|message| error_at(span.start, message))?;
 
-        // The parser numbers anchors from 1.
-        if anchor > 0 {
+        if anchor != NO_ANCHOR {
             anchors.insert(anchor, value.clone());
             size.add(&value);
         }
@@ -346,7 +356,7 @@ fn convert_error(error: &ScanError, lines: &[&str]) -> ParseError {
 }
 
 /// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
-fn tab_after(line: u32, lines: &[&str]) -> Option<Refused> {
+fn find_tab_on_next_line(line: u32, lines: &[&str]) -> Option<Refused> {
     let mut following = (line + 1..).zip(lines.get(line as usize..)?);
     let (line, next) = following.find(|(_, next)| !next.trim_matches(' ').is_empty())?;
     next.starts_with('\t')
@@ -378,15 +388,7 @@ fn build_mapping(
                 notes.repeated.push(WithLine::new(key.line, name));
             }
             has_merge = true;
-            let maps = match value.kind {
-                YamlValue::List(list) => list,
-                _ => vec![value],
-            };
-            if !maps.iter().all(Yaml::is_map) {
-                let what = "the merge key << takes only a mapping or a list of mappings";
-                notes.faults.push(Refused::new(key.line, &[], what));
-            }
-            merged.extend(maps);
+            merged.extend(mappings_to_merge(value, key.line, notes));
         } else if let Some(&index) = positions.get(&name) {
             // Older versions of docker take the last of two values, and newer ones refuse the file.
             notes.repeated.push(WithLine::new(key.line, name.clone()));
@@ -404,6 +406,19 @@ fn build_mapping(
         }
     }
     Ok(entries)
+}
+
+/// Unpacks the value of a merge key `<<`, which is one mapping or a list of them.
+fn mappings_to_merge(value: Yaml, line: u32, notes: &mut Notes) -> Vec<Yaml> {
+    let mappings = match value.kind {
+        YamlValue::List(list) => list,
+        _ => vec![value],
+    };
+    if !mappings.iter().all(Yaml::is_map) {
+        let message = "the merge key << takes only a mapping or a list of mappings";
+        notes.faults.push(Refused::new(line, &[], message));
+    }
+    mappings
 }
 
 fn error_at(position: Marker, message: &str) -> ParseError {
