@@ -123,6 +123,7 @@ impl Source {
     /// The node from [`Self::set_node`], for an answer of the engine or the kernel.
     pub fn node(&self) -> Option<&str> {
         let (node, _) = self.origin.split_once(": ")?;
+        // Other origins have a colon too, such as `netlink: ...`, and their first part is not a node.
         (node != "netlink" && !node.contains(' ')).then_some(node)
     }
 }

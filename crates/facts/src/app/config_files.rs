@@ -73,6 +73,7 @@ fn collect_scalars(value: &Value, path: &mut Vec<String>, leaves: &mut Vec<(Vec<
 
 /// Reads block mappings and lists of scalars line by line, so that a line of invalid YAML does not hide the others.
 pub(super) fn yaml_leaves(text: &str) -> Vec<Leaf> {
+    // The keys of the blocks that enclose the current line, each with its indentation.
     let mut parents: Vec<(usize, String)> = Vec::new();
     let mut leaves = Vec::new();
     for (index, raw_line) in text.lines().enumerate() {
@@ -95,6 +96,7 @@ pub(super) fn yaml_leaves(text: &str) -> Vec<Leaf> {
             }
             (Some((key, value)), _) => (Some(unquote(key)), value),
             (None, Some(item)) => (None, item),
+            // Neither a pair nor a list item, so the line holds no setting.
             (None, None) => continue,
         };
         let parent_keys = parents.iter().map(|(_, key)| key.clone());

@@ -209,9 +209,10 @@ fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
     let proxy_hosts = proxy_hosts
         .map(|setting| setting.value.clone())
         .unwrap_or_default();
-    let is_generated = proxy_hosts.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
+    let generates_certificate =
+        proxy_hosts.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
     match version? {
-        version if version >= PORT_CHECKED && is_generated => Some(HostCheck::Certificate),
+        version if version >= PORT_CHECKED && generates_certificate => Some(HostCheck::Certificate),
         version if version >= PORT_CHECKED => Some(HostCheck::Ports(proxy_hosts)),
         version if version >= HOST_CHECKED => Some(HostCheck::Names(proxy_hosts)),
         _ => None,
@@ -242,7 +243,7 @@ fn web_endpoint(settings: &Settings, source: Source, scheme: Scheme, version: Ve
         Scheme::Https => ("nifi.web.https", "NIFI_WEB_HTTPS", 8443),
     };
     let port = settings.port(&[&format!("{property}.port"), &format!("{variable}_PORT")]);
-    let default = (source == Source::VariablesOnly && version.is_some()).then_some(image_port);
+    let default_port = (source == Source::VariablesOnly && version.is_some()).then_some(image_port);
     let host = find_host_setting(
         settings,
         source,
@@ -261,7 +262,7 @@ fn web_endpoint(settings: &Settings, source: Source, scheme: Scheme, version: Ve
             host.as_ref().map(HostSetting::of)
         },
         advertise: host.as_ref().map(advertised_host),
-        port: port.or(default),
+        port: port.or(default_port),
     }
 }
 

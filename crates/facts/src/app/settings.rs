@@ -77,6 +77,7 @@ impl fmt::Display for Setting {
         match &self.origin {
             Origin::Environment => write!(f, "{name}={value}"),
             Origin::Nested { variable } => write!(f, "{name}={value} in {variable}"),
+            // A positional argument, such as a URL, has no name.
             Origin::Argument if name.is_empty() => write!(f, "{value}"),
             Origin::Argument => write!(f, "--{name}={value}"),
             Origin::File { path, line } => write!(f, "{name}={value} on line {line} of {path}"),
@@ -285,6 +286,7 @@ fn parse_option<'a>(option: &'a str, next_word: Option<&'a str>) -> Option<(&'a 
 
     match option.split_once('=') {
         Some(pair) => Some(pair),
+        // `-E name=value` and Kafka's `--override name=value` have the setting in the next word.
         None if matches!(option, "E" | "override") => next_word?.split_once('='),
         None => Some((option, next_word.unwrap_or_default())),
     }

@@ -158,6 +158,7 @@ fn is_wrapped_in(value: &str, quote: char) -> bool {
 fn is_cut_hash(name: &str, value: &str) -> bool {
     const CRYPT_LENGTH: usize = 13;
     let name = name.to_ascii_lowercase();
+    // An intact hash is `$apr1$...`, `{SHA}...` or a crypt hash. One that starts with `*` was redacted.
     let is_hash = |hash: &str| hash.starts_with(['$', '{', '*']) || hash.len() == CRYPT_LENGTH;
     let lists_users = name.ends_with("htpasswd")
         || name.ends_with("basicauth.users")

@@ -3,6 +3,9 @@
 //!
 //! Engine versions log different steps. A step counts as missing only if this generation of engines always logs it. The
 //! generation is determined from the log lines.
+//!
+//! [`JoinProgress::of`] replays the lines since the engine last started or left a swarm. It keeps the furthest step and the last
+//! error, and forgets an error once a step shows that the engine recovered. The missing step is the one after the furthest.
 
 use crate::system::log::{Line, Log};
 use serde::Deserialize;
@@ -145,6 +148,7 @@ impl<'a> JoinProgress<'a> {
     }
 
     fn record_error(&mut self, line: &'a Line) {
+        // These errors are a failure to get the root CA, and the exit of the swarm component.
         if recovery_step(line) == Some(Step::ManagerSelected) {
             // The node has no certificate, so later steps no longer count, although gossip logs them while it stops.
             self.reached = self
@@ -200,7 +204,10 @@ impl JoinProgress<'_> {
         let first_attempt = lines
             .iter()
             .position(|line| WORDS.since_17_06.step(line).is_some() || join_error(line).is_some());
-        api_ready.is_some() && first_attempt > api_ready
+        match (api_ready, first_attempt) {
+            (Some(api_ready), Some(first_attempt)) => first_attempt > api_ready,
+            _ => false,
+        }
     }
 }
 
@@ -236,14 +243,16 @@ fn recovery_step(error: &Line) -> Option<Step> {
 /// Whether this is Red Hat's log line of the request that the client sends after a join returned: `{Action=<node id>,
 /// ... PID=3592}`, after `{Action=join, ... PID=3592}`.
 fn is_response(line: &Line, lines: &[Line]) -> bool {
+    const NODE_ID_LENGTH: usize = 25;
+
     let Some((action, pid)) = parse_audit_line(line) else {
         return false;
     };
-    let is_id = action.len() == 25
+    let is_node_id = action.len() == NODE_ID_LENGTH
         && action
             .bytes()
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-    is_id
+    is_node_id
         && lines
             .iter()
             .filter_map(parse_audit_line)

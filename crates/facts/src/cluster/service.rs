@@ -205,22 +205,26 @@ impl Service {
 
     /// Whether it has a name or alias on any network.
     pub fn is_called(&self, name: &str) -> bool {
-        self.names().any(|own| own.eq_ignore_ascii_case(name))
+        self.names()
+            .any(|candidate| candidate.eq_ignore_ascii_case(name))
     }
 
     /// Whether it has a name or alias on a network, which is given as in `networks`.
     pub fn goes_by(&self, name: &str, network: &str) -> bool {
-        let alias =
-            |(on, alias): &(String, String)| on == network && alias.eq_ignore_ascii_case(name);
-        self.networks.iter().any(|attached| attached == network)
-            && (self.name.eq_ignore_ascii_case(name) || self.network_aliases.iter().any(alias))
+        let is_matching_alias = |(alias_network, alias): &(String, String)| {
+            alias_network == network && alias.eq_ignore_ascii_case(name)
+        };
+        let is_attached = self.networks.iter().any(|attached| attached == network);
+        is_attached
+            && (self.name.eq_ignore_ascii_case(name)
+                || self.network_aliases.iter().any(is_matching_alias))
     }
 
     /// Whether this is the hostname of its tasks, which resolves to those that run, and never to the VIP.
     pub fn has_hostname(&self, name: &str) -> bool {
         self.hostname
             .as_ref()
-            .is_some_and(|own| own.eq_ignore_ascii_case(name))
+            .is_some_and(|candidate| candidate.eq_ignore_ascii_case(name))
     }
 
     /// Whether it mounts the socket of the engine.
@@ -534,11 +538,11 @@ pub struct Task {
 impl Task {
     /// Its addresses on a network.
     pub fn addresses_on(&self, network: &NetworkId) -> impl Iterator<Item = IpAddr> {
-        let on = self
+        let attachments = self
             .attachments
             .iter()
             .filter(move |attachment| attachment.network == *network);
-        on.flat_map(|attachment| attachment.addresses.iter().copied())
+        attachments.flat_map(|attachment| attachment.addresses.iter().copied())
     }
 }
 
@@ -563,9 +567,9 @@ pub fn reads_file_variables(image: &str, variable: &str) -> bool {
         "postgres",
         "wordpress",
     ];
-    // These take a path, or any text.
-    const OTHERS: &[&str] = &["_FILE", "RANDOM", "ALLOW_EMPTY"];
-    IMAGES.contains(&image) && !OTHERS.iter().any(|part| variable.contains(part))
+    // A variable with one of these in its name already takes a path, or accepts any text.
+    const EXEMPT_NAME_PARTS: &[&str] = &["_FILE", "RANDOM", "ALLOW_EMPTY"];
+    IMAGES.contains(&image) && !EXEMPT_NAME_PARTS.iter().any(|part| variable.contains(part))
 }
 
 /// Splits an image into name and tag, and drops its digest. The port of a registry is not a tag.

@@ -287,11 +287,11 @@ pub struct Compose {
     pub resources: Vec<StackResource>,
     /// What docker refuses in it, whatever its version.
     pub faults: Vec<Refused>,
-    /// The keys that need a file format above 3.0, each after its minor version.
+    /// The keys that need a file format above 3.0, as pairs of the minor version and the key.
     pub since: Vec<WithLine<(u32, String)>>,
-    /// The faults that only newer versions of docker refuse, each after the first such major version.
+    /// The faults that only newer versions of docker refuse, as pairs of the first such major version and the message.
     pub refused_from: Vec<WithLine<(u32, String)>>,
-    /// The faults that only older versions of docker refuse, each after the first major version that accepts it.
+    /// The faults that only older versions of docker refuse, as pairs of the first major version that accepts them and the message.
     pub refused_before: Vec<WithLine<(u32, String)>>,
     /// The keys that stand twice in one mapping, which docker refuses from 28 on.
     pub repeated: Vec<WithLine<String>>,

@@ -122,14 +122,14 @@ pub fn is_probed_whole(nodes: usize) -> bool {
 
 /// Whether two workers probe each other in a swarm of this size. Both get the same answer. The pairs connect all nodes within
 /// a few hops, while the number of probes grows only linearly.
-pub fn are_paired(one: IpAddr, other: IpAddr, nodes: usize) -> bool {
-    is_probed_whole(nodes) || hash_pair(one, other) % (nodes as u64) < SAMPLE_SIZE
+pub fn are_paired(first: IpAddr, second: IpAddr, nodes: usize) -> bool {
+    is_probed_whole(nodes) || hash_pair(first, second) % (nodes as u64) < SAMPLE_SIZE
 }
 
 /// FNV-1a, followed by the last step of MurmurHash3, because addresses differ only in their last bits.
-fn hash_pair(one: IpAddr, other: IpAddr) -> u64 {
+fn hash_pair(first: IpAddr, second: IpAddr) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-    for addr in [one.min(other), one.max(other)] {
+    for addr in [first.min(second), first.max(second)] {
         let bits = match addr {
             IpAddr::V4(addr) => u128::from(addr.to_bits()),
             IpAddr::V6(addr) => addr.to_bits(),
@@ -151,10 +151,11 @@ pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
         .first()
         .and_then(|host| host.info.get().ok()?.swarm.node_addr);
     let Some(own) = own else {
+        // The sample is chosen by this node's address, so without one, all peers are probed.
         return (peers, Vec::new());
     };
 
-    let failed: BTreeSet<IpAddr> = snapshot
+    let not_ready: BTreeSet<IpAddr> = snapshot
         .nodes
         .items()
         .iter()
@@ -163,7 +164,7 @@ pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
         .collect();
     peers.into_iter().partition(|peer| {
         peer.manager_port.is_some()
-            || failed.contains(&peer.addr)
+            || not_ready.contains(&peer.addr)
             || are_paired(own, peer.addr, nodes)
     })
 }
@@ -204,8 +205,9 @@ mod tests {
     fn in_a_large_swarm_each_node_is_probed_by_some_others_and_reached_over_them() {
         const NODES: u32 = 1000;
         let others = |node: u32| {
-            (0..NODES)
-                .filter(move |other| *other != node && are_paired(addr(node), addr(*other), 1000))
+            (0..NODES).filter(move |second| {
+                *second != node && are_paired(addr(node), addr(*second), 1000)
+            })
         };
         let counts: Vec<usize> = (0..NODES).map(|node| others(node).count()).collect();
         assert!(
@@ -220,8 +222,8 @@ mod tests {
             reached.dedup();
         }
         assert_eq!(reached.len(), 1000);
-        assert!((0..NODES).all(|node| others(node).all(|other| are_paired(
-            addr(other),
+        assert!((0..NODES).all(|node| others(node).all(|second| are_paired(
+            addr(second),
             addr(node),
             1000
         ))));

@@ -1,4 +1,7 @@
-//! All the facts of one examination.
+//! All the facts of one examination: a [`Snapshot`] has those about the swarm, and a [`Host`] those about one machine.
+//!
+//! Both structs are generated from the table in the `declare!` call. A fact that could not be collected is a gap, which records
+//! the reason.
 
 use super::own_service;
 use crate::app::Apps;
@@ -50,7 +53,7 @@ pub trait FactVisitor {
 /// Declares each fact together with the artifact that holds it:
 ///
 /// ```text
-/// field: Type = Artifact(Need, "path in the bundle", how it is read);
+/// field: Type = MarkerType(FactGroup, "path in the bundle", parser);
 /// ```
 ///
 /// Each line generates the field, a marker type in [`crate::artifact`] for the collectors and the parser, and a variant of
@@ -338,6 +341,7 @@ impl Snapshot {
             || Self::read(bundle, taken, Vec::new()),
         );
         snapshot.hosts = vec![host];
+        // The service that swarm-doctor itself runs as is not a part of what it examines.
         own_service::leave_out(&mut snapshot);
         snapshot
     }

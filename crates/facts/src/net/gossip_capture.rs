@@ -68,11 +68,15 @@ impl GossipCapture {
 
     /// Interprets a peer's counters. Missing packets count only if the capture is conclusive.
     pub fn gossip(&self, peer: &PeerCapture) -> Gossip {
-        if peer.refused && peer.answers == 0 {
+        // `answers` counts the peer's acks, and `answered` those of this node.
+        let peer_has_acked = peer.answers > 0;
+        let this_node_ignores_peer = peer.answered == 0 && peer.ignored >= 2;
+
+        if peer.refused && !peer_has_acked {
             Gossip::Refused
-        } else if self.conclusive && peer.answered == 0 && peer.ignored >= 2 {
+        } else if self.conclusive && this_node_ignores_peer {
             Gossip::DeafHere
-        } else if peer.answers > 0 {
+        } else if peer_has_acked {
             Gossip::Proven
         } else if self.conclusive && peer.received == 0 && peer.unanswered > 0 {
             Gossip::Mute

@@ -115,7 +115,9 @@ impl Burst {
     /// Chooses between a slow burst and its repetition. A busy host sometimes reads replies late, but a slow path delays both bursts,
     /// so the faster one counts unless it lost more.
     pub fn or_faster(self, again: Self) -> Self {
-        if again.received >= self.received.min(again.sent) && again.rtt_us < self.rtt_us {
+        // The repetition may have fewer echoes, so it is also enough if all of those were answered.
+        let has_enough_replies = again.received >= self.received.min(again.sent);
+        if has_enough_replies && again.rtt_us < self.rtt_us {
             again
         } else {
             self

@@ -138,7 +138,9 @@ impl Sandbox {
     /// Whether this is the network's load balancer. The engine removes an overlay's load balancer when the last container leaves.
     pub fn serves(&self, network: &Network) -> bool {
         match self.name.strip_prefix("lb_") {
+            // The load balancer is an endpoint itself, so only a second endpoint shows a container.
             Some(id) => network.id.as_str().starts_with(id) && network.endpoints.len() > 1,
+            // The only other load balancer is `ingress_sbox`.
             None => network.ingress,
         }
     }

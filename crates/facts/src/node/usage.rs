@@ -6,6 +6,8 @@ use std::net::IpAddr;
 
 /// A task counts as throttled if that happens in at least this percentage of its busy periods.
 const THROTTLED_PERCENT: u64 = 75;
+/// The fewest throttled periods during the measurement that count as reaching the CPU limit.
+const MIN_THROTTLED_PERIODS: u64 = 3;
 
 /// The resource usage of one task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +62,8 @@ impl Gauge {
     /// Whether the limit holds the task back now.
     pub fn is_reached(&self) -> bool {
         match self.resource {
-            Resource::Cpu => self.hits >= 3 && self.used >= THROTTLED_PERCENT,
+            Resource::Cpu => self.hits >= MIN_THROTTLED_PERIODS && self.used >= THROTTLED_PERCENT,
+            // Memory counts only once a process was killed, which `was_reached` reports.
             Resource::Memory => false,
             Resource::Processes => self.used >= self.limit && self.hits > 0,
             Resource::Files => self.used >= self.limit,

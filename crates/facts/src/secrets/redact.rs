@@ -41,23 +41,30 @@ fn redact_nodes(text: &str) -> String {
 
     for (original, node) in original.iter().zip(&mut nodes) {
         let labels = original.pointer("/Spec/Labels").and_then(Value::as_object);
-        let kept = node
+        let redacted_labels = node
             .pointer_mut("/Spec/Labels")
             .and_then(Value::as_object_mut);
-        let Some((labels, kept)) = labels.zip(kept) else {
-            continue;
-        };
-        for (name, value) in labels {
-            let is_word = value.as_str().is_some_and(swarm_redaction::is_plain);
-            if is_word
-                && kept.contains_key(name)
-                && !swarm_redaction::is_secret(&name.replace("auth", ""))
-            {
-                kept.insert(name.clone(), value.clone());
-            }
+        if let Some((labels, redacted_labels)) = labels.zip(redacted_labels) {
+            restore_plain_labels(labels, redacted_labels);
         }
     }
     Value::from(nodes).to_string()
+}
+
+/// Puts back each value that is a plain word, unless the label's name suggests a secret even without `auth`.
+fn restore_plain_labels(
+    original: &serde_json::Map<String, Value>,
+    redacted: &mut serde_json::Map<String, Value>,
+) {
+    for (name, value) in original {
+        let is_word = value.as_str().is_some_and(swarm_redaction::is_plain);
+        if is_word
+            && redacted.contains_key(name)
+            && !swarm_redaction::is_secret(&name.replace("auth", ""))
+        {
+            redacted.insert(name.clone(), value.clone());
+        }
+    }
 }
 
 fn parse_list(text: &str) -> Option<Vec<Value>> {
@@ -102,6 +109,7 @@ pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
         let (text, _) = crate::util::encoding::decode(content);
         let new = edit(&text);
         if new != text {
+            // Keep the two bytes of the byte order mark.
             content.splice(2.., new.encode_utf16().flat_map(to_bytes));
         }
         return;

@@ -18,9 +18,16 @@ struct Options {
     identity: &'static [&'static str],
     /// Whether a peer's name must resolve to every task instead of a VIP.
     needs_each_peer: bool,
-    /// Advice and a shell argument, for a program that by default advertises the interface with the default route.
-    default_route_fix: Option<(&'static str, &'static str)>,
+    /// Set for a program that by default advertises the interface with the default route.
+    default_route_fix: Option<DefaultRouteFix>,
     port: u16,
+}
+
+/// How to make a program advertise the address of its task.
+#[derive(Clone, Copy)]
+struct DefaultRouteFix {
+    advice: &'static str,
+    shell_argument: &'static str,
 }
 
 pub(in crate::app) const COCKROACHDB: Program = Program {
@@ -111,7 +118,8 @@ fn find_unnamed_jetstream_server(settings: &Settings) -> Option<Malformed> {
     }
 
     let jetstream = option(&["js", "jetstream"])?;
-    option(&["cluster", "cluster_listen"]).map(|_| Malformed {
+    let is_clustered = option(&["cluster", "cluster_listen"]).is_some();
+    is_clustered.then(|| Malformed {
         setting: jetstream.clone(),
         why: "exits at startup: a cluster with JetStream needs a name for each server".into(),
         meant: None,
@@ -198,11 +206,11 @@ pub(in crate::app) const ALERTMANAGER: Program = Program {
                 peers: &["cluster.peer"],
                 identity: &[],
                 needs_each_peer: true,
-                default_route_fix: Some((
-                    "--cluster.advertise-address=$$(hostname -i):9094 in a command that sh runs, with its ports published with \
-                     mode: host",
-                    "--cluster.advertise-address=$(hostname -i):9094",
-                )),
+                default_route_fix: Some(DefaultRouteFix {
+                    advice: "--cluster.advertise-address=$$(hostname -i):9094 in a command that sh runs, with its ports published with \
+                             mode: host",
+                    shell_argument: "--cluster.advertise-address=$(hostname -i):9094",
+                }),
                 port: 9094,
             },
         )
@@ -266,10 +274,10 @@ const RING: Options = Options {
     peers: &["join_members", "memberlist.join"],
     identity: &[],
     needs_each_peer: true,
-    default_route_fix: Some((
-        "-memberlist.advertise-addr to the address of the task on the common network ($$(hostname -i) in a command that sh runs)",
-        "-memberlist.advertise-addr=$(hostname -i)",
-    )),
+    default_route_fix: Some(DefaultRouteFix {
+        advice: "-memberlist.advertise-addr to the address of the task on the common network ($$(hostname -i) in a command that sh runs)",
+        shell_argument: "-memberlist.advertise-addr=$(hostname -i)",
+    }),
     port: 9095,
 };
 const RING_KEYS: &[&str] = &[
@@ -373,13 +381,13 @@ fn find_requirements(
         .is_some_and(|host| !host.is_empty() && host != "0.0.0.0");
     let picks_address_itself = settings.value(options.advertise).is_none() && !binds_one_address;
     if picks_address_itself
-        && let Some((fix, argument)) = options.default_route_fix
+        && let Some(fix) = options.default_route_fix
         && let Some((setting, _)) = peers.first()
     {
         requirements.push(Requirement::OwnInterface {
             setting: (*setting).clone(),
-            fix,
-            argument: Some(argument),
+            fix: fix.advice,
+            argument: Some(fix.shell_argument),
         });
     }
     requirements

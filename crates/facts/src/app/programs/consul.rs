@@ -52,6 +52,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         .iter()
         .filter(|setting| join_options.contains(&setting.name.as_str()))
         .collect();
+    // The number of servers is not a port, but `port` parses any small number.
     let expected = settings.port(&["bootstrap-expect", "bootstrap_expect"]);
     let expects_other_servers = expected.is_some_and(|expected| expected > 1);
     let clustered = !peers.is_empty() || expects_other_servers;

@@ -63,6 +63,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         "zookeeper.connect",
         "ZOOKEEPER_CONNECT",
     ));
+    // A negative ID makes the broker generate one, so it need not be unique.
     let id = find_setting(settings, "node.id", "NODE_ID")
         .or(find_setting(settings, "broker.id", "BROKER_ID"))
         .filter(|id| !id.value.starts_with('-'));
@@ -157,6 +158,7 @@ fn implicitly_advertised_wildcard(listeners: &Setting) -> Option<Endpoint> {
     let listener = listeners
         .value
         .split(',')
+        // Controller listeners are left out, because the broker does not advertise them to clients.
         .find(|listener| !listener.contains("CONTROLLER") && listener.contains("://0.0.0.0:"))?;
     Some(Endpoint {
         what: "listener".into(),
@@ -240,10 +242,11 @@ fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malforme
 /// Unless a cluster ID is set, Bitnami's image generates a different one for each controller.
 fn common_id_requirement(settings: &Settings) -> Option<Requirement> {
     let voters = settings.value(&["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS"])?;
-    let is_set = settings
+    let has_cluster_id = settings
         .value(&["KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID"])
         .is_some();
-    (voters.value.contains(',') && !is_set).then(|| Requirement::CommonId {
+    let has_several_controllers = voters.value.contains(',');
+    (has_several_controllers && !has_cluster_id).then(|| Requirement::CommonId {
         setting: Setting::unset("KAFKA_KRAFT_CLUSTER_ID"),
     })
 }

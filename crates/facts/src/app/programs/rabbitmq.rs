@@ -77,6 +77,7 @@ fn find_requirements(settings: &Settings, node_name: Option<&Setting>) -> Vec<Re
         });
     }
 
+    // The default node name contains the hostname, and the data is stored under the node name.
     if node_name.is_none() {
         requirements.push(Requirement::StableHostname {
             data: "/var/lib/rabbitmq",

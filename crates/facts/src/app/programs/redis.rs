@@ -54,7 +54,7 @@ const SERVER_PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
 
 fn read_config(settings: &Settings, _: Version) -> Config {
-    let sentinel_settings = sentinel_settings(settings);
+    let sentinel_settings = settings_of_sentinel_file(settings);
     let default_port = if sentinel_settings.is_some() {
         SENTINEL_PORT
     } else {
@@ -108,7 +108,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         clustered,
         endpoints,
         requirements,
-        malformed: unresolved_primary(settings).into_iter().collect(),
+        malformed: find_unresolvable_primary(settings).into_iter().collect(),
         is_sentinel: is_sentinel(settings),
         peers,
         ..Config::default()
@@ -175,7 +175,7 @@ fn server_endpoints(
 }
 
 /// The settings of a Sentinel that has its own file, and therefore ignores any `redis.conf` in its image.
-fn sentinel_settings(settings: &Settings) -> Option<Settings> {
+fn settings_of_sentinel_file(settings: &Settings) -> Option<Settings> {
     let sentinel_files: BTreeSet<_> = sentinel_lines(settings).filter_map(source_file).collect();
     if sentinel_files.is_empty() {
         return None;
@@ -247,7 +247,7 @@ fn monitored_hostname(line: &Setting) -> Option<&str> {
 }
 
 /// Sentinel resolves the hostname of a primary only with `resolve-hostnames yes`.
-fn unresolved_primary(settings: &Settings) -> Option<Malformed> {
+fn find_unresolvable_primary(settings: &Settings) -> Option<Malformed> {
     if sentinel_lines(settings).any(|line| line.value.trim() == "resolve-hostnames yes") {
         return None;
     }

@@ -58,7 +58,9 @@ fn read_config(settings: &Settings, version: Version) -> Config {
     let mut malformed = Vec::new();
     if let Some(id) = id {
         match servers.iter().find(|server| server.number == id.value) {
-            Some(own) => malformed.extend(check_client_port(&own.setting, settings, version)),
+            Some(own_entry) => {
+                malformed.extend(check_client_port(&own_entry.setting, settings, version))
+            }
             None => malformed.extend(describe_unlisted_id(id, &servers)),
         }
     }
@@ -94,6 +96,7 @@ fn find_endpoints(settings: &Settings, id: Option<&Setting>, servers: &[Server])
                 endpoint.bind = binds_own_entry.then_some(host)
             }
             Some(_) => endpoint.advertise = Some(host),
+            // Without an ID, it is unknown which entry is the server's own.
             None => {}
         }
         endpoints.push(endpoint);
@@ -130,6 +133,7 @@ fn extra_config_contains(settings: &Settings, text: &str) -> bool {
 
 /// A server of an ensemble does not start if its ID has no entry.
 fn describe_unlisted_id(id: &Setting, servers: &[Server]) -> Option<Malformed> {
+    // A single server is no ensemble, and the value of a template is unknown.
     if servers.len() <= 1 || id.value.contains("{{") {
         return None;
     }
@@ -155,23 +159,29 @@ fn describe_unlisted_id(id: &Setting, servers: &[Server]) -> Option<Malformed> {
 const CLIENT_PORT_IN_ENTRY: (u32, u32) = (3, 5);
 
 /// Detects that the server's own entry in the official image's variable lacks the client port.
-fn check_client_port(own: &Setting, settings: &Settings, version: Version) -> Option<Malformed> {
-    let is_official_image = own.name == "ZOO_SERVERS" && own.value.starts_with("server.");
-    let has_client_port = own.value.contains(';')
+fn check_client_port(
+    own_entry: &Setting,
+    settings: &Settings,
+    version: Version,
+) -> Option<Malformed> {
+    let is_official_image =
+        own_entry.name == "ZOO_SERVERS" && own_entry.value.starts_with("server.");
+    let has_client_port = own_entry.value.contains(';')
         || settings.value(&["clientPort"]).is_some()
         || extra_config_contains(settings, "clientPort");
-    if has_client_port || !is_official_image || version < Some(CLIENT_PORT_IN_ENTRY) {
+    let needs_port_in_entry = version.is_some_and(|version| version >= CLIENT_PORT_IN_ENTRY);
+    if has_client_port || !is_official_image || !needs_port_in_entry {
         return None;
     }
 
-    let meant = format!("{};2181", own.value);
+    let meant = format!("{};2181", own_entry.value);
     Some(Malformed {
         why: "opens no client port because its own server entry has none".into(),
         advice: format!(
             "replace {} with {meant}, and each entry likewise",
-            own.value
+            own_entry.value
         ),
-        setting: own.clone(),
+        setting: own_entry.clone(),
         meant: None,
     })
 }
