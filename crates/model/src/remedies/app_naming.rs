@@ -496,6 +496,11 @@ pub fn with_host(host_setting: &HostSetting, name: &str) -> String {
 
 /// Replaces a host in a list or an address, but not inside a longer name.
 pub fn replace_host(text: &str, host: &str, name: &str) -> String {
+    // An empty host matches without consuming any text, so the loop would never end.
+    if host.is_empty() {
+        return text.to_owned();
+    }
+
     let mut replaced = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once(host) {
@@ -543,5 +548,11 @@ mod tests {
             replace_host("rabbit@queue", "queue", "queue-1"),
             "rabbit@queue-1"
         );
+    }
+
+    #[test]
+    fn an_empty_host_replaces_nothing() {
+        assert_eq!(replace_host("OUT://:9092", "", "kafka"), "OUT://:9092");
+        assert_eq!(replace_host("", "", "kafka"), "");
     }
 }
