@@ -61,7 +61,7 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
 
     let mut warnings = Vec::new();
     for step in &mut remedy.steps {
-        warnings.extend(review_new_networks(step, ctx));
+        warnings.extend(review_new_networks(step, |name| is_internal(name, ctx)));
     }
     let grants_access = remedy
         .steps
@@ -104,7 +104,7 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
 }
 
 /// Returns a warning for each network that the step attaches a service to. Makes the step manual if one of them is internal.
-fn review_new_networks(step: &mut Step, ctx: &CheckContext<'_>) -> Vec<String> {
+fn review_new_networks(step: &mut Step, is_internal: impl Fn(&str) -> bool) -> Vec<String> {
     let Step::UpdateService {
         service, changes, ..
     } = step
@@ -116,8 +116,8 @@ fn review_new_networks(step: &mut Step, ctx: &CheckContext<'_>) -> Vec<String> {
     let mut opens_internal = false;
     for change in changes {
         if let ServiceChange::Network(network) = change {
-            opens_internal |= is_internal(network, ctx);
-            let kind = if opens_internal {
+            let kind = if is_internal(network) {
+                opens_internal = true;
                 "internal network"
             } else {
                 "network"
@@ -226,5 +226,33 @@ fn log_reader(host: &Host, service: &EngineService) -> Option<String> {
                 .filter(|path| path.starts_with("/var/log/"))?;
             Some(format!("cat {}", shell_quote(path)))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::review_new_networks;
+    use crate::{ServiceChange, Step, Target};
+
+    #[test]
+    fn only_an_internal_network_is_called_internal() {
+        let mut step = Step::UpdateService {
+            node: Target::AnyManager,
+            service: "web".into(),
+            text: "Attach web to both networks".into(),
+            changes: vec![
+                ServiceChange::Network("back".into()),
+                ServiceChange::Network("front".into()),
+            ],
+        };
+
+        assert_eq!(
+            review_new_networks(&mut step, |name| name == "back"),
+            [
+                "web can then reach everything on the internal network back.",
+                "web can then reach everything on the network front.",
+            ]
+        );
+        assert!(matches!(step, Step::Manual(_)));
     }
 }
