@@ -1,4 +1,7 @@
 //! The members of clustered applications, as seen in a manager's service list or in their containers.
+//!
+//! A member is, for example, one Kafka broker or one NiFi node. [`app_members`] lists them. A fact that could not be read is
+//! reported as a [`Gap`], which holds the reason.
 
 use crate::phrase::joined;
 use crate::{CheckContext, Evidence, Findings, Subject};
@@ -76,7 +79,7 @@ impl Member<'_> {
         })
     }
 
-    /// The number of tasks of the service, if known. A global service counts as several.
+    /// The number of tasks of the service, if known. A global service has no fixed number, and counts as `u64::MAX`.
     pub fn replicas(&self) -> Option<u64> {
         self.spec.map(|spec| spec.replicas.unwrap_or(u64::MAX))
     }
@@ -92,9 +95,10 @@ impl Member<'_> {
 
     /// Whether the member is configured for a cluster. For RabbitMQ, a configured name and several tasks are enough.
     pub fn is_clustered(&self) -> bool {
-        let named =
+        let has_configured_name =
             self.config.identity.is_some() || self.spec.is_some_and(|spec| spec.hostname.is_some());
-        self.config.clustered || (self.program.name == "rabbitmq" && named && self.has_twins())
+        self.config.clustered
+            || (self.program.name == "rabbitmq" && has_configured_name && self.has_twins())
     }
 
     /// Whether this is a single Kafka broker that serves only its own host, so that `localhost` is the right address.
@@ -311,9 +315,8 @@ fn member_from_container<'a>(
         services.and_then(|services| services.iter().find(|service| service.id == app.service));
 
     // A container of a removed service, or of its earlier version, does not show the current state.
-    if services.is_some()
-        && !spec.is_some_and(|spec| app.running || matches_spec(app, spec, program))
-    {
+    let is_current = spec.is_some_and(|spec| app.running || matches_spec(app, spec, program));
+    if services.is_some() && !is_current {
         return None;
     }
 

@@ -1,4 +1,7 @@
 //! Works out which addresses a host name or IP in an application's settings refers to.
+//!
+//! A [`Member`] is one instance of a clustered application, such as a Kafka broker. Its setting `kafka:9092` may lead to its own
+//! container, to the VIP of its service, or elsewhere. [`scope_inside`] decides which.
 
 use super::app_member::Member;
 use crate::phrase::joined;
@@ -118,13 +121,16 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
         };
     }
 
-    let held = member
+    let container_addresses = member
         .app
         .map(|app| app.addresses.as_slice())
         .unwrap_or_default();
-    if held.iter().any(|address| address.addr == addr) {
+    if container_addresses
+        .iter()
+        .any(|address| address.addr == addr)
+    {
         HostScope::Own
-    } else if held.is_empty() {
+    } else if container_addresses.is_empty() {
         HostScope::Unknown
     } else {
         HostScope::Foreign {
@@ -153,7 +159,11 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
         };
     }
 
-    if app.addresses.iter().any(|held| addrs.contains(&held.addr)) {
+    if app
+        .addresses
+        .iter()
+        .any(|address| addrs.contains(&address.addr))
+    {
         Some(HostScope::Own)
     } else if name.vips().is_empty() {
         Some(HostScope::Foreign {

@@ -1,4 +1,4 @@
-//! The clustered applications of a stack, and how they will be configured.
+//! Finds the clustered applications in a stack file, such as Kafka or Consul, and works out the configuration that each will get.
 
 use crate::Evidence;
 use swarm_facts::Sourced;
@@ -19,6 +19,7 @@ pub fn quote_stack_line(stack: &Sourced<Stack>, number: u32) -> Evidence {
         .unwrap_or_default()
         .trim_end()
         .to_owned();
+    // These placeholders stand for redacted values that contain a single `$`.
     for placeholder in [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET] {
         text = text.replace(&format!("${{{placeholder}}}"), "$***");
     }

@@ -1,4 +1,6 @@
 //! Mistakes in the labels with which a service asks Traefik for a route.
+//!
+//! Each `*_flaw` function takes the service's labels as `(name, value)`, and returns the first mistake of its kind.
 
 use super::Proxy;
 use swarm_facts::connection::traefik_rule::for_version_3;
@@ -44,6 +46,7 @@ pub fn label_flaw<'a>(
     labels: impl Iterator<Item = (&'a str, &'a str)> + Clone,
     on_containers: impl Iterator<Item = (&'a str, &'a str)> + Clone,
 ) -> Option<Flaw> {
+    // If the service's labels ask for no route, they may have been put on its containers by mistake.
     if !is_routed(labels.clone()) {
         let (name, _) = on_containers
             .clone()
@@ -190,6 +193,7 @@ fn allow_list_name(label: &str) -> Option<String> {
     prefix.rsplit('.').next().map(str::to_owned)
 }
 
+/// The routing mesh replaces a client's address with one of the ingress network, which is in 10.0.0.0/8 by default.
 fn may_include_mesh(range: &str) -> bool {
     range.trim().starts_with("10.") || range.contains("/0")
 }
