@@ -43,6 +43,7 @@ macro_rules! conditions {
 
             /// Whether it can hold while one of its needs is broken.
             pub(super) fn may_survive(self) -> bool {
+                // The concatenation is empty unless the declaration ends with `survives`.
                 match self { $($(Self::$name => !concat!($(stringify!($survives))?).is_empty(),)*)* }
             }
         }

@@ -15,7 +15,8 @@ impl<'m> Dependencies<'m> {
             servers_by_client: BTreeMap::new(),
             proxies: BTreeSet::new(),
         };
-        for client in client_services(ctx, |_, _| ()) {
+        let ignore_gap = |_, _| ();
+        for client in client_services(ctx, ignore_gap) {
             if client.is_proxy() {
                 graph.proxies.insert(client.name);
             }

@@ -1,4 +1,4 @@
-//! Combines observations and findings into the state of a condition.
+//! Combines observations and findings into the state of a condition, which is something that has to hold, such as "7946 is open".
 
 use super::observe::Observer;
 use super::{Basis, Condition, Layer, Observation, State};

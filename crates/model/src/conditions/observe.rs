@@ -1,4 +1,7 @@
 //! Turns facts into observations. Checks only report what is broken, so a condition holds only if it is observed here.
+//!
+//! A [`Condition`] is something that has to hold, such as "dockerd answers". An [`Observation`] is its state for one subject, with
+//! the evidence. A [`Gap`] is the reason why a fact could not be read.
 
 pub mod entrance;
 pub mod panel;
@@ -164,6 +167,7 @@ pub(crate) fn prerequisites(host: &Host) -> Vec<Observation> {
 }
 
 fn read_engine(host: &Host) -> Reading {
+    // The ping has no content of interest. It only has to have succeeded.
     host.ping.get()?;
     Ok((State::Holds, "its API answers".to_owned()))
 }

@@ -37,7 +37,7 @@ struct Priority {
     /// The cause is behind none of the requests that the user asked about.
     fails_no_request: bool,
     /// The cause breaks a user's rule, and nothing is seen to fail because of it.
-    is_own_rule: bool,
+    only_breaks_user_rule: bool,
     /// Only old log lines show it.
     is_past: bool,
     /// The cause is a warning about a host or an engine, and has broken nothing yet.
@@ -53,7 +53,7 @@ impl Priority {
             "it is more severe"
         } else if self.fails_no_request != next.fails_no_request {
             "it makes a request fail"
-        } else if self.is_own_rule != next.is_own_rule {
+        } else if self.only_breaks_user_rule != next.only_breaks_user_rule {
             "the next only breaks a rule"
         } else if self.is_past != next.is_past {
             "only old log lines show the next"
@@ -139,6 +139,9 @@ impl Model<'_> {
     }
 
     /// For each finding, the index of the finding that it follows from.
+    ///
+    /// The first choice is a cause that the check names in `caused_by`, the second one that the conditions lead to, and the last
+    /// a better report of the same broken path.
     fn find_direct_causes(self, checks: &CheckOrder<'_>) -> Vec<Option<usize>> {
         let spread = Spread::new(self);
         let mut parents = vec![None; self.found.len()];
@@ -200,6 +203,7 @@ impl Model<'_> {
                     consequence.check, consequence.subject
                 );
             }
+            // Ranks count from 1, so this rank is the index of the next cause.
             if let Some(next) = causes.get(rank) {
                 let reason = priority.advantage_over(&self.priority(next, &impacts));
                 debug!("cause {rank} comes before cause {}: {reason}", rank + 1);
@@ -210,17 +214,18 @@ impl Model<'_> {
     fn priority(self, cause: &Cause, impacts: &Impacts<'_>) -> Priority {
         let severity = cause.severity();
         let has_no_consequence = cause.consequences.is_empty();
-        let is_below_swarm = cause.finding.role.layer() <= Some(Layer::Engine);
+        // Advice breaks no condition and so has no layer. `None` sorts first, so advice is included.
+        let is_at_most_engine_layer = cause.finding.role.layer() <= Some(Layer::Engine);
 
         Priority {
             severity: Reverse(severity),
             fails_no_request: cause.findings().all(|finding| finding.urls.is_empty()),
-            is_own_rule: has_no_consequence
+            only_breaks_user_rule: has_no_consequence
                 && severity == Severity::Error
                 && cause.finding.grounds.is_none()
                 && cause.finding.role == super::Role::NONE,
             is_past: has_no_consequence && cause.finding.is_past(self.ctx.snapshot.taken),
-            is_risk: has_no_consequence && severity < Severity::Error && is_below_swarm,
+            is_risk: has_no_consequence && severity < Severity::Error && is_at_most_engine_layer,
             impact: cause
                 .findings()
                 .map(|finding| impacts.of_finding(finding))
@@ -252,7 +257,7 @@ impl Model<'_> {
             ));
         }
 
-        // Other gaps, such as a request that timed out, are usually effects of the fault itself.
+        // Consider only what could not be read without root. Other failures to read, such as a timeout, are usually effects of the fault.
         let hidden = self.observed.iter().find(|observation| {
             observation.basis == Basis::Gap { needs_root: true }
                 && needs.contains(&observation.condition)

@@ -1,4 +1,11 @@
-//! How a fault spreads: which finding follows from which, through the needs of their conditions.
+//! Works out which finding follows from which.
+//!
+//! A [`Condition`] is something that has to hold, such as "the gossip port is open", and it may need other conditions. A finding
+//! *shows* a condition if it only sees it fail, and *explains* it if it is the reason. To find the causes of a finding:
+//!
+//! 1. Walk from the conditions that it shows to those that they need. The number of steps is the *distance*.
+//! 2. Keep the findings that break one of these conditions, in the same place and for the same traffic.
+//! 3. Add the errors of the services that it depends on.
 
 use super::dependencies::Dependencies;
 use super::{Basis, Condition, Model, State, edges};
@@ -75,21 +82,21 @@ impl<'a> Spread<'a> {
         let in_needed_service = effect
             .needs
             .as_ref()
-            .and_then(|needed| self.error_of(needed, effect));
+            .and_then(|needed| self.find_error_of(needed, effect));
 
         let mut causes = Vec::new();
         if effect.shows(Condition::Request) {
             // For a failed request, look at the services that should answer it first.
             causes.extend(in_needed_service);
             for backend in &effect.leads_to {
-                causes.extend(self.error_of(backend, effect));
+                causes.extend(self.find_error_of(backend, effect));
             }
             causes.extend(by_condition);
-            causes.extend(self.error_behind(effect));
+            causes.extend(self.find_error_in_dependencies(effect));
         } else {
             causes.extend(by_condition);
             causes.extend(in_needed_service);
-            causes.extend(self.own_request(effect));
+            causes.extend(self.find_failed_test_request(effect));
         }
         causes
     }
@@ -130,6 +137,7 @@ impl<'a> Spread<'a> {
     ) -> bool {
         // Two findings that only show the same condition do not explain each other.
         let is_reason = distance > 0 || cause.role.explains.contains(&condition);
+        // If `effect` is the reason for what `cause` shows, the two are the wrong way round.
         let is_reversed = cause
             .role
             .shows
@@ -143,8 +151,8 @@ impl<'a> Spread<'a> {
             && (cause.shares_node(effect) || cause.shares_place(effect))
     }
 
-    /// The error of a workload that a finding needs.
-    fn error_of(&self, needed: &Subject, effect: &Finding) -> Option<usize> {
+    /// Finds the most severe error of the workload `needed`, on which `effect` depends.
+    fn find_error_of(&self, needed: &Subject, effect: &Finding) -> Option<usize> {
         let is_on_route = [Condition::Request, Condition::Loaded, Condition::Entrance]
             .into_iter()
             .any(|condition| effect.shows(condition));
@@ -163,7 +171,7 @@ impl<'a> Spread<'a> {
     }
 
     /// If an application fails a request, finds an error in one of the servers that it depends on.
-    fn error_behind(&self, effect: &Finding) -> Option<usize> {
+    fn find_error_in_dependencies(&self, effect: &Finding) -> Option<usize> {
         if !effect.shows(Condition::Response) {
             return None;
         }
@@ -177,11 +185,11 @@ impl<'a> Spread<'a> {
             .all_servers_of(application);
         servers
             .into_iter()
-            .find_map(|server| self.error_of(&Subject::Service(server.to_owned()), effect))
+            .find_map(|server| self.find_error_of(&Subject::Service(server.to_owned()), effect))
     }
 
     /// If an access log shows failures, finds the doctor's own failed request to the same workload, which was traced further.
-    fn own_request(&self, effect: &Finding) -> Option<usize> {
+    fn find_failed_test_request(&self, effect: &Finding) -> Option<usize> {
         if !effect.shows(Condition::Serving) {
             return None;
         }
@@ -212,25 +220,25 @@ impl<'a> Spread<'a> {
 
         let mut reports = Vec::new();
         for (index, other) in self.by_check.get(&*finding.check)? {
-            if let Some((reporter, its_peers)) = other.ends()
+            if let Some((reporter, reported_peers)) = other.ends()
                 && other.has_any_flow(&finding.flows)
             {
-                reports.push((*index, reporter, its_peers));
+                reports.push((*index, reporter, reported_peers));
             }
         }
 
-        // A node that names no peers is cut off from all of them.
+        // A report without peers is about all of them, so that node is cut off completely.
         let cut_off: BTreeSet<_> = reports
             .iter()
-            .filter(|(.., its_peers)| its_peers.is_empty())
+            .filter(|(.., reported_peers)| reported_peers.is_empty())
             .map(|(_, reporter, _)| *reporter)
             .collect();
         let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
 
         let mut best = None;
         let mut best_rank = rank_report(node, peers);
-        for (index, reporter, its_peers) in reports {
-            let rank = rank_report(reporter, its_peers);
+        for (index, reporter, reported_peers) in reports {
+            let rank = rank_report(reporter, reported_peers);
             // Only a better report can take the place of the best one so far.
             if rank >= best_rank {
                 continue;
@@ -238,11 +246,16 @@ impl<'a> Spread<'a> {
 
             let has_same_paths = match peers {
                 // A wider report of this very node.
-                [peer] if reporter == node => its_peers.is_empty() || its_peers.contains(peer),
+                [peer] if reporter == node => {
+                    reported_peers.is_empty() || reported_peers.contains(peer)
+                }
                 // Each peer has lost all nodes, so the fault is on their side.
-                _ if its_peers.is_empty() => are_peers_cut_off && peers.contains(reporter),
+                _ if reported_peers.is_empty() => are_peers_cut_off && peers.contains(reporter),
                 // A node on the same side of a partition, or on the other side.
-                _ => its_peers == peers || (peers.contains(reporter) && its_peers.contains(node)),
+                _ => {
+                    reported_peers == peers
+                        || (peers.contains(reporter) && reported_peers.contains(node))
+                }
             };
             if has_same_paths {
                 best = Some(index);
@@ -303,20 +316,20 @@ fn needs_by_distance(
 ) -> BTreeMap<Condition, usize> {
     let mut distances = BTreeMap::new();
     let rests_on = edges::extra_causes_of(check).chain(rests_on.iter().copied());
-    let mut next: VecDeque<_> = shown
+    let mut unvisited: VecDeque<_> = shown
         .iter()
         .map(|condition| (*condition, 0))
         .chain(rests_on.map(|condition| (condition, 1)))
         .collect();
 
-    while let Some((condition, distance)) = next.pop_front() {
+    while let Some((condition, distance)) = unvisited.pop_front() {
         if distances.contains_key(&condition) {
             continue;
         }
         distances.insert(condition, distance);
         let passes_failures_on = distance == 0 || (!condition.may_survive() && !works(condition));
         if passes_failures_on {
-            next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
+            unvisited.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
         }
     }
     distances
@@ -325,6 +338,7 @@ fn needs_by_distance(
 impl Condition {
     /// Whether this condition breaks when `other` does. Findings follow from each other by the same rule.
     pub fn fails_with(self, other: Self) -> bool {
+        // No check has an empty id, so no check's extra causes are added. No condition is assumed to work.
         needs_by_distance("", &[self], &[], &|_| false).contains_key(&other)
     }
 }
@@ -376,8 +390,12 @@ impl Finding {
     /// Whether the finding breaks this condition of its check. A finding about specific flows breaks only their ports.
     pub fn breaks(&self, condition: Condition) -> bool {
         use Condition::{DataPort, Encryption, GossipPort, ManagerPort};
-        !matches!(condition, ManagerPort | GossipPort | DataPort | Encryption)
-            || self.flows.is_empty()
+        let is_about_port = matches!(condition, ManagerPort | GossipPort | DataPort | Encryption);
+        if !is_about_port {
+            return true;
+        }
+
+        self.flows.is_empty()
             || self
                 .flows
                 .iter()
@@ -401,6 +419,8 @@ impl Finding {
         if self.shows(Condition::Request) {
             return false;
         }
+
+        // Without `leads_to`, the finding is not limited to particular routes of a proxy.
         if self.leads_to.is_empty() {
             return self.stops(workload)
                 || (self.shows(Condition::Loaded) && self.subject == *workload);
@@ -412,7 +432,7 @@ impl Finding {
     /// The node at which the broken paths begin, and the peers at which they end. An empty list means all peers.
     pub fn ends(&self) -> Option<(&NodeName, &[NodeName])> {
         match &self.subject {
-            // Each node has its own reason, such as a firewall rule, whatever the paths are.
+            // A finding that only gives a reason, such as a firewall rule, belongs to its node, so its peers are ignored.
             Subject::Node(node) if self.role.shows.is_empty() => Some((node, &[])),
             Subject::Node(node) => Some((node, &self.peers)),
             Subject::Link { from, to } => Some((from, std::slice::from_ref(to))),

@@ -13,7 +13,7 @@ use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::{Service, base_name};
 
-/// A port that no service or container has. It holds if a program outside the swarm listens there.
+/// Observes a port that no service or container publishes. That is fine if a program outside the swarm listens there.
 pub fn unpublished_port(number: u16, ctx: &CheckContext<'_>) -> Observation {
     let outside = ctx
         .snapshot

@@ -1,4 +1,4 @@
-//! Observes what a management panel needs besides its connections: the Docker socket, and a volume for its data.
+//! Observes what a management UI such as Portainer needs besides its connections: the Docker socket, and a volume for its data.
 
 use super::workload::observe_workload;
 use crate::conditions::{Observation, State};

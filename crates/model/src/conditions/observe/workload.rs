@@ -1,4 +1,4 @@
-//! Observations about one service or container, in addition to its vitals.
+//! Observations about one service or container that probes do not cover, such as a rolled-back update or lost files.
 
 use super::Observer;
 use crate::conditions::{Observation, State};
@@ -159,6 +159,7 @@ pub fn lost_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> {
 /// Every site has an occasional error, so require at least two failures, a tenth of all requests, and a recent one.
 fn is_unsteady(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
     let fails_often = requests.failed >= 2 && requests.failed * 10 >= requests.total;
+    // `lapsed` is the time of the last failure, if a request had succeeded just before it.
     let is_recent = requests.lapsed.is_some() && ctx.age_of(requests.lapsed) <= MAX_FAILURE_AGE;
     fails_often && is_recent
 }
