@@ -7,13 +7,15 @@ use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 
-/// Reports one finding for each `blocked` peer, or a single one about this host if all of the `probed` peers are blocked.
+const MAX_QUOTED_PEERS: usize = 2;
+
+/// Reports one finding for each `blocked` peer, or a single one about this host if all probed peers are blocked.
 /// `finish` adds the steps that have to follow once the port is open.
 pub fn report_blocked_port(
     host: &Host,
     ctx: &CheckContext<'_>,
     number: u16,
-    probed: usize,
+    probed_count: usize,
     blocked: &[(&Reach<'_>, &Outcome)],
     finish: impl Fn(Remedy) -> Remedy,
     out: &mut Findings<'_>,
@@ -23,19 +25,19 @@ pub fn report_blocked_port(
     };
     let here = &host.name;
     let port = Flow::tcp(number);
-    let affects_all_peers = blocked.len() > 1 && blocked.len() == probed;
+    let affects_all_peers = blocked.len() > 1 && blocked.len() == probed_count;
 
     for (&(reach, outcome), group) in group_paths(blocked, affects_all_peers) {
         let is_manager_port = reach.peer.manager_port == Some(number);
-        let is_assumed = is_assumed_manager(reach, ctx);
+        let is_unconfirmed_join_target = is_assumed_manager(reach, ctx);
         // The other ports of a join target matter only once it is known to be a node.
-        if is_assumed && !is_manager_port {
+        if is_unconfirmed_join_target && !is_manager_port {
             continue;
         }
 
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = subject_and_peers(host, &to, affects_all_peers);
-        let summary = if is_assumed {
+        let summary = if is_unconfirmed_join_target {
             format!(
                 "{here} cannot join through {to} because {port} is closed there; nothing shows that this host is a manager"
             )
@@ -51,7 +53,7 @@ pub fn report_blocked_port(
 
         let evidence = group
             .iter()
-            .take(2)
+            .take(MAX_QUOTED_PEERS)
             .map(|(reach, _)| Evidence::value(probes, reach.describe()));
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;

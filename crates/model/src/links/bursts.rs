@@ -51,13 +51,13 @@ pub struct Affected<'a> {
 pub fn report_affected_paths(
     host: &Host,
     ctx: &CheckContext<'_>,
-    probed: usize,
+    probed_count: usize,
     affected: &[Affected<'_>],
     (packets, name): (&str, &str),
     out: &mut Findings<'_>,
 ) {
     let here = &host.name;
-    let affects_all_peers = affected.len() > 1 && affected.len() == probed;
+    let affects_all_peers = affected.len() > 1 && affected.len() == probed_count;
 
     for (first, group) in group_paths(affected, affects_all_peers) {
         let to = &ctx.name_of_peer(first.path.reach.peer);

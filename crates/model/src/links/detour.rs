@@ -17,6 +17,7 @@ impl Detour {
     pub fn to(addr: IpAddr, host: &Host) -> Option<Self> {
         let node = &host.name;
         let interfaces = host.interfaces.peek()?;
+        // `home` is the interface by which the packets should leave.
         let home = &interfaces
             .iter()
             .find(|interface| is_neighbour(addr, interface))?

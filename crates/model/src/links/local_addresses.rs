@@ -1,4 +1,6 @@
 //! The addresses of one host: which interface has which, and which of them other nodes can reach.
+//!
+//! An *uplink* is an interface that can lead to other hosts, unlike loopback and the devices that Docker creates.
 
 use std::net::IpAddr;
 use swarm_facts::host::{Address, Interface};
@@ -80,7 +82,7 @@ pub fn is_docker_bridge(interface: &Interface) -> bool {
 pub fn is_routable(addr: IpAddr) -> bool {
     let link_local = match addr {
         IpAddr::V4(addr) => addr.is_link_local(),
-        IpAddr::V6(addr) => addr.segments()[0] & 0xffc0 == 0xfe80,
+        IpAddr::V6(addr) => addr.is_unicast_link_local(),
     };
     !link_local && !addr.is_loopback() && !addr.is_unspecified()
 }
@@ -105,11 +107,11 @@ pub fn routable_address(interface: &Interface) -> Option<&Address> {
 /// It has to be derived, because a node that joined with `--advertise-addr` saves no local address.
 pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<IpAddr> {
     let (_, uplink) = uplink_address(interfaces)?;
-    let held = interfaces
+    let is_on_interface = interfaces
         .iter()
         .any(|interface| interface.holds(advertised));
     let advertises_public = is_routable(advertised) && !is_private(advertised);
-    let is_behind_nat = advertises_public && !held && is_private(uplink.addr);
+    let is_behind_nat = advertises_public && !is_on_interface && is_private(uplink.addr);
     is_behind_nat.then_some(uplink.addr)
 }
 
@@ -117,9 +119,10 @@ pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<I
 pub fn is_private(addr: IpAddr) -> bool {
     match addr {
         IpAddr::V4(addr) => {
-            addr.is_private() || (addr.octets()[0] == 100 && addr.octets()[1] & 0xc0 == 64)
+            let is_carrier_nat = addr.octets()[0] == 100 && addr.octets()[1] & 0xc0 == 64; // 100.64.0.0/10
+            addr.is_private() || is_carrier_nat
         }
-        IpAddr::V6(addr) => addr.segments()[0] & 0xfe00 == 0xfc00,
+        IpAddr::V6(addr) => addr.is_unique_local(),
     }
 }
 

@@ -108,7 +108,8 @@ fn allow_sender(sender: Sender, port: Flow, frontend: Option<Frontend>) -> Vec<S
     match frontend {
         // Add the rule twice to avoid a reload, which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {
-            let rule = sender.rich_rule(port, false);
+            let precedes_deny_rules = false;
+            let rule = sender.rich_rule(port, precedes_deny_rules);
             vec![
                 format!("firewall-cmd --add-rich-rule='{rule}'"),
                 format!("firewall-cmd --permanent --add-rich-rule='{rule}'"),

@@ -1,4 +1,7 @@
 //! The results of pinging other nodes over the overlay networks, and the addresses that those VXLAN packets use.
+//!
+//! An *echo* is an ICMP ping inside VXLAN, and a *burst* is a series of them that measures loss. The *underlay* is the real network
+//! between the nodes.
 
 use super::reachability::Reach;
 use crate::{Evidence, Findings, Flow, Thresholds};

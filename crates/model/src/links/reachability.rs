@@ -158,17 +158,27 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Re
     if reach.engine_answers() {
         return Ok(true);
     }
-    if is_suspected(host, reach, ctx) || has_just_booted(host, reach, ctx) {
+    // Gossip goes on listing a node for a while after it has gone, so these cases come first.
+    if has_just_gone_silent(host, reach, ctx) || has_just_booted(host, reach, ctx) {
         return Ok(false);
     }
     if is_in_gossip(host, reach)? {
         return Ok(true);
     }
+    // A manager would have answered on its manager port.
     if reach.manager().is_some() {
         return Ok(false);
     }
 
-    // A worker has no other port to try, and may be in gossip before the networks list it as a peer. So the log has to decide.
+    worker_runs_by_gossip_log(host, reach, ctx)
+}
+
+/// A worker has no other port to try, and may be in gossip before the networks list it as a peer. So the log has to decide.
+fn worker_runs_by_gossip_log(
+    host: &Host,
+    reach: &Reach<'_>,
+    ctx: &CheckContext<'_>,
+) -> Result<bool, Gap> {
     let networks = host.networks.get()?;
     let peers_unknown = networks
         .iter()
@@ -196,7 +206,7 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Re
 }
 
 /// Whether the peer has only just stopped answering. Gossip goes on listing it for about 10 s.
-fn is_suspected(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
+fn has_just_gone_silent(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
     let Ok(log) = host.log.get() else {
         return false;
     };

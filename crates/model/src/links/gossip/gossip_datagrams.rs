@@ -1,4 +1,7 @@
-//! Gossip over UDP: the complaints in the engine's log, and the captured datagrams.
+//! Finds peers to which gossip passes over TCP but not over UDP.
+//!
+//! There are two sources: the complaints of memberlist, Docker's gossip library, in the engine's log, and a packet capture. A peer is
+//! reported if the capture shows lost datagrams, or if the complaints keep coming and the capture does not contradict them.
 
 use super::gossip_members::parse_gossip_event;
 use crate::links::extent::{group_paths, subject_and_peers};
@@ -28,14 +31,14 @@ const COMPLAINT_TOLERANCE: SignedDuration = SignedDuration::from_secs(2);
 
 /// Evidence that datagrams are lost between this node and another.
 #[derive(Default)]
-struct Cut<'a> {
+struct UdpLoss<'a> {
     /// The complaints of the log, oldest first.
     lines: Vec<&'a Line>,
     /// The captured datagrams, and the verdict on them.
     captured: Option<(&'a PeerCapture, Gossip)>,
 }
 
-impl Cut<'_> {
+impl UdpLoss<'_> {
     fn is_single_complaint(&self) -> bool {
         self.captured.is_none() && self.lines.len() == 1
     }
@@ -67,26 +70,27 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
         return;
     }
 
-    let reaches = probes_by_peer(host.probes.items());
+    let probed_peers = probes_by_peer(host.probes.items());
     let logged_members = log.and_then(|log| members_by_log(log)).unwrap_or_default();
-    let recent = counting_window_secs(logged_members.max(reaches.len() + 1));
-    let cuts = find_cuts(host, &reaches, recent, ctx);
+    let window_secs = counting_window_secs(logged_members.max(probed_peers.len() + 1));
+    let losses = find_losses(host, &probed_peers, window_secs, ctx);
 
-    // A single complaint proves nothing. Report it as a gap, so that `--wait` runs again.
-    let (uncertain, cuts): (Vec<_>, Vec<_>) =
-        cuts.iter().partition(|(_, cut)| cut.is_single_complaint());
+    // A single complaint proves nothing. Report it as inconclusive, so that `--wait` runs again.
+    let (uncertain, losses): (Vec<_>, Vec<_>) = losses
+        .iter()
+        .partition(|(_, loss)| loss.is_single_complaint());
     if let Some(log) = log {
-        for (to, cut) in uncertain {
+        for (to, loss) in uncertain {
             let reason = "memberlist complained once, which a busy host may cause; run again";
-            let gap = log.undecidable(format!("{reason}: {}", cut.lines[0].message));
+            let gap = log.undecidable(format!("{reason}: {}", loss.lines[0].message));
             out.inconclusive(Subject::link(host, to.clone()), gap);
         }
     }
 
     let here = &host.name;
     let port = Flow::udp(GOSSIP_PORT);
-    let affects_all_peers = cuts.len() > 1 && cuts.len() >= reaches.len();
-    for (&(to, cut), group) in group_paths(&cuts, affects_all_peers) {
+    let affects_all_peers = losses.len() > 1 && losses.len() >= probed_peers.len();
+    for (&(to, loss), group) in group_paths(&losses, affects_all_peers) {
         let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
         let (summary, remedy) = if affects_all_peers {
             (
@@ -97,16 +101,16 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
             )
         } else {
             (
-                summarize_cut(here, to, cut, recent),
-                open_path(host, to, cut),
+                summarize_loss(here, to, loss, window_secs),
+                open_path(host, to, loss),
             )
         };
-        let evidence = group.iter().flat_map(|(_, cut)| cut.evidence(host));
+        let evidence = group.iter().flat_map(|(_, loss)| loss.evidence(host));
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
 
-        let confidence = if cut.captured.is_some() {
+        let confidence = if loss.captured.is_some() {
             Confidence::High
         } else {
             Confidence::Medium
@@ -125,22 +129,22 @@ fn counting_window_secs(members: usize) -> i64 {
         .max(MIN_COUNTING_WINDOW.as_secs())
 }
 
-/// Finds the peers whose datagrams are lost, according to the capture or the last `recent` seconds of the log.
-fn find_cuts<'a>(
+/// Finds the peers whose datagrams are lost, according to the capture or the last `window_secs` of the log.
+fn find_losses<'a>(
     host: &'a Host,
-    reaches: &[Reach<'_>],
-    recent: i64,
+    probed_peers: &[Reach<'_>],
+    window_secs: i64,
     ctx: &CheckContext<'_>,
-) -> BTreeMap<NodeName, Cut<'a>> {
-    let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
+) -> BTreeMap<NodeName, UdpLoss<'a>> {
+    let mut losses: BTreeMap<NodeName, UdpLoss<'_>> = BTreeMap::new();
     if let Ok(log) = host.log.get() {
-        for (member, lines) in ongoing_complaints(log, ctx, recent) {
+        for (member, lines) in ongoing_complaints(log, ctx, window_secs) {
             let peer = match addr_of(log, &member) {
-                Some(addr) if is_ruled_out(addr, host, reaches) => continue,
+                Some(addr) if is_ruled_out(addr, host, probed_peers) => continue,
                 Some(addr) => ctx.name_of(addr),
                 None => member.as_str().into(),
             };
-            cuts.entry(peer).or_default().lines.extend(lines);
+            losses.entry(peer).or_default().lines.extend(lines);
         }
     }
 
@@ -151,19 +155,21 @@ fn find_cuts<'a>(
             .filter_map(|peer| capture.with(peer.addr))
         {
             let verdict = capture.gossip(captured);
-            if verdict != Gossip::NoProof && !is_ruled_out(captured.addr, host, reaches) {
-                cuts.entry(ctx.name_of(captured.addr)).or_default().captured =
-                    Some((captured, verdict));
+            if verdict != Gossip::NoProof && !is_ruled_out(captured.addr, host, probed_peers) {
+                losses
+                    .entry(ctx.name_of(captured.addr))
+                    .or_default()
+                    .captured = Some((captured, verdict));
             }
         }
     }
-    cuts
+    losses
 }
 
 /// Whether other facts rule out that only UDP is blocked to this peer.
-fn is_ruled_out(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
+fn is_ruled_out(addr: IpAddr, host: &Host, probed_peers: &[Reach<'_>]) -> bool {
     // If TCP is blocked as well, the fault is not limited to UDP.
-    let tcp = reaches
+    let tcp = probed_peers
         .iter()
         .find(|reach| reach.peer.addr == addr)
         .and_then(Reach::gossip);
@@ -180,16 +186,16 @@ fn is_ruled_out(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
         .is_some_and(|captured| capture.gossip(captured) == Gossip::Proven)
 }
 
-fn summarize_cut(here: &NodeName, to: &NodeName, cut: &Cut<'_>, recent: i64) -> String {
+fn summarize_loss(here: &NodeName, to: &NodeName, loss: &UdpLoss<'_>, window_secs: i64) -> String {
     let port = Flow::udp(GOSSIP_PORT);
     let while_tcp = format!("while {GOSSIP_PORT}/tcp is open");
     let blocked = format!("{port} between {here} and {to} is blocked {while_tcp}");
     let unanswered = format!("datagrams from {here} get no reply");
 
-    match cut.captured.map(|(_, verdict)| verdict) {
+    match loss.captured.map(|(_, verdict)| verdict) {
         None => format!(
-            "{blocked} (memberlist logged it {} times in the last {recent} s)",
-            cut.lines.len()
+            "{blocked} (memberlist logged it {} times in the last {window_secs} s)",
+            loss.lines.len()
         ),
         Some(Gossip::Refused) => {
             format!("{port} from {here} to {to} is rejected with an ICMP error {while_tcp}")
@@ -202,7 +208,7 @@ fn summarize_cut(here: &NodeName, to: &NodeName, cut: &Cut<'_>, recent: i64) -> 
     }
 }
 
-fn open_path(host: &Host, to: &NodeName, cut: &Cut<'_>) -> Remedy {
+fn open_path(host: &Host, to: &NodeName, loss: &UdpLoss<'_>) -> Remedy {
     let here = &host.name;
     let port = Flow::udp(GOSSIP_PORT);
     let open_here = open_port(here.clone(), port, Direction::In, host);
@@ -211,7 +217,7 @@ fn open_path(host: &Host, to: &NodeName, cut: &Cut<'_>) -> Remedy {
     }
 
     let open_on_peer = open_port(to.clone(), port, Direction::InOnPeer, host);
-    match cut.captured {
+    match loss.captured {
         Some((_, Gossip::DeafHere)) => open_here,
         None => open_on_peer,
         // A capture on one end does not show which end drops the packets.
@@ -268,13 +274,13 @@ fn parse_net_peers(line: &Line) -> Option<usize> {
 fn ongoing_complaints<'a>(
     log: &'a Sourced<Log>,
     ctx: &CheckContext<'_>,
-    recent: i64,
+    window_secs: i64,
 ) -> BTreeMap<String, Vec<&'a Line>> {
     let now = log.now(ctx.snapshot.taken).as_second();
-    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= recent);
+    let is_in_window = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= window_secs);
 
     let mut complaints: BTreeMap<String, Vec<&Line>> = BTreeMap::new();
-    for line in since_gossip_start(log).iter().filter(fresh) {
+    for line in since_gossip_start(log).iter().filter(is_in_window) {
         if let Some(member) = member_without_udp(&line.message) {
             complaints.entry(member).or_default().push(line);
         }
@@ -292,11 +298,12 @@ fn ongoing_complaints<'a>(
 
 /// Whether the complaints are still coming. A fault that was fixed leaves its lines in the log, so their timing has to decide.
 fn is_ongoing(times: &[i64], now: i64) -> bool {
-    let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
-    match (longest, times.last()) {
-        (Some(longest), Some(last)) => {
-            now - last <= longest * MISSED_INTERVALS + COMPLAINT_TOLERANCE.as_secs()
+    let longest_interval = times.windows(2).map(|pair| pair[1] - pair[0]).max();
+    match (longest_interval, times.last()) {
+        (Some(longest_interval), Some(last)) => {
+            now - last <= longest_interval * MISSED_INTERVALS + COMPLAINT_TOLERANCE.as_secs()
         }
+        // Fewer than two complaints have no interval to go by.
         _ => true,
     }
 }

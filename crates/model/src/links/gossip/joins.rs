@@ -1,4 +1,6 @@
 //! Nodes that joined gossip so recently that their overlay endpoints may not have arrived yet.
+//!
+//! A *refutation* is the message with which a node tells the others that it is alive, after they have suspected it.
 
 use super::gossip_datagrams::member_without_udp;
 use super::gossip_members;

@@ -1,4 +1,7 @@
 //! Compares the endpoints that the managers expect on a network with the records in one node's NetworkDB.
+//!
+//! NetworkDB is the table of endpoints that the nodes share by gossip. Changes need time to spread, so only *settled* tasks and
+//! networks are compared: those that have been unchanged for [`PROPAGATION_GRACE`].
 
 use crate::{CheckContext, Findings};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
