@@ -57,8 +57,10 @@ impl Identity {
         let id = host.own_id();
         let uplink = find_uplink(host, joined);
 
+        // The outer `Some` means that the fact was read, and the inner `None` that there is no certificate.
+        let lacks_certificate = certificate == Some(&None);
         let membership = match swarm.map(|swarm| &swarm.state) {
-            Some(LocalState::Inactive | LocalState::Pending) if certificate == Some(&None) => {
+            Some(LocalState::Inactive | LocalState::Pending) if lacks_certificate => {
                 Membership::Outside
             }
             _ if id.is_some() => Membership::Member,
@@ -83,7 +85,7 @@ impl Identity {
     /// Whether this host was examined, and is in no swarm or in another one than `swarm`.
     pub fn is_outside(&self, swarm: Option<&str>) -> bool {
         match (&self.swarm, swarm) {
-            (Some(own), Some(swarm)) => own != swarm,
+            (Some(own_swarm), Some(swarm)) => own_swarm != swarm,
             _ => self.membership == Membership::Outside,
         }
     }
@@ -128,7 +130,7 @@ pub fn identities_known_to(snapshot: &Snapshot) -> Vec<Identity> {
     let Some(host) = snapshot.hosts.first() else {
         return Vec::new();
     };
-    let present = certified_addresses(host);
+    let present = probed_manager_addresses(host);
 
     match snapshot.nodes.peek() {
         Some(nodes) => nodes
@@ -140,7 +142,7 @@ pub fn identities_known_to(snapshot: &Snapshot) -> Vec<Identity> {
 }
 
 /// Where probes have found each manager. A manager shows its certificate at whatever address it has now.
-fn certified_addresses(host: &Host) -> BTreeMap<&NodeId, IpAddr> {
+fn probed_manager_addresses(host: &Host) -> BTreeMap<&NodeId, IpAddr> {
     let mut addresses = BTreeMap::new();
     for probe in host.probes.peek().into_iter().flatten() {
         if let Some(id) = &probe.answered_by {
@@ -214,12 +216,13 @@ pub struct Roster {
 impl Roster {
     /// Merges what `examined` hosts say about themselves with the nodes that are `known` to them. A host's own account wins.
     pub fn new(examined: Vec<Identity>, mut known: Vec<Identity>) -> Self {
-        let mut ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
+        let mut seen_ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
         // If several hosts know a node, keep an account that has its present address.
         known.sort_by_key(|node| node.present.is_none());
-        known.retain(|node| ids.insert(node.id.clone()));
+        known.retain(|node| seen_ids.insert(node.id.clone()));
 
         let mut nodes = [examined, known].concat();
+        // Managers first, then by name.
         nodes.sort_by(|one, other| {
             (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name))
         });
@@ -295,10 +298,11 @@ impl Roster {
 
     /// Finds the clone among examined hosts that share this ID. The original is the one that still has the address it joined with.
     pub fn clone_of(&self, id: &str) -> Option<&Identity> {
-        let mut twins = self
-            .nodes
-            .iter()
-            .filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
+        let mut twins = self.nodes.iter().filter(|node| {
+            node.id
+                .as_ref()
+                .is_some_and(|node_id| node_id.as_str() == id)
+        });
         let has_original = twins
             .clone()
             .any(|node| node.present.is_some() && node.present == node.joined);
@@ -314,6 +318,7 @@ impl Roster {
         const PREFIXES: [u8; 5] = [24, 23, 22, 20, 16];
 
         let joined: Vec<IpAddr> = self.nodes.iter().filter_map(|node| node.joined).collect();
+        // At least two addresses are needed, and the first has to be IPv4.
         let [addr @ IpAddr::V4(_), _, ..] = joined[..] else {
             return None;
         };
@@ -327,8 +332,10 @@ impl Roster {
             .collect();
         // The old addresses can work again only among hosts that still share a link.
         let link = uplinks.first()?.address;
-        let have_moved_together =
-            !link.overlaps(&network) && uplinks.iter().all(|own| link.covers(own.address.addr));
+        let have_moved_together = !link.overlaps(&network)
+            && uplinks
+                .iter()
+                .all(|uplink| link.covers(uplink.address.addr));
         have_moved_together.then_some(Address {
             addr: network.network(),
             ..network

@@ -85,6 +85,7 @@ pub fn join_failure(
     let as_manager = is_about_raft(reason);
     // A node that joins raft shows its certificate. If a manager rejects that, it says nothing about the port.
     let is_certificate_rejected = as_manager && reason.contains("remote error: tls: ");
+    // An error about the WAL comes from a damaged raft log, and not from the join.
     if reason.contains("WAL") || is_certificate_rejected {
         return None;
     }
@@ -97,6 +98,7 @@ pub fn join_failure(
     let error = errors
         .find(ErrorSource::Join, reason)?
         .when(When::DockerDesktop, is_desktop);
+    // The explanation for a special circumstance, such as Docker Desktop, gets no further hints.
     if error.row.when.is_some() {
         return Some(JoinFailure::new(error, target.map(str::to_owned)));
     }

@@ -17,7 +17,7 @@ pub struct Managers {
     /// The addresses that have a second ID in raft. A manager that was reinstalled leaves such an entry, which counts and never votes.
     pub old_entries: Vec<IpAddr>,
     /// 1 if this node is itself a manager, otherwise 0.
-    own: usize,
+    own_votes: usize,
 }
 
 /// Another manager.
@@ -111,10 +111,10 @@ impl Standing {
 }
 
 impl Managers {
-    /// Assesses the other managers from their probes. `own` is 1 if this node is a manager.
+    /// Assesses the other managers from their probes. `own_votes` is 1 if this node is a manager, and 0 otherwise.
     ///
     /// Fails if a manager port was not tested, because counting a manager as lost can lead to forcing a new cluster.
-    pub fn seen_from(host: &Host, own: usize) -> Result<Self, Gap> {
+    pub fn seen_from(host: &Host, own_votes: usize) -> Result<Self, Gap> {
         let probes = host.probes.get()?;
 
         let mut others = Vec::new();
@@ -135,13 +135,13 @@ impl Managers {
         Ok(Self {
             others,
             old_entries: old_entries(host),
-            own,
+            own_votes,
         })
     }
 
     /// The number of all managers.
     pub fn known(&self) -> usize {
-        self.own + self.others.len() + self.old_entries.len()
+        self.own_votes + self.others.len() + self.old_entries.len()
     }
 
     /// The majority that raft needs.
@@ -151,7 +151,7 @@ impl Managers {
 
     /// The number of managers that answer, including this node if it is one.
     pub fn present(&self) -> usize {
-        self.own
+        self.own_votes
             + self
                 .others
                 .iter()
@@ -242,6 +242,7 @@ pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
     });
     let members = BTreeMap::from_iter(known.map(|manager| (&manager.node_id, manager.addr)));
 
+    // `insert` fails for an address that an earlier ID has, so only the repeats remain.
     let mut seen = BTreeSet::new();
     members
         .into_values()

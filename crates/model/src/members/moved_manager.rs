@@ -105,6 +105,7 @@ pub fn unlisted_caller(
     }
 
     let callers = match host.manager_connections.get() {
+        // Only a fact that should have been readable makes the check inconclusive.
         Err(gap) if !gap.why.is_inconclusive() => return Ok(None),
         callers => callers?,
     };

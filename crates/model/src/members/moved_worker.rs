@@ -50,8 +50,8 @@ pub fn moved_workers<'a>(
     ctx: &CheckContext<'a>,
 ) -> Result<Vec<MovedWorker<'a>>, Gap> {
     let nodes = ctx.snapshot.nodes.get()?;
-    let lost = ready_outside_gossip(nodes, host.networks.get()?);
-    if lost.is_empty() {
+    let missing_workers = ready_outside_gossip(nodes, host.networks.get()?);
+    if missing_workers.is_empty() {
         return Ok(Vec::new());
     }
 
@@ -71,34 +71,34 @@ pub fn moved_workers<'a>(
     events.retain(|event| event.line.at.is_none() || event.line.at >= created);
 
     // The log names every node that was ever removed; the moved one is the last that gossip lost.
-    let gone = events
+    let lost_address = events
         .iter()
         .rfind(|event| !in_use.contains(&event.addr) && !accepts_gossip(event.addr, probes));
-    let Some(gone) = gone else {
+    let Some(lost_address) = lost_address else {
         return Ok(Vec::new());
     };
 
     let mut moved = Vec::new();
-    for (node, present) in lost {
-        // A worker that left under its present address before may have come back under another.
-        let had_left_before = events
+    for (node, present) in missing_workers {
+        // If gossip ever knew the present address, that must have ended before the last event of the old address.
+        let is_absent_since_loss = events
             .iter()
             .filter(|event| event.addr == present)
-            .all(|event| !event.joined && event.position < gone.position);
-        if accepts_gossip(present, probes) && had_left_before {
+            .all(|event| !event.joined && event.position < lost_address.position);
+        if accepts_gossip(present, probes) && is_absent_since_loss {
             moved.push(MovedWorker {
                 node,
-                old: gone.addr,
+                old: lost_address.addr,
                 present,
                 log,
-                line: gone.line,
+                line: lost_address.line,
             });
         }
     }
 
     // With several candidates it is unclear which one moved, unless gossip knew as many members by the old address. That happens
     // when all virtual machines of a hypervisor share one.
-    let is_ambiguous = moved.len() > gone.members.len();
+    let is_ambiguous = moved.len() > lost_address.members.len();
     Ok(if is_ambiguous { Vec::new() } else { moved })
 }
 

@@ -99,13 +99,13 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
 /// The last error about a state file of an engine that does not start.
 pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line)> {
     // The error does not name which of the two files it read.
-    let json = if is_malformed(&host.remembered_managers) {
+    let damaged_json_file = if is_malformed(&host.remembered_managers) {
         StateFile::Managers
     } else {
         StateFile::DockerState
     };
     let signatures = [
-        (Kind::StateJsonInvalid, json),
+        (Kind::StateJsonInvalid, damaged_json_file),
         (Kind::NetworkDatabaseDamaged, StateFile::Networks),
         (Kind::RaftBehind, StateFile::Raft),
         (Kind::VolumeDatabaseInvalid, StateFile::Volumes),
