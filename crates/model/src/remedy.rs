@@ -121,19 +121,23 @@ impl Remedy {
     /// Makes all steps manual if the remedy `is_doubtful`, so that `--fix` does not apply it unattended.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
-            Self {
-                steps: self.steps.iter().map(Step::by_hand).collect(),
-                ..self
-            }
+            self.with_manual_steps()
         } else {
             self
+        }
+    }
+
+    pub(crate) fn with_manual_steps(self) -> Self {
+        Self {
+            steps: self.steps.iter().map(Step::by_hand).collect(),
+            ..self
         }
     }
 
     /// Marks a remedy that is based only on a program's own output. A person has to agree to it, and if it would widen access, it
     /// becomes advice without commands.
     pub fn on_claim(self) -> Self {
-        let mut remedy = self.not_automatic(true);
+        let mut remedy = self.with_manual_steps();
         if remedy
             .steps
             .iter()

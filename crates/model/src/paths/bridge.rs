@@ -10,6 +10,8 @@ use swarm_facts::host::{Address, Route};
 use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
+const NEW_PREFIX_LENGTH: u8 = 24;
+
 fn client_host<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Host> {
     ctx.snapshot
         .hosts
@@ -24,6 +26,7 @@ pub(super) fn find_shadowing_bridge<'a>(
 ) -> Option<PathFailure<'a>> {
     let host = client_host(trace, ctx)?;
     let probe = trace.connects().next()?;
+    // An address that only the log names is not trusted, and a refusal shows that the packets did arrive somewhere.
     if is_container_address(probe.addr, host)
         || trace.dependency.origin == Origin::Output
         || matches!(probe.outcome, Outcome::Refused { .. })
@@ -63,12 +66,13 @@ pub(super) fn move_bridge(
     }
 
     let host = client_host(trace, ctx)?;
+    // Default routes (/0, or two /1) cover every address, so they would leave no subnet free.
     let routed = host.routes.items().iter().filter(|route| route.prefix > 1);
     let taken = Vec::from_iter(routed.map(|route| Address {
         addr: route.network,
         prefix: route.prefix,
     }));
-    let subnet = free_subnet(host.networks.items(), &taken, 24);
+    let subnet = free_subnet(host.networks.items(), &taken, NEW_PREFIX_LENGTH);
 
     if network.name != "bridge" {
         return Some(remedy!(
@@ -93,6 +97,6 @@ pub(super) fn move_bridge(
     Some(
         remedy!("paths/move-docker0", host, bip, addr)
             .then([edit, Step::restart_engine(host)])
-            .not_automatic(true),
+            .with_manual_steps(),
     )
 }

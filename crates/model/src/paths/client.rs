@@ -1,4 +1,8 @@
 //! The client end of a connection: a service or a plain container, with the servers that it depends on.
+//!
+//! A *plain* container belongs to no service, and a *workload* is either a service or such a container. How much is known about one
+//! depends on where it runs: a container on an examined node is seen from inside, one on another node only through its log, and
+//! otherwise there is just the service's specification. [`client_services`] lists the best view of each.
 
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
@@ -79,11 +83,12 @@ impl<'a> ClientService<'a> {
 
     /// The most informative dependency on a host. One from a setting beats one that the user asked about, since a remedy can change it.
     pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
-        let same = self.dependencies.iter().filter(|dependency| {
+        let matching = self.dependencies.iter().filter(|dependency| {
             dependency.host.eq_ignore_ascii_case(host)
                 && (dependency.port == port || port.is_none())
         });
-        same.rev().max_by_key(|dependency| {
+        // `max_by_key` picks the last of equals, so reverse the list to prefer the first.
+        matching.rev().max_by_key(|dependency| {
             (
                 dependency.probe.is_some(),
                 dependency.port.is_some(),
@@ -111,6 +116,7 @@ impl<'a> ClientService<'a> {
         source: &Source,
         ctx: &CheckContext<'a>,
     ) -> Self {
+        // `elsewhere` names the task if the container runs on another node.
         let task = client.elsewhere.as_ref().and_then(|task| ctx.task(task));
         let node = task.and_then(|task| ctx.node(task.node.as_ref()?).ok()?);
         let mut workload = Self {
@@ -213,7 +219,7 @@ impl<'a> ClientService<'a> {
     /// Like [`Self::called`], through a container that has logged an error about the doctor's request.
     pub fn failing_replica(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
         Self::find(
-            |client| client.label() == name && !client.meanwhile.is_empty(),
+            |client| client.label() == name && logged_error_during_request(client),
             ctx,
         )
     }
@@ -328,7 +334,7 @@ fn from_containers<'a>(
         let has_only_output = workload.container.is_none();
         let is_quiet = workload
             .log_source
-            .is_none_or(|(client, _)| client.meanwhile.is_empty());
+            .is_none_or(|(client, _)| !logged_error_during_request(client));
         (has_only_output, is_quiet)
     });
 
@@ -373,6 +379,11 @@ fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &Che
             ));
         }
     }
+}
+
+/// Whether the container has logged an error while the doctor's test request was under way.
+fn logged_error_during_request(client: &Client) -> bool {
+    !client.meanwhile.is_empty()
 }
 
 /// Adds the connection that the user asks about to the dependencies of its client.

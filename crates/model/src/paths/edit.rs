@@ -11,24 +11,24 @@ use swarm_facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address at `location`, and start the container with the changed file.
 pub fn edit_address_steps(
-    owner: &ClientService<'_>,
+    workload: &ClientService<'_>,
     location: &FileLine,
     new: &str,
     ctx: &CheckContext<'_>,
 ) -> Vec<Step> {
     if let Some(source) = &location.source {
-        return edit_mounted_file(owner, location, source, new);
+        return edit_mounted_file(workload, location, source, new);
     }
 
-    let config = owner.service.and_then(|service| {
+    let config = workload.service.and_then(|service| {
         service
             .configs
             .iter()
             .find(|config| config.path == location.path)
     });
     match config {
-        Some(config) => vec![replace_config(owner, location, config, new)],
-        None => vec![cover_file_of_image(owner, location, new, ctx)],
+        Some(config) => vec![replace_config(workload, location, config, new)],
+        None => vec![cover_file_of_image(workload, location, new, ctx)],
     }
 }
 
@@ -41,7 +41,7 @@ fn line_edit(location: &FileLine, new: &str) -> LineEdit {
 }
 
 fn edit_mounted_file(
-    owner: &ClientService<'_>,
+    workload: &ClientService<'_>,
     location: &FileLine,
     source: &str,
     new: &str,
@@ -50,7 +50,7 @@ fn edit_mounted_file(
     let script = edit.sed_script();
     let write = step!(
         "paths/edit-mounted-file",
-        owner.node(),
+        workload.node(),
         new,
         line = location.line,
         source,
@@ -59,16 +59,17 @@ fn edit_mounted_file(
 
     // A platform such as Dokploy would overwrite the change, so its files get no automatic repair.
     let is_hand_written =
-        Platform::with_proxy(owner.name).is_none() && !Platform::generates(source);
+        Platform::with_proxy(workload.name).is_none() && !Platform::generates(source);
     let repair = is_hand_written.then(|| Repair::EditFile {
         path: source.to_owned(),
         edit,
     });
 
     let mut steps = vec![write.offering(repair)];
-    if !owner.routing().is_some_and(RouteTable::watches_folder) {
+    // A proxy that watches its folder loads the change by itself.
+    if !workload.routing().is_some_and(RouteTable::watches_folder) {
         steps.push(restart_workload(
-            owner,
+            workload,
             "restart it with the changed file".into(),
         ));
     }
@@ -77,16 +78,16 @@ fn edit_mounted_file(
 
 /// A swarm config cannot be changed, so the service gets an edited copy.
 fn replace_config(
-    owner: &ClientService<'_>,
+    workload: &ClientService<'_>,
     location: &FileLine,
     config: &ConfigFile,
     new: &str,
 ) -> Step {
     let FileLine { path, line, .. } = location;
     let edit = line_edit(location, new);
-    let commands = edit_config(owner.name, config, &edit.sed_script());
+    let commands = edit_config(workload.name, config, &edit.sed_script());
     let repair = Repair::ReplaceConfig {
-        service: owner.name.to_owned(),
+        service: workload.name.to_owned(),
         config: config.name.clone(),
         copy: next_name(&config.name),
         edit,
@@ -106,21 +107,21 @@ fn replace_config(
 
 /// Mounts an edited copy over a file of the image. The commands need a container on a manager to copy the file from.
 fn cover_file_of_image(
-    owner: &ClientService<'_>,
+    workload: &ClientService<'_>,
     location: &FileLine,
     new: &str,
     ctx: &CheckContext<'_>,
 ) -> Step {
     let FileLine { path, line, .. } = location;
-    let on_manager = owner
+    let on_manager = workload
         .container
-        .filter(|(_, node)| owner.service.is_some() && ctx.manager().as_ref() == Some(node));
+        .filter(|(_, node)| workload.service.is_some() && ctx.manager().as_ref() == Some(node));
     let Some((container, node)) = on_manager else {
         return step!("paths/edit-and-deploy", Target::AnyManager, new, line, path);
     };
 
     let file_name = path.rsplit('/').next().unwrap_or_default();
-    let config_name = format!("{}-{file_name}", owner.name);
+    let config_name = format!("{}-{file_name}", workload.name);
     let read = format!(
         "docker cp {} - | tar xO",
         shell_quote(&format!("{}:{path}", container.name))
@@ -134,21 +135,21 @@ fn cover_file_of_image(
     };
     let update = update_command(
         format!("--config-add {}", config_add_value(&config_name, &file)),
-        owner.name,
+        workload.name,
     );
     step!("paths/cover-file-of-image", node, new, line, path).running([create, update])
 }
 
-pub(super) fn restart_workload(owner: &ClientService<'_>, text: String) -> Step {
-    let name = shell_quote(owner.name);
-    if owner.is_plain() {
+pub(super) fn restart_workload(workload: &ClientService<'_>, text: String) -> Step {
+    let name = shell_quote(workload.name);
+    if workload.is_plain() {
         Step::manual(
-            owner.node(),
+            workload.node(),
             Effect::RestartsTasks,
             text,
             [format!("docker restart {name}")],
         )
     } else {
-        Step::update(owner.name, text, [ServiceChange::Force])
+        Step::update(workload.name, text, [ServiceChange::Force])
     }
 }

@@ -1,4 +1,7 @@
 //! Turns a broken path into a finding, with its summary, evidence and possible causes.
+//!
+//! A [`Trace`] has followed one connection from a client to a server, and a [`PathFailure`] says where it breaks. A *plain* client is
+//! a container that belongs to no service.
 
 use super::listening::{self, ListenerMismatch};
 use super::remedy::{
@@ -10,6 +13,8 @@ use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Su
 use swarm_facts::TaskState;
 use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
+
+const MAX_QUOTED_PROBES: usize = 3;
 
 /// Reports the fault of a trace.
 pub fn report_path_failure<'f>(
@@ -40,6 +45,8 @@ pub fn report_path_failure<'f>(
     finding.remedy(remedy_for(trace, fault, ctx))
 }
 
+/// The finding is usually about the client. It is about the server if that binds the wrong address, or if the client is a plain
+/// container. A plain container without a known server is reported under its node, unless it is a proxy.
 fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
     let client = trace.client_service;
     let server_binds_wrong_address = matches!(
@@ -95,7 +102,7 @@ fn client_evidence(trace: &Trace<'_, '_>) -> Vec<Evidence> {
             dependency.host, client.name
         ));
     }
-    for connect in trace.connects().take(3) {
+    for connect in trace.connects().take(MAX_QUOTED_PROBES) {
         lines.push(format!(
             "probe from {} to {}:{}: {}",
             client.name, connect.addr, connect.port, connect.outcome
@@ -172,6 +179,7 @@ fn link_to_causes(
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
             finding.rests_on(Condition::Published);
         }
+        // Internal networks, or a refusal by the outside host, already explain the failure.
         PathFailure::Outside(_) if is_internal(trace, ctx) => {}
         PathFailure::Outside(Some(Outcome::Refused { .. })) => {}
         PathFailure::Outside(Some(_)) => {
@@ -228,6 +236,10 @@ fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<Str
 
 /// The hops of the connection, up to the one that fails.
 fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
+    const UP_TO_CLIENT: usize = 1;
+    const UP_TO_NAME: usize = 2;
+    const UP_TO_TASKS: usize = 3;
+
     let to = trace.dependency;
     let port = to
         .port
@@ -241,18 +253,20 @@ fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Str
     }
     hops.extend(["network".to_owned(), port]);
 
+    let up_to_port = hops.len();
+    let up_to_network = up_to_port - 1;
     let reached = match fault {
         PathFailure::Refused(..)
         | PathFailure::OfNode(_)
-        | PathFailure::Outside(Some(Outcome::Refused { .. })) => hops.len(),
-        PathFailure::GaveUp(_) => 1,
+        | PathFailure::Outside(Some(Outcome::Refused { .. })) => up_to_port,
+        PathFailure::GaveUp(_) => UP_TO_CLIENT,
         PathFailure::Unanswered(_)
         | PathFailure::Stray(_)
         | PathFailure::Vip
         | PathFailure::Shadowed(..)
-        | PathFailure::Outside(Some(_)) => hops.len() - 1,
-        PathFailure::NoTask => 3,
-        _ => 2,
+        | PathFailure::Outside(Some(_)) => up_to_network,
+        PathFailure::NoTask => UP_TO_TASKS,
+        _ => UP_TO_NAME,
     };
     hops.truncate(reached);
     hops
@@ -397,6 +411,7 @@ pub fn summarize_path_failure(
             )
         }
         PathFailure::GaveUp(age) => {
+            // The name is empty if no known workload is behind the address.
             let server = if server.is_empty() {
                 to.to_string()
             } else {

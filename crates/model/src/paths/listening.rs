@@ -97,13 +97,13 @@ pub fn describe_sockets(listeners: &[Listener]) -> String {
 
 /// The name of the process that listens on the port, or an empty string if it is unknown.
 pub fn listening_program(listeners: &[Listener], port: u16) -> &str {
-    let named = sockets(listeners)
+    let process_name = sockets(listeners)
         .filter(|socket| socket.port == port)
         .find_map(|socket| match &socket.owner {
             Owner::Process { name, .. } => Some(name.as_str()),
             _ => None,
         });
-    named.unwrap_or_default()
+    process_name.unwrap_or_default()
 }
 
 /// Unlike other servers, Next.js binds the address in `HOSTNAME`, which the engine sets to the container's hostname.
@@ -139,16 +139,17 @@ pub fn listen_everywhere(
     );
     let mut change = service.and_then(|service| replace_loopback_setting(service, port));
 
+    // If no setting has the loopback address, a line in a configuration file may. The first step edits that line.
     if let Some(owner) = ClientService::called(name, ctx)
         && change.is_none()
         && let Some((container, _)) = owner.log_source
         && let Some(line) = &container.loopback
     {
         let mut steps = edit_address_steps(&owner, line, "0.0.0.0", ctx).into_iter();
-        let write = steps
+        let file_edit = steps
             .next()
             .map(|step| step.with_effect(Effect::GrantsAccess));
-        return remedy.then(write).then(steps);
+        return remedy.then(file_edit).then(steps);
     }
 
     if change.is_none() && is_next_js(program, service) {

@@ -50,6 +50,7 @@ impl<'a> NodePort<'a> {
         let is_explained = match mismatch {
             Some(ListenerMismatch::Elsewhere(_)) => true,
             Some(_) => !is_published,
+            // A socket listens, so suspect the firewall, unless the connection was refused.
             None => !is_published && !matches!(connect.outcome, Outcome::Refused { .. }),
         };
         is_explained.then_some(Self {

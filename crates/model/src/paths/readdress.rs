@@ -78,6 +78,7 @@ fn change_variable(
                 value: new.port?.to_string(),
             });
         }
+        // The host changes, and its variable must not get a port.
         new.port = None;
     }
 

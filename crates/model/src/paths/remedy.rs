@@ -1,4 +1,8 @@
-//! Chooses the remedy for a broken path.
+//! Chooses the remedy for a connection that fails between a client and a server.
+//!
+//! A [`Trace`] has followed that connection, and a [`PathFailure`] says where it breaks. `choose_remedy` maps each failure to a
+//! remedy, whose text is in `remedies/tables`. An address with [`Origin::Output`] is known only from the client's log. Visitors may
+//! be able to write there, so such an address is trusted less.
 
 use super::edit::restart_workload;
 use super::listening::{self, ListenerMismatch};
@@ -41,6 +45,7 @@ pub(super) fn network_to_join(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> 
     }
 
     let service = trace.server_service()?;
+    // `max_by_key` picks the last of equals, so reverse the list to prefer the first.
     let id = service.networks.iter().rev().max_by_key(|id| {
         let has_name = service.goes_by(trace.wanted_name(), id);
         let is_attachable =
@@ -67,16 +72,16 @@ pub(super) fn copied_network<'a>(
     let client_overlays = known_networks(ctx).filter(|network| {
         network.driver == "overlay" && client_networks.contains(&network.id.as_str())
     });
-    for meant in client_overlays {
-        let short = key_in_stack_file(meant).filter(|_| trace.client_service.is_proxy());
-        for key in short.into_iter().chain([meant.name.as_str()]) {
+    for overlay in client_overlays {
+        let short_name = key_in_stack_file(overlay).filter(|_| trace.client_service.is_proxy());
+        for key in short_name.into_iter().chain([overlay.name.as_str()]) {
             let copy = format!("{stack}_{key}");
             if service
                 .networks
                 .iter()
                 .any(|id| network_name(id, ctx) == copy)
             {
-                return Some((copy, &meant.name));
+                return Some((copy, &overlay.name));
             }
         }
     }
@@ -135,15 +140,15 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
     let port = to.port.unwrap_or_default();
 
     match fault {
-        PathFailure::Itself(Some(meant)) => {
-            let target = meant
+        PathFailure::Itself(Some(intended)) => {
+            let target = intended
                 .ports
                 .iter()
                 .find(|mapping| mapping.published == port)
                 .map(|mapping| mapping.target);
-            readdress(trace, &meant.name, target.or(to.port), ctx)
+            readdress(trace, &intended.name, target.or(to.port), ctx)
         }
-        PathFailure::NoSuchName(Some(meant)) => correct_name(trace, meant, ctx),
+        PathFailure::NoSuchName(Some(intended)) => correct_name(trace, intended, ctx),
         PathFailure::NoSuchName(None) if to.origin != Origin::Output => {
             remedy!(
                 "paths/deploy-server",
@@ -178,7 +183,7 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
         PathFailure::Overridden(addr) => {
             crate::remedies::host_entry::remove_entry(client, &to.host, *addr, ctx)
         }
-        PathFailure::Gone(meant, _) => resolve_again(trace, meant),
+        PathFailure::Gone(intended, _) => resolve_again(trace, intended),
         PathFailure::GaveUp(_) => {
             let text = "restart it, unless its log shows that it is still starting; swarm has no order of starts, so let it try again or exit";
             restart_client(trace, text.into())
@@ -217,17 +222,17 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
         PathFailure::Outside(_) if is_internal(trace, ctx) => {
             remedy!("paths/attach-to-gateway", Target::AnyManager, client)
         }
-        PathFailure::Outside(outcome) => own_proxy(trace, ctx)
+        PathFailure::Outside(outcome) => find_proxy_for_public_name(trace, ctx)
             .and_then(|proxy| add_alias(trace, proxy, ctx))
             .unwrap_or_else(|| try_from_node(trace, outcome.as_ref())),
     }
 }
 
 /// Changes the name in the client if a command can do that, or else gives the server an alias.
-fn correct_name(trace: &Trace<'_, '_>, meant: &Service, ctx: &CheckContext<'_>) -> Remedy {
-    let edit = readdress(trace, &meant.name, trace.dependency.port, ctx);
+fn correct_name(trace: &Trace<'_, '_>, intended: &Service, ctx: &CheckContext<'_>) -> Remedy {
+    let edit = readdress(trace, &intended.name, trace.dependency.port, ctx);
     let is_manual = edit.steps.iter().all(|step| step.commands().is_empty());
-    match add_alias(trace, meant, ctx) {
+    match add_alias(trace, intended, ctx) {
         Some(alias) if is_manual => alias,
         _ => edit,
     }
@@ -288,13 +293,15 @@ fn restart_client(trace: &Trace<'_, '_>, text: String) -> Remedy {
 }
 
 fn move_overlay(network: &Network, shadowed: IpAddr, ctx: &CheckContext<'_>) -> Remedy {
+    const NEW_PREFIX_LENGTH: u8 = 24;
+
     let all_networks: Vec<_> = known_networks(ctx).cloned().collect();
     // The addresses near the shadowed one are likely to be in use outside the swarm too, so avoid its whole /16.
     let outside = Address {
         addr: shadowed,
         prefix: 16,
     };
-    let subnet = free_subnet(&all_networks, &[outside], 24);
+    let subnet = free_subnet(&all_networks, &[outside], NEW_PREFIX_LENGTH);
 
     let title = format!(
         "Move {} to a subnet that is not used outside the swarm",
@@ -309,11 +316,12 @@ fn move_overlay(network: &Network, shadowed: IpAddr, ctx: &CheckContext<'_>) -> 
     )
 }
 
-/// `outcome` is `None` if the name did not resolve.
+/// Suggests testing the connection from the client's node. `outcome` is `None` if the name did not resolve.
 fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
     let client = trace.client_service.name;
     let to = trace.dependency;
     let command = match outcome {
+        // A host that only the log names is not put into a command.
         _ if to.origin == Origin::Output => None,
         Some(_) => Some(try_port(&to.host, to.port.unwrap_or_default())),
         None => Some(format!("getent hosts {}", shell_quote(&to.host))),
@@ -328,6 +336,9 @@ fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
 }
 
 /// Puts the client and the server on a common network.
+///
+/// If the server's stack has copied the client's network by mistake, the server joins the original. Otherwise the client joins
+/// a network of the server or, failing that, both join a new one.
 fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let client = trace.client_service.name;
     let server = trace.server_name();
@@ -395,7 +406,10 @@ fn attach_client(trace: &Trace<'_, '_>, network: &str) -> Step {
 }
 
 /// The proxy of this swarm that serves a public name. From inside, that name often does not resolve, or does not come back through NAT.
-fn own_proxy<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+fn find_proxy_for_public_name<'a>(
+    trace: &Trace<'_, '_>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
     let host = &trace.dependency.host;
     let port = trace.dependency.port?;
     let services = ctx.snapshot.services.items();
@@ -436,12 +450,12 @@ fn add_alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) ->
         .networks
         .iter()
         .find(|id| client_networks.contains(&id.as_str()))?;
-    let present = server
+    let existing_aliases = server
         .network_aliases
         .iter()
         .filter(|(network, _)| network == id)
         .map(|(_, alias)| alias.as_str());
-    let aliases: String = present
+    let aliases: String = existing_aliases
         .chain([host])
         .map(|alias| format!(",alias={alias}"))
         .collect();

@@ -9,7 +9,7 @@ use swarm_facts::TaskState;
 use swarm_facts::connection::routes::Route;
 use swarm_facts::connection::{Origin, Proxy};
 
-/// A panel that writes the routes of its proxy, and keeps them when the user stops an application.
+/// A deployment platform that writes the routes of its proxy, and keeps them when the user stops an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Platform {
     Dokploy,
@@ -73,12 +73,13 @@ pub fn workload_of<'a>(
 impl<'a> Trace<'a, '_> {
     /// The routes in use that need this connection.
     pub fn routes(&self) -> impl Iterator<Item = &Route> {
-        let leading = self
+        let routes = self
             .client_service
             .routing()
             .into_iter()
             .flat_map(|table| table.leading_to(self.dependency));
-        leading.filter(|route| route.is_loaded != Some(false))
+        // `is_loaded` is `None` if the proxy has not confirmed either way, and such a route counts.
+        routes.filter(|route| route.is_loaded != Some(false))
     }
 
     /// The name of the server, or the host that the client uses if no server is known.
@@ -101,6 +102,7 @@ impl<'a> Trace<'a, '_> {
     /// Whether a proxy makes the connection for its visitors.
     pub fn is_forwarding(&self) -> bool {
         match self.dependency.origin {
+            // Prometheus has backends like a proxy, but connects to them for itself.
             Origin::File {
                 proxy: Some(Proxy::Prometheus),
                 ..
@@ -123,9 +125,11 @@ impl<'a> Trace<'a, '_> {
 
     /// Finds a fault of a route that no probe shows, from what the managers know.
     pub(super) fn fault_of_route(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+        // Only a connection that some route needs is judged here.
         self.routes().next()?;
+
         if self.dependency.probe.is_some() {
-            return self.stale_address(ctx);
+            return self.find_address_cached_by_nginx(ctx);
         }
         let Some(server) = &self.server else {
             return self
@@ -157,7 +161,7 @@ impl<'a> Trace<'a, '_> {
     }
 
     /// nginx resolves a name once, when it reads its files. Finds the address that it got, if every task of that time has ended.
-    fn stale_address(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+    fn find_address_cached_by_nginx(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let server = self.server.as_ref()?;
         let service = server.service?;
         let loaded_at = self.client_service.routing()?.loaded_at?;

@@ -1,4 +1,6 @@
 //! Traefik picks the address of a backend itself. This module finds routes for which it has picked a wrong or outdated one.
+//!
+//! A [`Trace`] follows one connection. Here its client is the proxy, and its dependency is the address that the proxy has loaded.
 
 use super::edit::restart_workload;
 use super::target::known_networks;
@@ -55,16 +57,17 @@ impl<'a> Trace<'a, '_> {
             Some(service) => network_with(addr, service, ctx),
             None => self.container_network_with(addr, server.name, ctx),
         };
-        let may_have_had_it =
+        let may_be_former_address =
             is_assigned_by_engine(addr, &server, ctx) || is_task_address(addr, &server, ctx);
         let has_just_changed = ctx.age_of(last_change(&server, route, ctx)) <= REFRESH_GRACE;
 
         let stray = match current_network {
+            // The proxy can use this network, so the address is right and the fault lies elsewhere.
             Some(id) if self.client_service.networks().contains(&id) && !is_ingress(id, ctx) => {
                 return None;
             }
             Some(id) => StrayAddress::OnOtherNetwork(id),
-            None if !may_have_had_it => return None,
+            None if !may_be_former_address => return None,
             None if has_just_changed || !server.are_tasks_known(ctx) => StrayAddress::JustVacated,
             None => StrayAddress::Vacated,
         };
@@ -73,16 +76,16 @@ impl<'a> Trace<'a, '_> {
 
     /// The networks of a container on the node of the proxy.
     pub(super) fn attachments_of(&self, name: &str, ctx: &CheckContext<'a>) -> Vec<&'a Attachment> {
-        let here = self.client_service.container.map(|(_, node)| node);
+        let proxy_node = self.client_service.container.map(|(_, node)| node);
         let hosts = ctx
             .snapshot
             .hosts
             .iter()
-            .filter(|host| Some(&host.name) == here);
-        let named = hosts
+            .filter(|host| Some(&host.name) == proxy_node);
+        let containers = hosts
             .flat_map(|host| host.clients.items())
             .filter(|client| client.label() == name);
-        named
+        containers
             .flat_map(|client| &client.attachments)
             .filter(|attachment| attachment.addr.is_some())
             .collect()
@@ -121,7 +124,7 @@ fn has_host_in_label(service: &Service, host: &str) -> bool {
         .any(|(labelled, _)| labelled == host)
 }
 
-/// Traefik can also be given an address of a node, or any other that is in none of the engine's networks.
+/// Whether the address comes from one of the engine's networks. Traefik can also be given a node's address, or an outside one.
 fn is_assigned_by_engine(addr: IpAddr, server: &Server<'_>, ctx: &CheckContext<'_>) -> bool {
     let is_in_network = known_networks(ctx)
         .filter(|network| network.driver == "overlay" || server.service.is_none())
@@ -214,6 +217,8 @@ fn restart_proxy(trace: &Trace<'_, '_>) -> Remedy {
         .then([restart_workload(proxy, text)])
 }
 
+/// Makes the proxy use a network that it shares with the server. In order of preference: name a shared network in a label, attach
+/// the proxy to the network that it picked, attach the server to an overlay of the proxy, or only give advice.
 fn use_common_network(picked_id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     // Prefer a label, because it grants no further access and restarts no task.
     if let Some(server) = &trace.server
@@ -258,6 +263,7 @@ fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Opti
     let details = known_networks(ctx).find(|network| network.id.as_str() == id && !network.ingress);
 
     if proxy.is_plain() {
+        // A plain container can join the overlay of a service only if that is attachable.
         if trace.server_service().is_some() && !details?.attachable {
             return None;
         }
@@ -267,6 +273,7 @@ fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Opti
         );
     }
 
+    // The proxy is a service, so only an overlay is offered.
     if details?.driver != "overlay" {
         return None;
     }

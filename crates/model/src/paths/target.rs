@@ -105,12 +105,13 @@ impl<'a> Server<'a> {
         })
     }
 
-    /// Finds the plain container that has this name or address, or to which the client resolves it.
+    /// Finds the container outside any service that has this name or address, or to which the client resolves it.
     fn find_plain_container(
         host: &str,
         client: &ClientService<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
+        // A service with that name takes precedence.
         if ctx.services_called(host).next().is_some() {
             return None;
         }
@@ -131,10 +132,11 @@ impl<'a> Server<'a> {
                     .filter_map(|attachment| attachment.addr)
                     .collect();
 
-                let is_near = !addrs.is_empty() || is_beside_proxy(container, &node.name, client);
-                let is_meant = container.name == host
+                let is_candidate =
+                    !addrs.is_empty() || is_beside_proxy(container, &node.name, client);
+                let matches_host = container.name == host
                     || resolve(host, client).is_some_and(|addr| addrs.contains(&addr));
-                if is_near && is_meant {
+                if is_candidate && matches_host {
                     let instance = Instance {
                         addrs,
                         node: Some(node.name.clone()),
@@ -246,6 +248,7 @@ fn has_address(service: &Service, addr: IpAddr, ctx: &CheckContext<'_>) -> bool 
             .any(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
 }
 
+/// Prefers a service with this alias on a network of the client, then one with this hostname there, and then any with the name.
 fn find_service_by_name<'a>(
     host: &str,
     client: &ClientService<'a>,

@@ -1,4 +1,6 @@
-//! Follows one dependency to the first hop that is broken.
+//! Follows a connection from a client to a server, up to the first hop that is broken.
+//!
+//! The connection is a [`Dependency`]: a host and port from the client's settings, log or sockets, with the results of probing it.
 //!
 //! [`Trace::of`] finds the server. The submodules then look for the faults that are possible for that kind of server.
 
@@ -24,6 +26,8 @@ use swarm_facts::service::Service;
 
 /// An error in the client's log counts as current up to this age.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(45);
+/// An error counts as repeated if the client has logged it this many times before.
+const MIN_EARLIER_FAILURES: u32 = 2;
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
@@ -150,6 +154,7 @@ impl<'a, 't> Trace<'a, 't> {
         };
 
         match fault {
+            // An outdated address is no fault once the client has stopped using it.
             PathFailure::Gone(service, addr) if !self.still_uses_address(addr, service, ctx) => {
                 None
             }
@@ -281,7 +286,7 @@ impl<'a, 't> Trace<'a, 't> {
         };
 
         let is_recent = failure.at.is_some() && ctx.age_of(failure.at) <= MAX_LINE_AGE;
-        self.client_service.exits || (is_recent && failure.earlier >= 2)
+        self.client_service.exits || (is_recent && failure.earlier >= MIN_EARLIER_FAILURES)
     }
 
     /// A container's hosts file does not change. So if the program fails to resolve a name from that file, it asks only DNS.

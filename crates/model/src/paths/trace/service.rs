@@ -1,4 +1,5 @@
-//! The path to a known server: a shared network, running tasks, the name, each task's port, and the VIP.
+//! Finds the first fault on the way to a known server. It checks, in order: a shared network, running tasks, the name, each task's
+//! port, and the VIP.
 
 use super::{PathFailure, Trace};
 use crate::CheckContext;
@@ -89,6 +90,7 @@ impl<'a> Trace<'a, '_> {
             .find(|connect| task.addrs.contains(&connect.addr))
             .map(|connect| &connect.outcome);
 
+        // `outcome` is `None` if this task was not probed, and `netns` if its sockets were not read.
         match (outcome, task.netns) {
             (Some(Outcome::Open), _) => None,
             (Some(Outcome::Refused { .. }) | None, Some(netns)) => {
@@ -126,7 +128,8 @@ impl<'a> Trace<'a, '_> {
             _ => time_to_open(image, port, reason.as_ref()),
         };
         let failure_age = failure.at.map_or(0, |at| seconds_since(Some(at), ctx));
-        if task.age? - failure_age < start_time.as_secs() {
+        let task_age_at_failure = task.age? - failure_age;
+        if task_age_at_failure < start_time.as_secs() {
             return None;
         }
 

@@ -1,4 +1,6 @@
-//! A client that resolved a name only once, and keeps connecting to an address that the service no longer has.
+//! Detects a client that resolved a name only once, and keeps connecting to an address that the service no longer has.
+//!
+//! An overlay address is *vacant* if no task, container or VIP has it.
 
 use super::{MAX_LINE_AGE, PathFailure, Trace};
 use crate::CheckContext;
@@ -49,6 +51,9 @@ impl<'a> Trace<'a, '_> {
     }
 
     /// Whether the client really holds on to the address. Any client may fail at a task while that task runs or ends.
+    ///
+    /// A client is cleared if it is known to resolve names again, or has succeeded since. Otherwise its failure must have come long
+    /// enough after the task ended.
     pub(super) fn still_uses_address(
         &self,
         addr: IpAddr,

@@ -1,4 +1,7 @@
 //! The path to a host that is no known server: a mistyped name, an outdated address, the node, or a host outside the swarm.
+//!
+//! The first question is whether the name resolves, and the second whether the connection succeeds. A probe answers both if there is
+//! one. Otherwise the client's log has to.
 
 use super::{PathFailure, Trace};
 use crate::CheckContext;
@@ -71,6 +74,7 @@ impl<'a> Trace<'a, '_> {
     }
 
     fn explain_failed_connection(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+        // Vacant means that the address is in an overlay of the client, but nothing has it.
         let is_vacant = self.address().is_some_and(|addr| self.is_vacant(addr, ctx));
 
         if let Some(addr) = self.address()
@@ -125,6 +129,7 @@ impl<'a> Trace<'a, '_> {
         let is_outside = match self.address() {
             // An address that is in no setting may belong to a task that the managers have forgotten.
             Some(_) => !self.is_only_observed() && !is_endpoint,
+            // A dotted name is meant for outside. If an endpoint happens to have the address, only a refusal shows the mix-up.
             None if self.dependency.host.contains('.') => !is_endpoint || is_refused,
             // A short name may come from a search domain or the hosts file.
             None => self.resolved().is_some() && overlay.records.is_some() && !is_endpoint,
@@ -197,8 +202,10 @@ fn normalize_name(name: &str) -> String {
 
 /// Whether a name differs from a normalized host only by a prefix or a few typos.
 fn resembles(name: &str, host: &str) -> bool {
+    const CHARS_PER_TYPO: usize = 4;
+
     let name = normalize_name(name);
     name.ends_with(&format!("_{host}"))
         || host.ends_with(&format!("_{name}"))
-        || strsim::osa_distance(&name, host) <= host.len() / 4
+        || strsim::osa_distance(&name, host) <= host.len() / CHARS_PER_TYPO
 }
