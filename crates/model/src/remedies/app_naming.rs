@@ -1,4 +1,8 @@
-//! A unique name for each task of a clustered application, and the settings that it goes into.
+//! Remedies that give each task of a clustered application a unique name, and write that name into its settings.
+//!
+//! A [`Member`] is one instance of such an application, for example a Kafka broker. [`use_own_hostname`] first handles the special
+//! cases: an `extra_hosts` entry, NiFi, ZooKeeper, and programs that accept only IP addresses. Otherwise it picks a name, and
+//! `Renaming` collects the changes to variables, arguments and files.
 
 mod hostname;
 mod zookeeper;
@@ -268,10 +272,10 @@ fn write_name_into_config(
         .configs
         .iter()
         .find(|config| config.path == *path)?;
-    let is_plain = !old.is_empty()
+    let is_safe_for_sed = !old.is_empty()
         && shell_quote(old) == *old
         && host_setting.setting.value.contains(old.as_str());
-    if !is_plain {
+    if !is_safe_for_sed {
         return None;
     }
 
@@ -339,7 +343,10 @@ fn use_ip_address(
         .all(|host| member.bound().any(|(_, bound)| bound == *host));
 
     let (title, step) = match member.config.addressing {
-        Addressing::Addresses { option, of_eth0 } => {
+        Addressing::Addresses {
+            option,
+            of_eth0: eth0_template,
+        } => {
             let old: Vec<_> = host_settings
                 .iter()
                 .map(|host| host.setting.to_string())
@@ -348,7 +355,7 @@ fn use_ip_address(
                 "remove {}, and set {option}: {program} accepts no hostname there",
                 old.join(" and ")
             );
-            let step = use_eth0_address(member, host_settings, of_eth0)
+            let step = use_eth0_address(member, host_settings, eth0_template)
                 .unwrap_or_else(|| manual_step(member, text, ctx));
             (format!("Let {service} find its own address"), step)
         }
@@ -421,28 +428,32 @@ fn manual_step(member: &Member<'_>, text: String, ctx: &CheckContext<'_>) -> Ste
 fn use_eth0_address(
     member: &Member<'_>,
     host_settings: &[&HostSetting],
-    of_eth0: &str,
+    eth0_template: &str,
 ) -> Option<Step> {
-    let spec = member
-        .spec
-        .filter(|spec| spec.networks.len() == 1 && spec.ports.iter().all(|port| !port.ingress))?;
-    let host_setting = host_settings.first().filter(|host_setting| {
-        host_settings
-            .iter()
-            .all(|other| other.setting == host_setting.setting)
-    })?;
+    let spec = member.spec?;
+    let is_eth0_overlay = spec.networks.len() == 1 && spec.ports.iter().all(|port| !port.ingress);
+    let host_setting = host_settings.first()?;
+    let is_single_setting = host_settings
+        .iter()
+        .all(|other| other.setting == host_setting.setting);
+    if !is_eth0_overlay || !is_single_setting {
+        return None;
+    }
 
     // In a script the value would need quotes.
     let mut words = spec.command.iter().chain(&spec.args);
     let is_in_script =
         words.any(|word| word.contains(' ') && word.contains(&host_setting.setting.value));
     if host_setting.setting.origin != Origin::Argument || is_in_script {
-        return write_name_into_config(member, host_setting, of_eth0);
+        return write_name_into_config(member, host_setting, eth0_template);
     }
 
     let option = rewrite_arguments(
         member,
-        &[(&host_setting.setting, with_host(host_setting, of_eth0))],
+        &[(
+            &host_setting.setting,
+            with_host(host_setting, eth0_template),
+        )],
     )?;
     let text = format!(
         "set {} to the address of its overlay, and update the stack file too",
@@ -505,14 +516,16 @@ pub fn replace_host(text: &str, host: &str, name: &str) -> String {
     let mut rest = text;
     while let Some((before, after)) = rest.split_once(host) {
         replaced.push_str(before);
-        let is_name_char =
-            |char: char| char.is_ascii_alphanumeric() || matches!(char, '-' | '_' | '.');
-        let whole = !replaced.ends_with(is_name_char) && !after.starts_with(is_name_char);
-        replaced.push_str(if whole { name } else { host });
+        let is_whole_name = !replaced.ends_with(is_name_char) && !after.starts_with(is_name_char);
+        replaced.push_str(if is_whole_name { name } else { host });
         rest = after;
     }
     replaced.push_str(rest);
     replaced
+}
+
+fn is_name_char(char: char) -> bool {
+    char.is_ascii_alphanumeric() || matches!(char, '-' | '_' | '.')
 }
 
 #[cfg(test)]

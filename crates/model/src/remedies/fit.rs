@@ -41,14 +41,15 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
             fit_service_manager(step, ctx);
             fit_packages_and_log(step, ctx);
         }
-        state_impact(remedy, ctx);
+        add_impact_warnings(remedy, ctx);
         remedy.risk = remedy.risk();
     }
 }
 
 /// Adds warnings about what the steps break or expose.
-fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
+fn add_impact_warnings(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     let effect = remedy.effect();
+    // Granted access gets its warning below, which names the networks if it can.
     if remedy.impact.is_empty() && effect != Effect::GrantsAccess {
         remedy.warn(match effect {
             Effect::Reads => "These commands change nothing.",
@@ -85,22 +86,20 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
         warnings.extend(super::trade_offs::trade_offs(step, ctx));
     }
 
-    let alternative = remedy
-        .steps
-        .iter()
-        .filter(|step| step.is_alternative())
-        .map(Step::effect)
-        .max();
-    if let Some(risk) = alternative
-        .map(Effect::risk)
-        .filter(|risk| *risk > effect.risk().max(Risk::Manual))
-    {
+    if let Some(risk) = higher_risk_of_alternative(remedy, effect.risk()) {
         warnings.push(format!("The alternative is {}.", risk.as_str()));
     }
 
     for warning in &warnings {
         remedy.warn(warning);
     }
+}
+
+/// The risk of the most serious alternative, if it exceeds both `main_risk` and that of a mere manual step.
+fn higher_risk_of_alternative(remedy: &Remedy, main_risk: Risk) -> Option<Risk> {
+    let alternatives = remedy.steps.iter().filter(|step| step.is_alternative());
+    let risk = alternatives.map(Step::effect).max()?.risk();
+    (risk > main_risk.max(Risk::Manual)).then_some(risk)
 }
 
 /// Returns a warning for each network that the step attaches a service to. Makes the step manual if one of them is internal.
@@ -146,6 +145,7 @@ fn is_internal(name: &str, ctx: &CheckContext<'_>) -> bool {
         .any(|network| network.name == name && network.internal)
 }
 
+/// Makes the commands that start or reload dockerd use the node's own init system and service name.
 fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
     let Some(host) = ctx
         .snapshot

@@ -1,4 +1,6 @@
 //! How a node comes back into the swarm under a new address or with a new identity.
+//!
+//! The node leaves and joins again, and its old entry is removed from the node list. A manager is demoted first.
 
 use super::with_retries;
 use crate::data_root::data_root_of;
@@ -35,7 +37,7 @@ pub fn promote_again(name: &NodeName, id: &str) -> Step {
 }
 
 /// The remedy for a node of either role that needs another address.
-pub fn rejoin(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
+pub fn rejoin(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Remedy {
     let mut listed = ctx.snapshot.nodes.peek().into_iter().flatten();
     let is_manager = listed.any(|other| other.name == *node && other.wants_manager)
         || ctx
@@ -44,21 +46,27 @@ pub fn rejoin(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
             .iter()
             .any(|host| host.name == *node && was_manager(host));
     if is_manager {
-        rejoin_manager(node, new, ctx)
+        rejoin_manager(node, new_addr, ctx)
     } else {
-        rejoin_worker(node, new, ctx)
+        rejoin_worker(node, new_addr, ctx)
     }
 }
 
 /// The remedy for a worker whose address changed.
-pub fn rejoin_worker(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
-    remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, Role::Worker, ctx))
+pub fn rejoin_worker(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Remedy {
+    remedy!("shared/rejoin-worker", node, new = new_addr).then(leave_and_join(
+        node,
+        new_addr,
+        Role::Worker,
+        ctx,
+    ))
 }
 
 /// The remedy for a manager whose address changed.
-pub fn rejoin_manager(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
-    let count =
-        quorum_without(node, ctx).unwrap_or_else(|| "the swarm has one manager less".to_owned());
+pub fn rejoin_manager(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Remedy {
+    let remaining_quorum = describe_quorum_without(node, ctx)
+        .unwrap_or_else(|| "the swarm has one manager less".to_owned());
+
     // A promoted node that never got a raft log is no member of raft, and the managers refuse to demote it.
     let mut hosts = ctx.snapshot.hosts.iter().filter(|host| host.name == *node);
     let lacks_raft_log = hosts.any(|host| host.raft_log.get().is_ok_and(|log| log.value.is_none()));
@@ -68,9 +76,14 @@ pub fn rejoin_manager(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Rem
         Some(demote(node, ctx))
     };
 
-    remedy!("shared/rejoin-manager", node, new, count)
-        .then(demotion)
-        .then(leave_and_join(node, new, Role::Manager, ctx))
+    remedy!(
+        "shared/rejoin-manager",
+        node,
+        new = new_addr,
+        count = remaining_quorum
+    )
+    .then(demotion)
+    .then(leave_and_join(node, new_addr, Role::Manager, ctx))
 }
 
 fn examined_host<'a>(node: &NodeName, ctx: &CheckContext<'a>) -> Option<&'a Host> {
@@ -85,8 +98,13 @@ fn is_engine_stopped(host: &Host) -> bool {
             .is_ok_and(|engine| engine.running().is_none())
 }
 
-fn leave_and_join(node: &NodeName, new: &str, role: Role, ctx: &CheckContext<'_>) -> Vec<Step> {
-    let manager = role == Role::Manager;
+fn leave_and_join(
+    node: &NodeName,
+    new_addr: &str,
+    role: Role,
+    ctx: &CheckContext<'_>,
+) -> Vec<Step> {
+    let is_manager = role == Role::Manager;
     let leave = match examined_host(node, ctx).filter(|host| is_engine_stopped(host)) {
         // `docker swarm leave` needs an engine, and with the old state it may not start.
         Some(host) => step!(
@@ -96,15 +114,15 @@ fn leave_and_join(node: &NodeName, new: &str, role: Role, ctx: &CheckContext<'_>
         ),
         None => Step::Leave {
             node: node.clone().into(),
-            force: manager,
+            force: is_manager,
         },
     };
 
     let through = join_target(node, ctx);
     let join = Step::Join {
         node: node.clone().into(),
-        advertise: Some(new.to_owned()),
-        manager,
+        advertise: Some(new_addr.to_owned()),
+        manager: is_manager,
         through,
     };
     vec![leave, join, remove_old_entry(node, ctx)]
@@ -172,7 +190,7 @@ pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
 }
 
 /// The quorum of the managers without `node`, as a clause.
-fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
+fn describe_quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
     let nodes = ctx.snapshot.nodes.get().ok()?;
     let others: Vec<_> = nodes
         .iter()

@@ -102,6 +102,7 @@ impl<'a> Reattachment<'a> {
             detach.push("--replicas 0".to_owned());
             attach.push(format!("--replicas {replicas}"));
         } else {
+            // A global service cannot be scaled, so give it a constraint that no node satisfies.
             detach.push("--constraint-add node.id==none".to_owned());
             attach.push("--constraint-rm node.id==none".to_owned());
         }

@@ -139,6 +139,8 @@ pub fn move_address_back(
 
 /// The prefix length of the network of `addr`, preferably from an interface in that network on any examined host.
 fn prefix_length(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> Option<u8> {
+    const ASSUMED_PREFIX: u8 = 24;
+
     let other_hosts = ctx
         .snapshot
         .hosts
@@ -154,7 +156,10 @@ fn prefix_length(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> Option<u8
     }
 
     // Otherwise assume a /24, if all other managers are in it.
-    let network = Address { addr, prefix: 24 };
+    let network = Address {
+        addr,
+        prefix: ASSUMED_PREFIX,
+    };
     let info = host.info.get().ok()?;
     let mut others = info
         .swarm
@@ -164,5 +169,5 @@ fn prefix_length(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> Option<u8
         .peekable();
     let has_all_managers =
         others.peek().is_some() && others.all(|manager| network.covers(manager.addr.ip()));
-    (addr.is_ipv4() && has_all_managers).then_some(24)
+    (addr.is_ipv4() && has_all_managers).then_some(ASSUMED_PREFIX)
 }

@@ -118,6 +118,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
 /// Puts the rollback first if tasks have failed since an update, because any other update would overwrite the way back.
 /// An exact repair that `--fix` can apply and undo keeps its place.
 pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) {
+    // `needs` names another service that may be the real cause, in which case a rollback would not help.
     let fails_itself = finding.needs.is_none()
         && finding.broken().any(|broken| {
             matches!(
@@ -177,7 +178,9 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
     for step in &other.steps {
         match step.by_hand() {
             // The rollback is already the first step.
-            Step::Manual(same) | Step::Alternative(same) if same.commands.contains(&rollback) => {}
+            Step::Manual(instruction) | Step::Alternative(instruction)
+                if instruction.commands.contains(&rollback) => {}
+            // An earlier step has already opened the alternative, so this one continues it.
             Step::Manual(next) if remedy.steps.len() > 1 => {
                 remedy.steps.push(Step::Alternative(Instruction {
                     text: format!("in that case, also {}", next.text),
@@ -189,6 +192,7 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
         }
     }
 
+    // The rollback restarts tasks anyway, so only a more serious effect needs its own warning.
     if other.effect() > Effect::RestartsTasks {
         remedy.warn(&other.impact);
     }

@@ -32,14 +32,14 @@ pub(crate) fn known_name(member: &Member<'_>) -> Option<String> {
         return None;
     }
 
-    let earlier = member
+    let previous_hostname = member
         .spec
         .and_then(|spec| spec.previous_hostname.as_deref());
     let mut known = member
         .hostname()
         .into_iter()
         .chain(certified_name(member))
-        .chain(earlier);
+        .chain(previous_hostname);
     known
         .find(|name| !name.contains("{{") && is_distinct_hostname(name, member))
         .map(str::to_owned)
@@ -57,11 +57,11 @@ pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Op
 
     let services = ctx.snapshot.services.peek()?;
     let mut names = services.iter().filter_map(|sibling| {
-        let its_number = sibling.name.strip_prefix(stem)?;
+        let sibling_number = sibling.name.strip_prefix(stem)?;
         let hostname = sibling.hostname.as_ref()?;
         let is_numbered =
-            its_number.parse::<u32>().is_ok() && hostname.matches(its_number).count() == 1;
-        is_numbered.then(|| hostname.replace(its_number, number))
+            sibling_number.parse::<u32>().is_ok() && hostname.matches(sibling_number).count() == 1;
+        is_numbered.then(|| hostname.replace(sibling_number, number))
     });
     names.find(|name| {
         !service.is_called(name) && !services.iter().any(|other| other.has_hostname(name))
@@ -72,7 +72,7 @@ pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Op
 /// Prefers the task's previous hostname, and then a name like that of its service.
 pub fn certified_name<'a>(member: &Member<'a>) -> Option<&'a str> {
     let spec = member.spec.filter(|spec| spec.replicas == Some(1))?;
-    let short = member.service.rsplit('_').next()?.replace('-', "");
+    let short_name = member.service.rsplit('_').next()?.replace('-', "");
     let listed = member
         .app?
         .http_probes
@@ -82,10 +82,10 @@ pub fn certified_name<'a>(member: &Member<'a>) -> Option<&'a str> {
         .map(String::as_str)
         .filter(|name| is_distinct_hostname(name, member));
 
-    let earlier = usable
+    let previous_hostname = usable
         .clone()
         .find(|name| spec.previous_hostname.as_deref() == Some(name));
-    earlier.or_else(|| usable.find(|name| name.replace('-', "") == short))
+    previous_hostname.or_else(|| usable.find(|name| name.replace('-', "") == short_name))
 }
 
 /// A hostname for each task of a service with this short name.
@@ -101,7 +101,7 @@ pub fn unique_name(base: &str, several: bool, global: bool) -> String {
 
 /// Whether a hostname was set, and is none of the names of the service.
 fn is_distinct_hostname(hostname: &str, member: &Member<'_>) -> bool {
-    let is_id = member
+    let is_container_id = member
         .app
         .is_some_and(|app| app.container.as_str().starts_with(hostname));
     let names = member
@@ -109,9 +109,9 @@ fn is_distinct_hostname(hostname: &str, member: &Member<'_>) -> bool {
         .iter()
         .flat_map(|spec| spec.aliases())
         .chain([member.service]);
-    let short = member.service.rsplit('_').next();
+    let short_name = member.service.rsplit('_').next();
     !hostname.is_empty()
-        && !is_id
-        && short != Some(hostname)
+        && !is_container_id
+        && short_name != Some(hostname)
         && names.into_iter().all(|name| name != hostname)
 }

@@ -105,7 +105,7 @@ pub fn set_server_number(member: &Member<'_>, number: &str) -> Remedy {
 pub fn own_server_number<'m>(member: &'m Member<'_>) -> Option<&'m str> {
     let hostname = member.hostname()?;
     let host_settings = member.bound().chain(member.advertised());
-    let mut host_setting =
-        host_settings.filter(|(_, host_setting)| host_setting.host.eq_ignore_ascii_case(hostname));
-    host_setting.find_map(|(endpoint, _)| endpoint.what.strip_prefix("server."))
+    host_settings
+        .filter(|(_, setting)| setting.host.eq_ignore_ascii_case(hostname))
+        .find_map(|(endpoint, _)| endpoint.what.strip_prefix("server."))
 }

@@ -1,4 +1,7 @@
-//! Works out the hostname, the hosts and the interfaces with which a NiFi node works.
+//! Chooses a working hostname for a NiFi node, which is called a [`Member`] here.
+//!
+//! [`Identity::plan`] picks the name, lists the settings that have to change to it, and adds the interfaces that the web server then
+//! needs to stay reachable.
 
 use crate::CheckContext;
 use crate::apps::app_member::Member;
@@ -54,6 +57,7 @@ impl<'m> Identity<'m> {
         let needs_certificate = known.is_none() && member.config.tls && has_own_keystore(member);
         let hostname = known.unwrap_or_else(|| choose_hostname(member));
 
+        // The service's hostname takes precedence over the container's.
         let specified = member.spec.and_then(|spec| spec.hostname.as_deref());
         let is_new_hostname = specified.or(member.hostname()) != Some(&hostname);
 
@@ -176,6 +180,7 @@ fn has_to_change(
     }
 }
 
+/// A service without a VIP that does not use DNS round robin either is taken to be on the host network.
 fn uses_host_network(member: &Member<'_>) -> bool {
     member
         .spec

@@ -1,4 +1,7 @@
 //! Turns a NiFi node's new identity into steps, depending on where the node gets its settings from.
+//!
+//! The [`Identity`] is the hostname and the interfaces that the node should use. Each part of it becomes a change of the service, an
+//! edit of nifi.properties, or an instruction for the user. If there is any such instruction, the whole change is manual.
 
 use super::identity::Identity;
 use crate::apps::app_member::Member;
@@ -12,7 +15,7 @@ use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
 use swarm_facts::service::{ConfigFile, Service};
 
 /// Where nifi.properties comes from, and so where a lasting change has to be made.
-enum Source<'a> {
+enum PropertiesSource<'a> {
     /// A file of this node. The start script of the official image cannot replace a file that is mounted by itself.
     File {
         node: NodeName,
@@ -28,8 +31,8 @@ enum Source<'a> {
 /// An identity, sorted by the way in which each part is changed.
 #[derive(Default)]
 struct Changes {
-    of_service: Vec<ServiceChange>,
-    of_file: Properties,
+    service_changes: Vec<ServiceChange>,
+    file_changes: Properties,
     /// What only a person can do, as imperatives.
     by_hand: Vec<String>,
 }
@@ -46,7 +49,7 @@ pub(super) fn apply_identity(
     let mut changes = Changes::default();
     if identity.is_new_hostname {
         changes
-            .of_service
+            .service_changes
             .push(ServiceChange::Hostname(identity.hostname.clone()));
     }
     for host in &identity.hosts {
@@ -72,15 +75,17 @@ impl Changes {
         &mut self,
         host: &HostSetting,
         hostname: &str,
-        source: &Source<'_>,
+        source: &PropertiesSource<'_>,
         member: &Member<'_>,
     ) {
         let setting = &host.setting;
         let name = &setting.name;
         // Swarm expands a template only in the specification of a service.
         let is_template = hostname.contains("{{");
-        let can_edit_file =
-            matches!(source, Source::File { .. } | Source::Config(_)) && !is_template;
+        let can_edit_file = matches!(
+            source,
+            PropertiesSource::File { .. } | PropertiesSource::Config(_)
+        ) && !is_template;
 
         if setting.origin == Origin::Environment {
             self.set_variable(name, hostname);
@@ -88,7 +93,7 @@ impl Changes {
             if can_edit_file && let Some(property) = nifi_property(name) {
                 self.set_property(property, hostname);
             }
-        } else if let Source::Variables = source
+        } else if let PropertiesSource::Variables = source
             && let Some(variable) = nifi_variable(name)
         {
             // Without the variable, the start script fills in the container's hostname.
@@ -111,14 +116,14 @@ impl Changes {
     }
 
     fn set_variable(&mut self, name: &str, value: &str) {
-        self.of_service.push(ServiceChange::Environment {
+        self.service_changes.push(ServiceChange::Environment {
             name: name.to_owned(),
             value: value.to_owned(),
         });
     }
 
     fn set_property(&mut self, name: &str, value: &str) {
-        self.of_file
+        self.file_changes
             .changed
             .push((name.to_owned(), value.to_owned()));
     }
@@ -127,7 +132,7 @@ impl Changes {
         &mut self,
         interfaces: &[String],
         path: &str,
-        source: &Source<'_>,
+        source: &PropertiesSource<'_>,
         member: &Member<'_>,
     ) {
         if interfaces.is_empty() {
@@ -143,66 +148,72 @@ impl Changes {
         };
 
         match source {
-            Source::File { .. } | Source::Config(_) => self.of_file.added = lines.added,
+            PropertiesSource::File { .. } | PropertiesSource::Config(_) => {
+                self.file_changes.added = lines.added
+            }
             // The official image has no variable for these lines.
-            Source::Variables => {
+            PropertiesSource::Variables => {
                 let names = interfaces.join(" ");
                 let append = format!("for i in {names}; do echo {prefix}.$i=$i; done >> {path}");
                 let script = format!("{append} && exec ../scripts/start.sh");
-                self.of_service.push(ServiceChange::Entrypoint(format!(
+                self.service_changes.push(ServiceChange::Entrypoint(format!(
                     "sh -c {}",
                     shell_quote(&script)
                 )));
             }
-            Source::Unknown => self.by_hand.push(format!(
+            PropertiesSource::Unknown => self.by_hand.push(format!(
                 "in nifi.properties, {lines} for the interfaces {}",
                 interfaces.join(", ")
             )),
         }
     }
 
-    fn into_steps(self, source: &Source<'_>, member: &Member<'_>) -> Vec<Step> {
+    fn into_steps(self, source: &PropertiesSource<'_>, member: &Member<'_>) -> Vec<Step> {
         // Applying only the automatic part would leave NiFi between two names, so then everything is manual.
         if !self.by_hand.is_empty() {
             return vec![self.into_manual_step(member)];
         }
 
         let service = member.service;
-        let update = if self.of_service.is_empty() {
+        let update = if self.service_changes.is_empty() {
             crate::remedies::app_address::restart_tasks_step(service)
         } else {
-            let imperatives = Vec::from_iter(self.of_service.iter().map(describe_change));
-            Step::update(service, imperatives.join("; "), self.of_service.clone())
+            let imperatives = Vec::from_iter(self.service_changes.iter().map(describe_change));
+            Step::update(
+                service,
+                imperatives.join("; "),
+                self.service_changes.clone(),
+            )
         };
         match source {
-            _ if self.of_file.is_empty() => vec![update],
-            Source::File { node, path } => {
-                let text = format!("in {path}, {}", self.of_file);
+            _ if self.file_changes.is_empty() => vec![update],
+            PropertiesSource::File { node, path } => {
+                let text = format!("in {path}, {}", self.file_changes);
                 let edit = Step::manual(
                     node.clone(),
                     Effect::Configures,
                     text,
-                    [self.of_file.command(path)],
+                    [self.file_changes.command(path)],
                 );
                 let repair = Repair::SetProperties {
                     path: path.clone(),
-                    properties: self.of_file,
+                    properties: self.file_changes,
                 };
                 vec![edit.offering([repair]), update]
             }
-            Source::Config(config) => vec![self.into_new_config(config, member)],
-            Source::Variables | Source::Unknown => vec![update],
+            PropertiesSource::Config(config) => vec![self.into_new_config(config, member)],
+            PropertiesSource::Variables | PropertiesSource::Unknown => vec![update],
         }
     }
 
     fn into_manual_step(self, member: &Member<'_>) -> Step {
         let mut instructions = self.by_hand;
-        instructions.extend(self.of_service.iter().map(describe_change));
-        if !self.of_file.is_empty() {
-            instructions.push(format!("in nifi.properties, {}", self.of_file));
+        instructions.extend(self.service_changes.iter().map(describe_change));
+        if !self.file_changes.is_empty() {
+            instructions.push(format!("in nifi.properties, {}", self.file_changes));
         }
 
-        let flags = Vec::from_iter(self.of_service.iter().map(ServiceChange::flag));
+        let flags = Vec::from_iter(self.service_changes.iter().map(ServiceChange::flag));
         let has_command = !flags.is_empty() && member.spec.is_some();
         let command = has_command.then(|| update_command(flags.join(" "), member.service));
         Step::manual(
@@ -215,24 +226,34 @@ impl Changes {
 
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
     fn into_new_config(self, config: &ConfigFile, member: &Member<'_>) -> Step {
-        let flags: Vec<String> = self.of_service.iter().map(ServiceChange::flag).collect();
+        let flags: Vec<String> = self
+            .service_changes
+            .iter()
+            .map(ServiceChange::flag)
+            .collect();
         // Other nodes may share the config, and a deploy leaves an earlier copy behind. So the name is new with each update.
         let service = member.service;
         let updated = member.spec.and_then(|spec| spec.updated);
         let copy = format!("{service}.{}", updated.map_or(0, |at| at.as_second()));
-        let command =
-            edit_config_as(&copy, service, config, &self.of_file.sed_script(), &flags).join(" && ");
+        let command = edit_config_as(
+            &copy,
+            service,
+            config,
+            &self.file_changes.sed_script(),
+            &flags,
+        )
+        .join(" && ");
         let text = format!(
             "in a copy of the config {} and in its source, {}",
-            config.name, self.of_file
+            config.name, self.file_changes
         );
 
         let repair = Repair::SetConfigProperties {
             service: service.to_owned(),
             config: config.name.clone(),
             copy,
-            properties: self.of_file,
-            changes: self.of_service,
+            properties: self.file_changes,
+            changes: self.service_changes,
         };
         Step::manual(Target::AnyManager, Effect::RestartsTasks, text, [command]).offering([repair])
     }
@@ -242,6 +263,7 @@ fn describe_change(change: &ServiceChange) -> String {
     match change {
         ServiceChange::Hostname(name) => format!("set the hostname {name}"),
         ServiceChange::Environment { name, value } => format!("set {name}={value}"),
+        // The only other change is the entrypoint from `add_interfaces`.
         _ => "list its interfaces in nifi.properties at each start".to_owned(),
     }
 }
@@ -249,11 +271,11 @@ fn describe_change(change: &ServiceChange) -> String {
 /// The path of nifi.properties in the container.
 fn properties_path<'m>(member: &'m Member<'_>) -> &'m str {
     let mut settings = member.app.iter().flat_map(|app| &app.settings.entries);
-    let read = settings.find_map(|setting| match &setting.origin {
+    let path_that_was_read = settings.find_map(|setting| match &setting.origin {
         Origin::File { path, .. } => Some(path.as_str()),
         _ => None,
     });
-    if let Some(path) = read {
+    if let Some(path) = path_that_was_read {
         return path;
     }
 
@@ -269,25 +291,27 @@ fn mounts_file(spec: &Service, path: &str) -> bool {
         || spec.mounts.iter().any(|mount| mount.target == path)
 }
 
-fn source_of<'a>(path: &str, member: &Member<'a>, ctx: &CheckContext<'_>) -> Source<'a> {
+fn source_of<'a>(path: &str, member: &Member<'a>, ctx: &CheckContext<'_>) -> PropertiesSource<'a> {
     let Some(spec) = member.spec else {
-        return Source::Unknown;
+        return PropertiesSource::Unknown;
     };
     if let Some(config) = spec.configs.iter().find(|config| config.path == path) {
-        return Source::Config(config);
+        return PropertiesSource::Config(config);
     }
 
     let is_mounted_alone = spec.mounts.iter().any(|mount| mount.target == path);
     if runs_official_script(spec) && !is_mounted_alone {
-        return Source::Variables;
+        return PropertiesSource::Variables;
     }
 
     match (path_on_node(path, spec), member.host(ctx)) {
-        (Some(on_node), Some(host)) if !is_shared(&on_node, path, member, ctx) => Source::File {
-            node: host.name.clone(),
-            path: on_node,
-        },
-        _ => Source::Unknown,
+        (Some(on_node), Some(host)) if !is_shared(&on_node, path, member, ctx) => {
+            PropertiesSource::File {
+                node: host.name.clone(),
+                path: on_node,
+            }
+        }
+        _ => PropertiesSource::Unknown,
     }
 }
 
@@ -308,6 +332,7 @@ fn path_on_node(path: &str, spec: &Service) -> Option<String> {
 /// Whether another service on that node reads the same file, and would get this node's name.
 fn is_shared(on_node: &str, path: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> bool {
     let containers = member.host(ctx).and_then(|host| host.containers.peek());
+    // If the node's containers are unknown, assume that the other service runs there.
     ctx.known_services().iter().any(|other| {
         other.name != member.service
             && path_on_node(path, other).as_deref() == Some(on_node)
