@@ -33,6 +33,7 @@ impl<'a> FailedBackend<'a> {
 }
 
 impl<'a> Visit<'a> {
+    /// Finds the backend that gave the same answer as the proxy or, after a gateway error, the one that the proxy did not reach.
     pub fn failed_backend(
         &self,
         proxy: &ClientService<'a>,

@@ -1,4 +1,7 @@
-//! The requests that the doctor has sent, and what their answers show.
+//! The HTTP requests that the doctor has sent to test sites, and what their answers show.
+//!
+//! Several nodes may request the same URL, which is identified by its digest. A [`Visit`] groups those requests. The `front` of a
+//! request is its exchange with the published port.
 
 mod backend;
 mod outcome;

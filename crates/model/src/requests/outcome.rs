@@ -1,4 +1,7 @@
 //! What the answer of the published port means. A status below 400 is a success only if the right program sent it.
+//!
+//! A [`Visit`] is one HTTP request that the doctor sent. Its `front` exchange is with the published port of a node, and its `public`
+//! exchanges are with the addresses that the site's name resolves to, which may be an external load balancer.
 
 use super::{PublicOutcome, Visit};
 use crate::conditions::{Observation, State};
@@ -16,7 +19,7 @@ pub enum Outcome {
     Served,
     /// The site serves it only through the load balancer in front of the swarm, and did so.
     ServedInFront,
-    /// Other clients may fare better or worse, for this reason.
+    /// Other clients may fare better or worse. Holds the reason as a suffix for a sentence, which may be empty.
     Undecided(&'static str),
     /// It got an error, or no answer.
     Failed,
@@ -28,7 +31,10 @@ pub enum Outcome {
     OtherProgram,
 }
 
+const UNDECIDED_WITHOUT_REASON: Outcome = Outcome::Undecided("");
+
 impl Visit<'_> {
+    /// Rules out the cases in which the status would mislead, and then judges by the status.
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let request = self.sent.request;
         let front = &request.front;
@@ -41,7 +47,7 @@ impl Visit<'_> {
         if matches!(front.reply, Reply::Status(_)) && self.has_no_task(ctx) {
             return Outcome::OtherProgram;
         }
-        if is_turned_away && self.is_served_in_front() {
+        if is_turned_away && self.is_served_at_public_address() {
             return Outcome::ServedInFront;
         }
         if request.is_default_site && state_of(front) == State::Holds {
@@ -49,7 +55,7 @@ impl Visit<'_> {
             return Outcome::DefaultSite { is_placeholder };
         }
 
-        if is_turned_away && (request.expects_balancer || self.has_untried_front()) {
+        if is_turned_away && (request.expects_balancer || self.may_have_untested_balancer()) {
             return Outcome::Undecided(
                 "; the proxy may accept only what a load balancer in front of it sends",
             );
@@ -77,10 +83,10 @@ impl Visit<'_> {
             State::Broken
                 if request.is_discovered && matches!(front.reply, Reply::Status(400..500)) =>
             {
-                Outcome::Undecided("")
+                UNDECIDED_WITHOUT_REASON
             }
             State::Broken => Outcome::Failed,
-            State::Unknown => Outcome::Undecided(""),
+            State::Unknown => UNDECIDED_WITHOUT_REASON,
             State::Holds if request.skips_tls && request.public.is_empty() => Outcome::Undecided(
                 "; nothing has port 443, so it went to port 80, and TLS has to end in front of the swarm",
             ),
@@ -127,19 +133,7 @@ impl Visit<'_> {
             1 => " after 1 redirect".to_owned(),
             count => format!(" after {count} redirects"),
         };
-        let total = request.repeats.len() + 1;
-        let served = request
-            .repeats
-            .iter()
-            .filter(|repeat| repeat.succeeded())
-            .count();
-        let repeats = if request.repeats.is_empty() {
-            String::new()
-        } else if state == State::Broken {
-            format!("; only {served} of {total} requests succeed")
-        } else {
-            format!("; {} of {total} requests succeed", served + 1)
-        };
+        let repeats = self.describe_repeats(state);
 
         self.observation(
             Condition::Request,
@@ -149,6 +143,23 @@ impl Visit<'_> {
                 describe_exchange(&request.front)
             ),
         )
+    }
+
+    /// Says how many requests succeeded if there were several, as a suffix for a sentence.
+    fn describe_repeats(&self, first_request: State) -> String {
+        let repeats = &self.sent.request.repeats;
+        if repeats.is_empty() {
+            return String::new();
+        }
+
+        // The first request is not among the repeats.
+        let total = repeats.len() + 1;
+        let served = repeats.iter().filter(|repeat| repeat.succeeded()).count();
+        if first_request == State::Broken {
+            format!("; only {served} of {total} requests succeed")
+        } else {
+            format!("; {} of {total} requests succeed", served + 1)
+        }
     }
 
     /// Judges the worst certificate that clients get. The text completes the sentence "the certificate ...".
@@ -162,7 +173,7 @@ impl Visit<'_> {
             });
 
         match judged.max_by_key(|(state, _)| *state)? {
-            (State::Broken, flaw) if self.has_untried_front() => Some((
+            (State::Broken, flaw) if self.may_have_untested_balancer() => Some((
                 State::Unknown,
                 format!("{flaw}, which a load balancer in front of the swarm may accept"),
             )),
@@ -204,7 +215,7 @@ impl Visit<'_> {
     }
 
     /// Whether the name leads to another host than the one that got the request, and nothing has shown what that host does.
-    fn has_untried_front(&self) -> bool {
+    fn may_have_untested_balancer(&self) -> bool {
         let request = self.sent.request;
         let mut resolved = request.resolved.iter().flatten().peekable();
         resolved.peek().is_some()
@@ -215,7 +226,7 @@ impl Visit<'_> {
                 .all(|public| public.exchange.reply == Reply::Unreachable)
     }
 
-    fn is_served_in_front(&self) -> bool {
+    fn is_served_at_public_address(&self) -> bool {
         self.public()
             .any(|(exchange, outcome)| exchange.addr.is_ipv4() && outcome == PublicOutcome::Serves)
     }
@@ -253,11 +264,11 @@ impl Visit<'_> {
             .items()
             .iter()
             .filter(|task| Some(task.service_name.as_str()) == self.workload);
-        let mut inside = tasks
+        let mut task_interfaces = tasks
             .filter_map(|task| task.netns.peek())
             .flat_map(|netns| &netns.interfaces);
         self.sent.request.front.reply == Reply::Unreachable
-            && inside.any(|inner| has_smaller_peer(inner, host.interfaces.items()))
+            && task_interfaces.any(|inner| has_smaller_peer(inner, host.interfaces.items()))
     }
 }
 

@@ -49,7 +49,7 @@ impl<'a> Visit<'a> {
         let swarm_state = state_of(&request.front);
         let public_state = state_of(&public.exchange);
         let reply = public.exchange.reply;
-        let is_neighbour = self
+        let is_in_local_subnet = self
             .sent
             .from
             .interfaces
@@ -71,6 +71,7 @@ impl<'a> Visit<'a> {
         if addr.is_ipv6() && has_ipv4 && matches!(reply, Reply::Refused | Reply::Unreachable) {
             return PublicOutcome::FallsBack;
         }
+        // If the swarm itself fails the request, a failure at the public address adds nothing.
         if swarm_state == State::Broken || request.redirects.is_loop {
             return PublicOutcome::Inconclusive;
         }
@@ -81,10 +82,11 @@ impl<'a> Visit<'a> {
             return PublicOutcome::Inconclusive;
         }
 
+        // A router may not send a request from inside back to its own public address. No router is involved within the local subnet.
         let is_behind_nat = is_private(request.front.addr.ip()) && !is_private(addr);
         let may_be_router =
             reply == Reply::Unreachable || (reply == Reply::Refused && is_behind_nat);
-        if may_be_router && !is_neighbour {
+        if may_be_router && !is_in_local_subnet {
             PublicOutcome::NotFromInside
         } else {
             PublicOutcome::Fails
