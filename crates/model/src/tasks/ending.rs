@@ -1,6 +1,6 @@
 //! Works out what ended a task. Its exit code alone does not tell, because most servers exit with 0 when their host shuts down.
 
-use super::exit_output::failed_health_check;
+use super::exit_output::{SIGKILL_EXIT_CODE, failed_health_check};
 use crate::CheckContext;
 use crate::engine_history::{Restarts, engine_starts};
 use std::collections::HashMap;
@@ -35,7 +35,7 @@ pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> Ended
         EndedBy::Shutdown
     } else if task.state == TaskState::Shutdown {
         EndedBy::Swarm
-    } else if task.exit_code == Some(137) && service.limits.memory_bytes > 0 {
+    } else if task.exit_code == Some(SIGKILL_EXIT_CODE) && service.limits.memory_bytes > 0 {
         EndedBy::MemoryLimit
     } else {
         EndedBy::Program

@@ -1,4 +1,7 @@
 //! Explains a program's exit from the last lines that it wrote.
+//!
+//! The lines are looked up in the catalogue of known errors, whose entries are called rows. [`explain_last_lines`] tries the last few
+//! lines, then earlier lines with fatal errors, and finally the general rows that `swarm-doctor explain` uses for pasted text.
 
 mod command;
 
@@ -10,6 +13,8 @@ use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::{Line, continuation_lines};
 use swarm_facts::service::{Service, Task};
+
+pub(super) const SIGKILL_EXIT_CODE: i64 = 137;
 
 /// Finds an exited container on the examined nodes.
 pub fn find_exited_container<'a>(
@@ -30,7 +35,7 @@ pub fn failed_health_check(task: &Task) -> bool {
 
 /// Whether something else ended the program, so that its last lines do not tell why.
 pub fn is_killed(task: &Task) -> bool {
-    failed_health_check(task) || task.exit_code == Some(137)
+    failed_health_check(task) || task.exit_code == Some(SIGKILL_EXIT_CODE)
 }
 
 /// The evidence for an exit: an OOM kill, the line that names the cause, and the other last lines.
@@ -118,7 +123,7 @@ pub fn explain_last_lines(
     let in_earlier = earlier
         .iter()
         .rev()
-        .filter(|line| !is_mild(line))
+        .filter(|line| !is_below_error_level(line))
         .map(|line| (ErrorSource::ProgramExit, *line));
     let found = in_last
         .chain(in_earlier)
@@ -163,7 +168,7 @@ fn find_failed_write<'a>(
 
     lines
         .iter()
-        .filter(|line| !is_mild(line))
+        .filter(|line| !is_below_error_level(line))
         .filter_map(|line| explain_line(line, ErrorSource::Program, writer, errors))
         .find(|cause| WRITE_ERRORS.iter().any(|kind| cause.error.is(*kind)))
 }
@@ -174,7 +179,10 @@ fn explain_as_pasted_text<'a>(
     errors: KnownErrors,
 ) -> Option<Explained<'a>> {
     let candidates: Vec<&&str> = match writer {
-        Writer::Running => lines.iter().filter(|line| !is_mild(line)).collect(),
+        Writer::Running => lines
+            .iter()
+            .filter(|line| !is_below_error_level(line))
+            .collect(),
         // The program survived all errors but the last, so only that one counts.
         Writer::Exited => vec![lines.iter().rfind(|line| is_error(line)).or(lines.last())?],
     };
@@ -212,7 +220,8 @@ pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorM
         || row
             .severity
             .is_some_and(|severity| severity < Severity::Error);
-    (!is_vague && !matches!(category, Some("swarm" | "network" | "join"))).then_some(error)
+    let is_about_swarm = matches!(category, Some("swarm" | "network" | "join"));
+    (!is_vague && !is_about_swarm).then_some(error)
 }
 
 /// Whether a line of a program reports that this host does not resolve.
@@ -253,7 +262,7 @@ pub fn exit_output(exited: &Exited) -> String {
         .find(|line| !line.is_empty());
     match (last_error(&exited.lines), last) {
         (Some(error), _) => format!("; its last error: {error}"),
-        (None, Some(line)) if exited.exit_code != 0 && !is_mild(line) => {
+        (None, Some(line)) if exited.exit_code != 0 && !is_below_error_level(line) => {
             format!("; its last line: {line}")
         }
         _ => String::new(),
@@ -262,14 +271,11 @@ pub fn exit_output(exited: &Exited) -> String {
 
 /// Whether a line of any program reports an error.
 pub fn is_error(line: &str) -> bool {
-    !is_mild(line)
-        && !line.starts_with("at ")
-        && !line.starts_with("raise ")
-        && shows(Kind::AnyError, line)
+    let is_stack_frame = line.starts_with("at ") || line.starts_with("raise ");
+    !is_below_error_level(line) && !is_stack_frame && shows(Kind::AnyError, line)
 }
 
-/// Whether the line has a log level below error.
-fn is_mild(line: &str) -> bool {
+fn is_below_error_level(line: &str) -> bool {
     shows(Kind::Mild, line)
 }
 
@@ -311,10 +317,10 @@ mod tests {
             "kafka.common.InconsistentClusterIdException: The Cluster ID gKMTPCdQ doesn't match stored clusterId Some(K6-IRRUx) in \
              meta.properties.",
         );
-        assert!(explained(&lines).is_some_and(|it| it.error.row.id
+        assert!(explained(&lines).is_some_and(|cause| cause.error.row.id
             == "program-exit/kafka-other-cluster"
-            && it.line == lines[0]));
-        // It went on after these.
+            && cause.line == lines[0]));
+        // The program kept running after these errors, so they are not the cause.
         assert!(
             explained(&log(
                 "dial tcp: lookup redis on 127.0.0.11:53: no such host"
@@ -335,10 +341,8 @@ mod tests {
                    type: 'Unknown',\nservers: Map(1) {\n'mongo:27017' => [ServerDescription]\n},\nstale: false,\n\
                    compatible: true,\n},\ncode: undefined\n}\nNode.js v18.19.0";
         let lines: Vec<String> = log.lines().map(str::to_owned).collect();
-        assert!(
-            explained(&lines).is_some_and(
-                |it| it.error.claim("name").map(Claim::unconfirmed) == Some("10.0.1.2")
-            )
-        );
+        assert!(explained(&lines).is_some_and(|cause| {
+            cause.error.claim("name").map(Claim::unconfirmed) == Some("10.0.1.2")
+        }));
     }
 }

@@ -10,6 +10,8 @@ use swarm_facts::connection::host_and_port;
 use swarm_facts::log::Line;
 use swarm_facts::service::Task;
 
+const SUGGESTED_START_PERIOD_MINUTES: u32 = 5;
+
 /// The output of a health check that failed.
 pub struct HealthOutput {
     pub text: String,
@@ -92,7 +94,7 @@ impl Cause {
     pub fn remedy(&self, service: &str, test: &[String]) -> Remedy {
         let error = self.error().clone().with("service", service);
         let missing_program = error.claim("program").map(Claim::unconfirmed);
-        let correct = if let Some(program) = missing_program
+        let correction = if let Some(program) = missing_program
             && let Some(command) = replace_http_client(program, &health_command_line(test))
         {
             Step::update(
@@ -107,10 +109,16 @@ impl Cause {
         // A program that is seen to listen elsewhere has a separate finding, so a refusal here suggests a slow start first.
         let steps = if let Self::Refused(_) = self {
             let text = "the program may need longer to start than the check allows: give it time, and update the stack file too";
-            let wait = Step::update(service, text, [ServiceChange::HealthStartPeriod(5)]);
-            vec![wait.by_hand(), correct.instead()]
+            let wait = Step::update(
+                service,
+                text,
+                [ServiceChange::HealthStartPeriod(
+                    SUGGESTED_START_PERIOD_MINUTES,
+                )],
+            );
+            vec![wait.by_hand(), correction.instead()]
         } else {
-            vec![correct]
+            vec![correction]
         };
         remedy!("service/correct-health-check", Target::AnyManager, service).then(steps)
     }

@@ -12,6 +12,7 @@ use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// The longest part of a command that is quoted, in bytes.
 const MAX_QUOTED: usize = 60;
+const MAX_QUOTED_LINES: usize = 2;
 /// How soon after an update a failure belongs to it.
 pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(10);
 /// How long an update stays a suspect if nothing is known about the time before it.
@@ -25,7 +26,7 @@ pub struct SuspectUpdate {
 }
 
 impl SuspectUpdate {
-    /// For a service whose tasks fail now.
+    /// Returns the last update of a service whose tasks fail now, if that update may be to blame.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
         let changes_limits = service
             .edits
@@ -47,6 +48,7 @@ impl SuspectUpdate {
         let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
         let is_cause = match began_with_update {
             Some(true) => true,
+            // Nothing shows when the failures began, so a recent update is only a suspect.
             None if is_recent => false,
             Some(false) | None => return None,
         };
@@ -102,7 +104,7 @@ pub fn describe_edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> 
             Changed::Variable(name) if has_values(name) => {}
             Changed::Setting(key) if stack_key(key).is_some_and(has_values) => {}
             Changed::File(path) if changed_files(service, ctx).any(|file| file.path == *path) => {}
-            Changed::Command => edits.push(command_edit(service)),
+            Changed::Command => edits.push(describe_command_change(service)),
             _ => edits.push(format!("changed {changed}")),
         }
     }
@@ -114,6 +116,7 @@ pub fn describe_edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> 
         });
     }
     for part in &service.changed_parts {
+        // Edits of labels and resources are listed above with their values.
         if service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources) {
             edits.push(format!("changed {part}"));
         }
@@ -135,7 +138,7 @@ fn quote_words(words: &[String]) -> Option<String> {
 }
 
 fn quote_first_lines(lines: &[String]) -> Option<String> {
-    quote_words(&lines[..lines.len().min(2)])
+    quote_words(&lines[..lines.len().min(MAX_QUOTED_LINES)])
 }
 
 fn quote_difference(words: &[String], without: &[String]) -> Option<String> {
@@ -148,7 +151,7 @@ fn quote_difference(words: &[String], without: &[String]) -> Option<String> {
 }
 
 /// Quotes the words that differ, unless they are a whole script.
-fn command_edit(service: &Service) -> String {
+fn describe_command_change(service: &Service) -> String {
     let before = harmless_command(&service.previous_command);
     let now = harmless_command(&[&service.command[..], &service.args].concat());
     let old = quote_difference(&before, &now);

@@ -147,6 +147,7 @@ fn task_creation_times(node: &Node, tasks: &[Task]) -> impl Iterator<Item = Time
         .filter_map(|task| task.created)
 }
 
+/// The nodes of these tasks. A machine that has joined again appears under its new entry.
 fn machines_of<'a>(
     tasks: impl IntoIterator<Item = &'a Task>,
     ctx: &CheckContext<'a>,
@@ -166,6 +167,9 @@ fn node_of<'a>(task: &Task, ctx: &CheckContext<'a>) -> Option<&'a Node> {
 }
 
 /// The tasks that last worked with the data. A task that crashes at once does not count, as it may already be on the wrong node.
+///
+/// Running tasks come first, then those that were cut off with their node, and then all that ever started. For a single replica, the
+/// last task that swarm shut down is enough.
 fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     let state = ctx.state_of(service);
     if !state.running.is_empty() && state.phase != Phase::AfterCrash {
@@ -176,8 +180,11 @@ fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&
         .tasks_of(service)
         .filter(|task| task.container.is_some() && !never_started(task))
         .collect();
-    if started.iter().any(|task| is_awaited(task, service, ctx)) {
-        started.retain(|task| is_awaited(task, service, ctx));
+    if started
+        .iter()
+        .any(|task| was_cut_off_on_eligible_node(task, service, ctx))
+    {
+        started.retain(|task| was_cut_off_on_eligible_node(task, service, ctx));
     }
 
     let stopped = started
@@ -190,7 +197,7 @@ fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&
 }
 
 /// A task that was cut off while it ran has the data, if the service is still waiting for its node.
-fn is_awaited(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
+fn was_cut_off_on_eligible_node(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
     let was_cut_off = matches!(task.state, TaskState::Running | TaskState::Orphaned)
         && task.desired != TaskState::Running;
     was_cut_off

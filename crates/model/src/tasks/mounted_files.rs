@@ -137,11 +137,11 @@ pub(super) fn chown_command(
     )
 }
 
-/// Takes a file away from all but its owner.
+/// Makes a file accessible only to its owner.
 pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
     let Mount { source, .. } = file.mount;
-    // The line names the mount itself. That may be a folder, which must keep its mode, hence `test -f`.
-    if file.below().as_os_str().is_empty() {
+    // The mount itself may be a folder, which must keep its mode, hence `test -f`.
+    if is_mount_point(file) {
         return format!("test -f {0} && chmod 600 {0}", shell_quote(source));
     }
     format!(
@@ -158,7 +158,7 @@ pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Opti
         return None;
     }
     // A container cannot replace its mount point with a link, so that path is safe to read on the node.
-    if file.below().as_os_str().is_empty() {
+    if is_mount_point(file) {
         return Some(format!("sed {options} {}", shell_quote(&file.mount.source)));
     }
 
@@ -176,7 +176,7 @@ pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Opti
 
 /// Makes the program that a specification names executable. Returns `None` if no command is safe.
 pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> {
-    let can_plant_link = !file.mount.read_only && !file.below().as_os_str().is_empty();
+    let can_plant_link = !file.mount.read_only && !is_mount_point(file);
     if !can_plant_link {
         return Some(format!(
             "chmod +x {}",
@@ -187,6 +187,10 @@ pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> 
     let path = shell_quote(&file.under(MOUNT_POINT));
     is_own_data(file.mount, &[])
         .then(|| format!("{} +x {path}", in_container("chmod", file.mount, service)))
+}
+
+fn is_mount_point(file: &Mounted<'_>) -> bool {
+    file.below().as_os_str().is_empty()
 }
 
 fn in_container(program: &str, mount: &Mount, service: &Service) -> String {

@@ -119,7 +119,13 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
     };
 
     // A server that the engine stops for its health check also exits with 0 at regular intervals, and that is no schedule.
-    has_schedule && service.restart_attempts == 0 && !has_health_check(service, ctx)
+    let has_unlimited_restarts = service.restart_attempts == 0;
+    has_schedule && has_unlimited_restarts && !has_health_check(service, ctx)
+}
+
+/// The first word of the test is only its kind, such as `CMD` or `NONE`, so a real check has more.
+fn specifies_health_check(service: &Service) -> bool {
+    service.health_test.len() > 1
 }
 
 /// Also detects a health check of the image, which is not in the specification.
@@ -130,7 +136,7 @@ fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .iter()
         .filter_map(|host| host.apps.peek())
         .flat_map(|apps| &apps.exited);
-    service.health_test.len() > 1
+    specifies_health_check(service)
         || exited.any(|container| container.service == service.id && !container.health.is_empty())
         || ctx.tasks_of(service).any(|task| {
             task.state == TaskState::Starting && ctx.age_of(task.since) > MAX_UNCHECKED_START
@@ -163,13 +169,12 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
 
 /// Whether a task that has ended was meant to keep running.
 pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let is_checked = service.health_test.len() > 1;
     let by_policy = match service.restart {
         RestartCondition::None => false,
         RestartCondition::OnFailure => {
             task.state != TaskState::Complete
                 || task_lifetime(task, ctx) >= MIN_SERVER_LIFETIME
-                || is_checked
+                || specifies_health_check(service)
                 || ended_by(task, service, ctx) == EndedBy::Shutdown
         }
         RestartCondition::Any => true,

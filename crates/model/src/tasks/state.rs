@@ -1,6 +1,7 @@
 //! The state of a service: how many tasks it wants, how many run, in which version, and whether that is good enough.
 //!
-//! Checks, `why`, the gates and `--fix` all read it, so they cannot disagree.
+//! Checks, `why`, the deployment gates and `--fix` all read it, so they cannot disagree. A [`Slot`] is the place of one replica,
+//! with the tasks that have filled it one after the other.
 
 use super::ending::{EndedBy, ended_by};
 use super::exit_output::is_killed;
@@ -21,6 +22,16 @@ const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
 /// A program may exit once or twice until its database is up.
 const EXITS_IN_LOOP: usize = 3;
+/// How long a slot may stay without a task before it counts as stuck.
+const MAX_EMPTY_SECS: i64 = 30;
+/// How long a task may stay in each state before `Preparing`.
+const MAX_SCHEDULING_SECS: i64 = 30;
+const MAX_PREPARING_SECS: i64 = 180;
+/// How long a task may take to start, unless its health check allows more.
+const MAX_STARTING_SECS: i64 = 300;
+/// A task that waits for a longer restart delay than this counts as stuck after [`MAX_READY_SECS`].
+const LONG_RESTART_DELAY_SECS: u64 = 60;
+const MAX_READY_SECS: i64 = 15;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceState {
@@ -201,6 +212,7 @@ impl<'a> Tasks<'a, '_> {
         }
     }
 
+    /// Looks for a definite failure first, then for a reason to run no task, and then at the age and number of the running tasks.
     fn phase(&self) -> Phase {
         if self.service.replicas == Some(0) {
             return Phase::AtRest("scaled to 0".to_owned());
@@ -238,11 +250,11 @@ impl<'a> Tasks<'a, '_> {
     /// The phase while tasks are missing, and none is stuck.
     fn phase_with_missing_tasks(&self) -> Phase {
         let Self { service, ctx, .. } = *self;
-        let may_come = self.scheduled >= self.wanted
+        let may_get_more_tasks = self.scheduled >= self.wanted
             || service.update_state().is_in_progress()
             || self.is_recent(changed_at(service))
             || ctx.tasks_of(service).any(|task| self.is_recent(task.since));
-        if may_come {
+        if may_get_more_tasks {
             return Phase::Starting;
         }
 
@@ -310,8 +322,8 @@ impl<'a> Tasks<'a, '_> {
     }
 
     fn find_crash_loop(&self) -> Option<Failure> {
-        let mut empty = self.slots.iter().filter(|slot| slot.running().is_none());
-        empty.find_map(|slot| {
+        let mut empty_slots = self.slots.iter().filter(|slot| slot.running().is_none());
+        empty_slots.find_map(|slot| {
             let exits: Vec<&Task> = slot
                 .ended()
                 .take_while(|task| self.exited_too_soon(task))
@@ -322,13 +334,16 @@ impl<'a> Tasks<'a, '_> {
     }
 
     fn find_stuck_tasks(&self) -> Option<Failure> {
-        let stuck = self.slots.iter().filter_map(|slot| self.stuck_in(slot));
+        let stuck = self
+            .slots
+            .iter()
+            .filter_map(|slot| self.find_stuck_task(slot));
         let tasks: Vec<TaskId> = stuck.map(|task| task.id.clone()).collect();
         (!tasks.is_empty()).then_some(Failure::Stuck(tasks))
     }
 
     /// The task that a slot has been waiting for longer than its state should take.
-    fn stuck_in(&self, slot: &Slot<'a>) -> Option<&'a Task> {
+    fn find_stuck_task(&self, slot: &Slot<'a>) -> Option<&'a Task> {
         use TaskState::{Accepted, Assigned, Complete, New, Pending, Preparing, Ready};
 
         if slot.running().is_some() {
@@ -342,20 +357,22 @@ impl<'a> Tasks<'a, '_> {
         let Some(task) = slot.current() else {
             let is_given_up =
                 service.restart == RestartCondition::None && !service.ports.is_empty();
-            return last_ended.filter(|task| is_given_up || seconds_in_state(task) > 30);
+            return last_ended
+                .filter(|task| is_given_up || seconds_in_state(task) > MAX_EMPTY_SECS);
         };
 
         // A ready task waits for the restart delay. That is a problem only if a long delay follows a failure.
         if task.desired == Ready || task.state == Ready {
             let has_failed = last_ended.is_some_and(|last| last.state != Complete);
-            let is_delayed = service.restart_delay > Some(60) && seconds_in_state(task) > 15;
+            let is_delayed = service.restart_delay > Some(LONG_RESTART_DELAY_SECS)
+                && seconds_in_state(task) > MAX_READY_SECS;
             return (has_failed && is_delayed).then_some(task);
         }
 
         let max_seconds = match task.state {
-            New | Pending | Assigned | Accepted => 30,
-            Preparing => 180,
-            _ => service.health_deadline.max(300),
+            New | Pending | Assigned | Accepted => MAX_SCHEDULING_SECS,
+            Preparing => MAX_PREPARING_SECS,
+            _ => service.health_deadline.max(MAX_STARTING_SECS),
         };
         (seconds_in_state(task) > max_seconds).then_some(task)
     }
@@ -370,6 +387,8 @@ fn is_up_to_date(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool
     if task.template == service.template {
         return true;
     }
+
+    // If only the placement has changed, a task stays as long as its node still satisfies the constraints.
     let node = task.node.as_ref().and_then(|id| ctx.node(id).ok()?);
     task.unplaced_template == service.unplaced_template
         && node.is_some_and(|node| satisfies_constraints(&service.placement.constraints, node))

@@ -12,6 +12,8 @@ use swarm_facts::{NodeId, NodeName, ServiceId, SignedDuration, TaskState, Timest
 
 /// How long a single rejection counts as a retry and not yet as a failure.
 const RETRY_GRACE: SignedDuration = SignedDuration::from_secs(15);
+/// Up to this many rejections are excused if a race for a network caused them all.
+const MAX_LOST_RACES: usize = 2;
 
 /// One slot of a service: a number for a replicated service, a node for a global one.
 pub struct Slot<'a> {
@@ -20,12 +22,12 @@ pub struct Slot<'a> {
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
 pub fn wanted_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
-    listed_slots(service, |slot| slot.is_wanted, ctx)
+    select_slots(service, |slot| slot.is_wanted, ctx)
 }
 
 /// The last task of each slot that wants none any more, because its task completed or was shut down.
 pub fn not_replaced<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    listed_slots(service, |slot| !slot.is_wanted, ctx)
+    select_slots(service, |slot| !slot.is_wanted, ctx)
         .into_iter()
         .filter_map(|slot| slot.tasks.first().copied())
         .filter(|task| task.desired == TaskState::Shutdown)
@@ -39,7 +41,7 @@ pub(crate) struct IndexedSlot {
     is_wanted: bool,
 }
 
-fn listed_slots<'a>(
+fn select_slots<'a>(
     service: &Service,
     select: fn(&IndexedSlot) -> bool,
     ctx: &CheckContext<'a>,
@@ -157,10 +159,10 @@ impl<'a> Slot<'a> {
         let Some(newest) = refused.first() else {
             return Vec::new();
         };
-        let in_a_row = self.ended().take_while(|task| never_started(task)).count();
+        let refusals_in_a_row = self.ended().take_while(|task| never_started(task)).count();
 
         // If the last task has run on the node that rejected the earlier ones, the problem is over.
-        if in_a_row == 0
+        if refusals_in_a_row == 0
             && let Some(last) = ran.first()
             && refused.iter().all(|task| task.node == last.node)
         {
@@ -170,18 +172,21 @@ impl<'a> Slot<'a> {
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
         let is_lasting =
             ctx.age_of(newest.since) > RETRY_GRACE && !self.current().is_some_and(makes_progress);
-        let is_pattern = in_a_row > 1 || (in_a_row > 0 && is_lasting) || refused.len() > ran.len();
-        let is_brief_race =
-            !is_lasting && refused.len() <= 2 && refused.iter().all(|task| lost_a_race(task));
+        let is_pattern = refusals_in_a_row > 1
+            || (refusals_in_a_row > 0 && is_lasting)
+            || refused.len() > ran.len();
+        let is_brief_race = !is_lasting
+            && refused.len() <= MAX_LOST_RACES
+            && refused.iter().all(|task| lost_a_race(task));
 
-        if !is_pattern || is_brief_race || self.has_got_past(newest, ctx) {
+        if !is_pattern || is_brief_race || self.is_current_task_further_than(newest, ctx) {
             return Vec::new();
         }
         refused
     }
 
     /// Whether the current task is starting, and so has got further than the one that was refused.
-    fn has_got_past(&self, refused: &Task, ctx: &CheckContext<'_>) -> bool {
+    fn is_current_task_further_than(&self, refused: &Task, ctx: &CheckContext<'_>) -> bool {
         let Some(task) = self
             .current()
             .filter(|task| task.state == TaskState::Starting)

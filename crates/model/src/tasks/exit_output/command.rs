@@ -2,6 +2,8 @@
 //!
 //! A log line is not trusted, so it only selects among the things that the specification already has. If a program exits because it
 //! cannot use one of those, a command may make it usable. Any further access is only advised, without a command.
+//!
+//! A [`Claim`] is a value taken from such a line, like a path. [`Writer`] says whether the program has exited or still runs.
 
 use super::Explained;
 use crate::KnownRemedy as _;
@@ -75,6 +77,7 @@ impl Explained<'_> {
             .harmless
             .as_ref()
             .map_or_else(|| error.remedy(), |part| error.filled(&part.remedy));
+        // Without a single remedy, list each possible meaning of the error with its own.
         if text.is_empty() {
             text += "find out which of these applies.";
             for (number, meaning) in (1..).zip(error.meanings()) {
@@ -98,7 +101,8 @@ impl Explained<'_> {
         node: &Target,
         ctx: &CheckContext<'_>,
     ) -> Option<Remedy> {
-        let restarting = remedy!("shared/with-task-restart", Target::AnyManager, title);
+        let base_remedy = remedy!("shared/with-task-restart", Target::AnyManager, title);
+        // If the catalogue knows a missing line and there is only one config, insert the line at its top.
         if let (Some(line), [config]) = (&self.error.row.config_line, &service.configs[..]) {
             let commands = edit_config(&service.name, config, &format!("1i {line}"));
             let step = Step::manual(
@@ -107,7 +111,7 @@ impl Explained<'_> {
                 self.error.remedy(),
                 commands,
             );
-            return Some(restarting.then([step]));
+            return Some(base_remedy.then([step]));
         }
 
         let data_roots: Vec<String> = ctx.snapshot.hosts.iter().map(data_root_of).collect();
@@ -128,28 +132,28 @@ impl Explained<'_> {
                         .step(Target::AnyManager),
                 ]
             }
-            Kind::SwarmProvider => vec![self.update(service, with_swarm_provider(service)?)],
-            Kind::NoSpace => vec![self.update(service, self.larger_tmpfs_option(service)?)],
+            Kind::SwarmProvider => vec![self.update_step(service, with_swarm_provider(service)?)],
+            Kind::NoSpace => vec![self.update_step(service, self.larger_tmpfs_option(service)?)],
             Kind::PrivateFile => self.make_file_private(service, services, node, &data_roots)?,
             Kind::ReadOnly => {
                 return Some(
-                    restarting
+                    base_remedy
                         .then([self.advise_writable_mount(service)?])
                         .on_claim(),
                 );
             }
             _ => return None,
         };
-        Some(restarting.then(steps))
+        Some(base_remedy.then(steps))
     }
 
-    fn update(&self, service: &Service, options: String) -> Step {
+    fn update_step(&self, service: &Service, options: String) -> Step {
         Step::update_by_hand(&service.name, self.error.remedy(), options)
     }
 
     fn return_to_earlier_image(&self, service: &Service) -> Option<Step> {
         let with_image =
-            |image: &str| self.update(service, format!("--image {}", shell_quote(image)));
+            |image: &str| self.update_step(service, format!("--image {}", shell_quote(image)));
         if let Some(previous) = service
             .previous_image
             .as_ref()
@@ -158,6 +162,7 @@ impl Explained<'_> {
             return Some(with_image(previous));
         }
 
+        // Swarm remembers no other image, so use the version that the error names.
         let version = self.claim().at_exit(self.writer)?;
         if !version
             .as_str()
@@ -177,11 +182,11 @@ impl Explained<'_> {
     }
 
     fn make_secret_readable(&self, service: &Service) -> Option<Step> {
-        let named = self.claim().unconfirmed();
+        let logged_path = self.claim().unconfirmed();
         let (secret, file) = service
             .secrets
             .iter()
-            .find(|(_, file)| file.rsplit('/').next() == Some(named))?;
+            .find(|(_, file)| file.rsplit('/').next() == Some(logged_path))?;
 
         let rights = known_uid(service).map_or_else(
             || "mode=0444".to_owned(),
@@ -193,7 +198,7 @@ impl Explained<'_> {
         ));
         let options = format!("--secret-rm {} --secret-add {added}", shell_quote(secret));
         Some(
-            self.update(service, options)
+            self.update_step(service, options)
                 .with_effect(Effect::GrantsAccess),
         )
     }
@@ -206,11 +211,11 @@ impl Explained<'_> {
         node: &Target,
         data_roots: &[String],
     ) -> Option<Vec<Step>> {
-        let named = Path::new(self.claim().unconfirmed());
+        let logged_path = Path::new(self.claim().unconfirmed());
         let secret = service
             .secrets
             .iter()
-            .find(|(_, file)| Path::new("/run/secrets").join(file) == named);
+            .find(|(_, file)| Path::new("/run/secrets").join(file) == logged_path);
         if let Some((secret, file)) = secret {
             // The secret also gets a new owner, which grants access. So a program that still runs does not get this.
             return match self.writer {
@@ -251,15 +256,18 @@ impl Explained<'_> {
             "--secret-rm {} --secret-add {added},uid={owner}",
             shell_quote(secret)
         );
-        self.update(service, options)
+        self.update_step(service, options)
     }
 
     /// Names the setting that makes the path read-only.
     fn advise_writable_mount(&self, service: &Service) -> Option<Step> {
-        let named = self.claim().unconfirmed();
+        let logged_path = self.claim().unconfirmed();
         // A config or a secret is always read-only.
-        if named.starts_with("/run/secrets")
-            || service.configs.iter().any(|config| config.path == named)
+        if logged_path.starts_with("/run/secrets")
+            || service
+                .configs
+                .iter()
+                .any(|config| config.path == logged_path)
         {
             return None;
         }
@@ -287,12 +295,16 @@ impl Explained<'_> {
     }
 
     fn larger_tmpfs_option(&self, service: &Service) -> Option<String> {
+        const GROWTH_FACTOR: u64 = 4;
+        const MIN_SIZE_MIB: u64 = 256;
+
         let limited: Vec<&Mount> = service
             .mounts
             .iter()
             .filter(|mount| mount.size_bytes > 0)
             .collect();
         let mount = match (&limited[..], self.claim().unconfirmed()) {
+            // The line names no path, but only one mount has a size limit.
             ([only], "") => *only,
             _ => self
                 .claim()
@@ -301,7 +313,9 @@ impl Explained<'_> {
                 .filter(|mount| mount.size_bytes > 0)?,
         };
 
-        let mib = (mount.size_bytes >> 20).saturating_mul(4).max(256);
+        let mib = (mount.size_bytes >> 20)
+            .saturating_mul(GROWTH_FACTOR)
+            .max(MIN_SIZE_MIB);
         let value = format!(
             "type=tmpfs,{},tmpfs-size={mib}m",
             csv_field("target", &mount.target)
