@@ -1,4 +1,7 @@
 //! Matches findings with the failing vitals that they account for.
+//!
+//! A [`Vital`] is something that users rely on and that was measured, such as a published port. A finding explains a vital if it is
+//! about the same place, and breaks a condition that the vital needs. [`Layer`] orders the conditions from the host upwards.
 
 use super::{Connection, Health, Outage, Part, Vital, Vitals};
 use crate::conditions::Layer;
@@ -142,17 +145,17 @@ impl Finding {
 }
 
 /// An index of findings, each with its position. There may be thousands of them, and as many vitals.
-struct BySubject<'f> {
-    of_workloads: BTreeMap<Subject, Vec<(usize, &'f Finding)>>,
+struct FindingIndex<'f> {
+    by_subject: BTreeMap<Subject, Vec<(usize, &'f Finding)>>,
     /// The findings that may also explain the vitals of other subjects.
-    others: Vec<(usize, &'f Finding)>,
+    wide_reaching: Vec<(usize, &'f Finding)>,
 }
 
-impl<'f> BySubject<'f> {
+impl<'f> FindingIndex<'f> {
     fn new(findings: impl Iterator<Item = (usize, &'f Finding)>) -> Self {
         let mut index = Self {
-            of_workloads: BTreeMap::new(),
-            others: Vec::new(),
+            by_subject: BTreeMap::new(),
+            wide_reaching: Vec::new(),
         };
         for (position, finding) in findings {
             let clients = finding
@@ -162,13 +165,13 @@ impl<'f> BySubject<'f> {
             let places = finding.places().chain(&finding.leads_to).cloned();
             for place in places.chain(clients) {
                 index
-                    .of_workloads
+                    .by_subject
                     .entry(place)
                     .or_default()
                     .push((position, finding));
             }
             if !matches!(finding.subject, Subject::Service(_)) || !finding.urls.is_empty() {
-                index.others.push((position, finding));
+                index.wide_reaching.push((position, finding));
             }
         }
         index
@@ -179,20 +182,23 @@ impl<'f> BySubject<'f> {
         vital: &'v Vital,
     ) -> impl Iterator<Item = (usize, &'f Finding)> + 'v {
         let server = match &vital.part {
-            Part::Route(to) | Part::Dependency(to) => Some(Subject::workload(&to.server)),
+            Part::Route(connection) | Part::Dependency(connection) => {
+                Some(Subject::workload(&connection.server))
+            }
             _ => None,
         };
         let subjects = server.into_iter().chain([vital.part.subject()]);
-        let about = subjects
-            .filter_map(|subject| self.of_workloads.get(&subject))
+        let about_subjects = subjects
+            .filter_map(|subject| self.by_subject.get(&subject))
             .flatten();
-        let others = if matches!(vital.part, Part::Service(_)) {
+        // Only a finding about the service itself can explain the vital of a service.
+        let wide_reaching = if matches!(vital.part, Part::Service(_)) {
             &[][..]
         } else {
-            &self.others
+            &self.wide_reaching
         };
-        about
-            .chain(others)
+        about_subjects
+            .chain(wide_reaching)
             .copied()
             .filter(|(_, finding)| vital.is_explained_by(finding))
     }
@@ -210,20 +216,15 @@ impl Vitals {
         }
 
         let reasons = findings.iter().copied().enumerate();
-        let reasons = BySubject::new(reasons.filter(|(_, finding)| {
+        let reasons = FindingIndex::new(reasons.filter(|(_, finding)| {
             finding.restates.is_none() && finding.severity > Severity::Info
         }));
-        broken
-            .map(|vital| {
-                (
-                    &vital.part,
-                    reasons
-                        .explaining(vital)
-                        .map(|(position, _)| position)
-                        .collect(),
-                )
-            })
-            .collect()
+        let mut explanations = BTreeMap::new();
+        for vital in broken {
+            let positions = reasons.explaining(vital).map(|(position, _)| position);
+            explanations.insert(&vital.part, positions.collect());
+        }
+        explanations
     }
 
     /// Stops waiting for the vitals that an ignored finding is about, and returns the gaps that they had.
@@ -245,9 +246,9 @@ impl Vitals {
     pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
         let mut is_confirmed = false;
         for vital in &mut self.all {
-            if let Part::Route(to) | Part::Dependency(to) = &vital.part
+            if let Part::Route(connection) | Part::Dependency(connection) = &vital.part
                 && vital.has_failed_hop()
-                && finding.names_connection(to)
+                && finding.names_connection(connection)
             {
                 vital.health = Health::Broken;
                 is_confirmed = true;
@@ -258,7 +259,7 @@ impl Vitals {
 
     /// Decides the vitals that the facts alone left open, using the findings that the user does not ignore.
     pub fn settle(&mut self, findings: &[&Finding], has_postponed: bool) {
-        let errors = BySubject::new(
+        let errors = FindingIndex::new(
             findings
                 .iter()
                 .copied()
@@ -267,10 +268,10 @@ impl Vitals {
         );
 
         for vital in &mut self.all {
-            let is_in_doubt = vital.health >= Health::Starting
+            let is_in_doubt = matches!(vital.health, Health::Starting | Health::Broken)
                 || vital.has_failed_hop()
                 || errors
-                    .others
+                    .wide_reaching
                     .iter()
                     .any(|(_, error)| vital.is_bypassed_by(error));
             // A service is always in doubt, because a task that keeps crashing is listed as running between two exits.

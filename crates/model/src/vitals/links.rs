@@ -1,4 +1,4 @@
-//! Whether two nodes exchange gossip and overlay packets.
+//! Whether two nodes exchange gossip and overlay packets. Each kind of traffic gets a [`Vital`], which is a health with its evidence.
 
 use super::{Channel, Health, Part, Vital};
 use crate::conditions::State;
@@ -45,7 +45,7 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
     for path in &paths {
         let to = ctx.name_of_peer(path.reach.peer);
         let tests = test_path(host, path, ctx.thresholds).paths;
-        let has_echo = tests
+        let answers_over_overlay = tests
             .iter()
             .any(|test| test.layer == Layer::Vxlan && test.state == tested::State::Proven);
 
@@ -59,7 +59,7 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
                 tested::State::Proven => Health::Holds,
                 tested::State::Unknown => Health::NotTried,
                 tested::State::Refuted => {
-                    health_after_lost_probe(host, path, channel, has_echo, ctx)
+                    health_after_lost_probe(host, path, channel, answers_over_overlay, ctx)
                 }
             };
 
@@ -69,9 +69,9 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
                 channel,
             };
             let mut vital =
-                Vital::new(part, Observer::on(host), &probes.source).with(health, &test.why);
+                Vital::new(part, Observer::on(host), &probes.source).with_health(health, &test.why);
             if test.state == tested::State::Refuted {
-                vital.saw(
+                vital.record_hop(
                     vital.part.condition(),
                     vital.part.subject(),
                     State::Broken,
@@ -89,11 +89,11 @@ fn health_after_lost_probe(
     host: &Host,
     path: &Path<'_>,
     channel: Channel,
-    has_echo: bool,
+    answers_over_overlay: bool,
     ctx: &CheckContext<'_>,
 ) -> Health {
     let reach = &path.reach;
-    let is_engine_up = reach.engine_answers() || has_echo;
+    let is_engine_up = reach.engine_answers() || answers_over_overlay;
     let is_blocked = |outcome: Option<&Outcome>| {
         is_engine_up && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
     };

@@ -1,4 +1,6 @@
 //! Whether each node of a clustered application has started and joined.
+//!
+//! Such a node is a [`Member`]. This module turns its [`Standing`] into a [`Vital`], which is a health with its evidence.
 
 use super::{Health, Part, Vital};
 use crate::apps::app_member::{Member, visible_members};
@@ -10,7 +12,8 @@ use crate::{CheckContext, Condition};
 use swarm_facts::app::{App, HttpProbe};
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
-    let mut members = visible_members(ctx, &mut |_, _| ());
+    let mut ignore_gap = |_, _| ();
+    let mut members = visible_members(ctx, &mut ignore_gap);
     members.retain(|member| member.is_nifi() || member.is_clustered());
     members.retain(|member| member.app.is_none_or(|app| app.running));
     members
@@ -32,14 +35,14 @@ fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
     };
     let mut vital = Vital::new(part, observer, member.source());
     let Some(app) = member.app else {
-        return vital.with(Health::NotTried, "its tasks were not examined");
+        return vital.with_health(Health::NotTried, "its tasks were not examined");
     };
     note_answers(&mut vital, member, app);
 
     let service = member.service;
     let (health, evidence) = match membership::member_standing(member, app, ctx) {
         Standing::Serves => {
-            return vital.with(Health::Holds, format!("{program} listens on its web port"));
+            return vital.with_health(Health::Holds, format!("{program} listens on its web port"));
         }
         Standing::Joined => (Health::Holds, describe_cluster(app)),
         Standing::NotStarted { is_late: false } => (
@@ -61,7 +64,7 @@ fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
             format!("its certificate does not list {name}"),
         ),
         Standing::Unknown => {
-            return vital.with(
+            return vital.with_health(
                 Health::NotTried,
                 "neither its API nor its output says if it has joined",
             );
@@ -73,15 +76,15 @@ fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
     } else {
         State::Broken
     };
-    vital.saw(
+    vital.record_hop(
         Condition::AppCluster,
         member.subject(),
         state,
         evidence.clone(),
     );
     vital
-        .with(health, evidence)
-        .open_if(health == Health::Starting)
+        .with_health(health, evidence)
+        .blocking_if(health == Health::Starting)
 }
 
 fn describe_cluster(app: &App) -> String {
@@ -113,7 +116,8 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
         match &probe.result {
             Ok(reply) => {
                 let evidence = format!("{}: HTTP {}", probe.target, reply.status);
-                let hop = vital.saw(Condition::Serving, member.subject(), State::Holds, evidence);
+                let hop =
+                    vital.record_hop(Condition::Serving, member.subject(), State::Holds, evidence);
                 hop.object = Some(probe.authority().to_owned());
             }
             Err(_) => silent.push(probe.authority()),
@@ -122,11 +126,12 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
 
     if !silent.is_empty() {
         // A busy server answers too late, and one that wants a client certificate never does. So silence is no fault.
+        // The only hops so far are the answers from above. If there is one, the member does listen.
         let (condition, state) = match vital.raw_hops() {
             [] => (Condition::Serving, State::Unknown),
             _ => (Condition::Listening, State::Holds),
         };
-        vital.saw(
+        vital.record_hop(
             condition,
             member.subject(),
             state,
@@ -136,7 +141,7 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
 }
 
 impl Member<'_> {
-    /// The gap that keeps a run from passing while this member starts or joins.
+    /// The reason why a run cannot pass yet, while this member starts or joins.
     pub fn gap(&self, ctx: &CheckContext<'_>) -> Option<swarm_facts::Gap> {
         let is_own = |part: &Part| matches!(part, Part::Member { name, .. } if name == self.name());
         ctx.member_vitals()

@@ -1,4 +1,7 @@
 //! Whether a running member of an application has started and joined its cluster, by its sockets, its API and its output.
+//!
+//! A [`Member`] is one instance of a clustered application, and its [`Standing`] is the answer. Most programs are judged by their log
+//! alone, which is matched against the rows of the catalogue of known errors.
 
 use crate::CheckContext;
 use crate::apps::app_member::Member;
@@ -49,6 +52,7 @@ pub fn member_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -
     }
 }
 
+/// Uses the best evidence first: the certificate, NiFi's list of nodes, its log, its own connection status, and its web port.
 fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
     if let Some(probe) = probe_with_wrong_certificate(member, app) {
         return Standing::Uncertified {
@@ -121,6 +125,7 @@ fn awaits_admission(log: &[String]) -> bool {
     log.iter().enumerate().any(|(index, line)| {
         let found = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line);
         found.is_some_and(|found| {
+            // `over` lists the messages that end this state. Without any, the log cannot show that the node still waits.
             found.is(Kind::Joining)
                 && !found.row.over.is_empty()
                 && !is_resolved(found.row, &log[index..])

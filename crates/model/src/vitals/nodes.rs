@@ -1,4 +1,7 @@
 //! Whether each node takes part in the swarm, and whether a leader answers.
+//!
+//! Each answer is a [`Vital`], a measured health with its evidence. A node is judged by the managers' node list and, if it was
+//! examined, by its own engine.
 
 use super::{Health, Part, Vital};
 use crate::conditions::State;
@@ -32,13 +35,16 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 
     // A host's own view stands alone if it shows a failure, or if the host is not listed. Otherwise it only adds details.
     for host in &snapshot.hosts {
-        let Some(inside) = vital_from_host(host, ctx) else {
+        let Some(host_vital) = vital_from_host(host, ctx) else {
             continue;
         };
-        if inside.has_failed_hop() || !listed.contains(&host.name) {
-            vitals.push(inside);
-        } else if let Some(entry) = vitals.iter_mut().find(|vital| vital.part == inside.part) {
-            entry.hops.extend(inside.hops());
+        if host_vital.has_failed_hop() || !listed.contains(&host.name) {
+            vitals.push(host_vital);
+        } else if let Some(entry) = vitals
+            .iter_mut()
+            .find(|vital| vital.part == host_vital.part)
+        {
+            entry.hops.extend(host_vital.hops());
         }
     }
     vitals
@@ -52,21 +58,22 @@ fn vital_from_node_list(node: &Node, source: &Source, ctx: &CheckContext<'_>) ->
     );
     let evidence = format!("the managers list {} as {}", node.name, node.state.as_str());
     match node.state {
-        NodeState::Ready => vital.with(Health::Holds, evidence),
+        NodeState::Ready => vital.with_health(Health::Holds, evidence),
         // Before its first session a node has no hostname, so its ID stands in.
         _ if node.name.as_str() == node.id.as_str() => {
-            vital.with(Health::NotTried, "it has never connected")
+            vital.with_health(Health::NotTried, "it has never connected")
         }
         NodeState::Down if node.availability == Availability::Drain => {
-            vital.with(Health::NotTried, format!("{evidence}, and it was drained"))
+            vital.with_health(Health::NotTried, format!("{evidence}, and it was drained"))
         }
-        NodeState::Down => vital.with(Health::Broken, evidence),
-        _ => vital.with(Health::Starting, evidence),
+        NodeState::Down => vital.with_health(Health::Broken, evidence),
+        _ => vital.with_health(Health::Starting, evidence),
     }
 }
 
 /// The vital of an examined host according to its own engine. Returns `None` if the host is in no swarm.
 fn vital_from_host(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
+    // A host without a node ID is in no swarm.
     host.own_id()?;
     let info = match host.ping.get().and_then(|_| host.info.get()) {
         Ok(info) => info,
@@ -78,7 +85,7 @@ fn vital_from_host(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
     let health = match info.swarm.state {
         LocalState::Active => {
             vital.hops.extend(observe::prerequisites(host));
-            return Some(vital.with(
+            return Some(vital.with_health(
                 Health::NotTried,
                 "its engine answers, and only a leader knows if it is Ready",
             ));
@@ -87,13 +94,13 @@ fn vital_from_host(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
         LocalState::Locked => Health::Broken,
         _ => Health::NotTried,
     };
-    vital.saw(
+    vital.record_hop(
         Condition::Membership,
         host.into(),
         State::Broken,
         reported.clone(),
     );
-    Some(vital.with(health, reported))
+    Some(vital.with_health(health, reported))
 }
 
 fn new_host_vital(host: &Host, source: &Source) -> Vital {
@@ -102,14 +109,14 @@ fn new_host_vital(host: &Host, source: &Source) -> Vital {
 
 fn vital_without_engine(host: &Host, gap: &Gap, ctx: &CheckContext<'_>) -> Vital {
     let mut vital = new_host_vital(host, &gap.source)
-        .with(Health::NotTried, format!("its engine: {}", gap.why));
+        .with_health(Health::NotTried, format!("its engine: {}", gap.why));
 
     let is_silent = matches!(
         gap.why,
         GapReason::Unreachable { .. } | GapReason::TimedOut { .. }
     );
     if is_silent {
-        vital.saw(
+        vital.record_hop(
             Condition::Engine,
             host.into(),
             State::Broken,
@@ -128,13 +135,13 @@ fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
         engine.running().is_none()
             && engine
                 .booted
-                .is_none_or(|at| ctx.age_of(Some(at)) > BOOT_TIME)
+                .is_none_or(|booted| ctx.age_of(Some(booted)) > BOOT_TIME)
     })
 }
 
 /// A manager lists the nodes only if the leader answers, so the node list serves as the test.
 fn control_vital(ctx: &CheckContext<'_>) -> Option<Vital> {
-    let new = |source| Vital::new(Part::Control, Observer::of_swarm(ctx.snapshot), source);
+    let new_vital = |source| Vital::new(Part::Control, Observer::of_swarm(ctx.snapshot), source);
     let gap = match &ctx.snapshot.nodes {
         Fact::Unseen(gap) => gap,
         Fact::Seen(nodes) => {
@@ -142,18 +149,22 @@ fn control_vital(ctx: &CheckContext<'_>) -> Option<Vital> {
             let leader = leader.map_or("a leader".to_owned(), |node| {
                 format!("the leader {}", node.name)
             });
-            return Some(new(&nodes.source).with(Health::Holds, format!("{leader} answers")));
+            return Some(
+                new_vital(&nodes.source).with_health(Health::Holds, format!("{leader} answers")),
+            );
         }
     };
 
     // A host that is in no swarm has no leader to miss.
     ctx.snapshot.hosts.first()?.own_id()?;
-    let mut vital = new(&gap.source).with(Health::NotTried, gap.why.to_string());
+
+    // A refusal or a timeout hints at a lost quorum, but only the engine's error about a missing leader proves it.
+    let mut vital = new_vital(&gap.source).with_health(Health::NotTried, gap.why.to_string());
     if matches!(
         gap.why,
         GapReason::Refused { .. } | GapReason::TimedOut { .. }
     ) {
-        vital.saw(
+        vital.record_hop(
             Condition::Quorum,
             Subject::Cluster,
             State::Broken,

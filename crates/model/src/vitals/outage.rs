@@ -1,4 +1,7 @@
 //! Some findings infer an outage without testing it. This module finds the vitals that did test it, and so can overrule them.
+//!
+//! A [`Vital`] is a measurement, such as the probe of a port. For example, a firewall rule may seem to block 4789/udp, while a ping
+//! over the overlay shows that packets pass.
 
 use super::{Channel, Health, Part, Vital, Vitals};
 use crate::{CheckContext, Finding};
@@ -52,7 +55,7 @@ impl Vitals {
         if finding.outages.is_empty() {
             finding
                 .broken()
-                .map(|condition| self.tried_for_condition(condition, finding))
+                .map(|condition| self.trials_for_condition(condition, finding))
                 .collect()
         } else {
             finding
@@ -64,19 +67,19 @@ impl Vitals {
     }
 
     /// Returns nothing for a condition that no probe covers completely, such as one about each task's interface.
-    fn tried_for_condition(
+    fn trials_for_condition(
         &self,
         condition: Condition,
         finding: &Finding,
     ) -> Vec<(&Vital, Health)> {
         match (condition, &finding.subject) {
             (Condition::DataPort | Condition::Source, Subject::Node(node)) => {
-                self.over_link(node, &finding.peers, Channel::Overlay)
+                self.trials_over_link(node, &finding.peers, Channel::Overlay)
             }
             (Condition::ManagerPort, Subject::Node(node)) => {
-                self.over_link(node, &finding.peers, Channel::Manager)
+                self.trials_over_link(node, &finding.peers, Channel::Manager)
             }
-            (Condition::Ipvs, Subject::Node(node)) => self.through_mesh(node, None),
+            (Condition::Ipvs, Subject::Node(node)) => self.trials_through_mesh(node, None),
             (Condition::Reach, _) => {
                 let named = self
                     .connections()
@@ -129,25 +132,25 @@ impl Vitals {
     /// The vitals that tested the path of an outage, each with its result on that path.
     pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
         match outage {
-            Outage::Mesh { node, port } => self.through_mesh(node, *port),
+            Outage::Mesh { node, port } => self.trials_through_mesh(node, *port),
             Outage::MeshBypassed { node, port } => {
-                let mut tried = self.through_mesh(node, Some(*port));
-                tried.retain(|(_, health)| *health == Health::Broken);
-                tried
+                let mut trials = self.trials_through_mesh(node, Some(*port));
+                trials.retain(|(_, health)| *health == Health::Broken);
+                trials
             }
             Outage::Link {
                 node,
                 peers,
                 channel,
-            } => self.over_link(node, peers, *channel),
-            Outage::Vip { node, service } => self.through_vip(node, service),
+            } => self.trials_over_link(node, peers, *channel),
+            Outage::Vip { node, service } => self.trials_through_vip(node, service),
             Outage::Service(name) => {
                 Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health)))
             }
         }
     }
 
-    fn through_vip(&self, node: &NodeName, service: &str) -> Vec<(&Vital, Health)> {
+    fn trials_through_vip(&self, node: &NodeName, service: &str) -> Vec<(&Vital, Health)> {
         self.connections()
             .filter(|(vital, connection)| vital.vantage == *node && connection.server == service)
             .filter(|(vital, _)| vital.hops.iter().any(|hop| hop.condition == Condition::Vip))
@@ -156,48 +159,48 @@ impl Vitals {
     }
 
     /// A probe from the node itself says nothing about the way in from outside, unless it fails.
-    fn through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
+    fn trials_through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
         let place = Subject::Node(node.clone());
         let ports = self.ports().filter(|(vital, _, published)| {
             !vital.is_unused && port.is_none_or(|port| port == *published)
         });
 
-        let mut tried = Vec::new();
+        let mut trials = Vec::new();
         for (vital, _, _) in ports {
             if vital.failed_hops().any(|hop| hop.subject == place) {
-                tried.push((vital, Health::Broken));
+                trials.push((vital, Health::Broken));
             } else if vital.is_in_mesh
                 && vital.vantage != *node
                 && vital.probe_passed(Condition::Entrance, &place)
             {
-                tried.push((vital, Health::Holds));
+                trials.push((vital, Health::Holds));
             }
         }
-        tried
+        trials
     }
 
-    fn over_link(
+    fn trials_over_link(
         &self,
         node: &NodeName,
         peers: &[NodeName],
         wanted: Channel,
     ) -> Vec<(&Vital, Health)> {
-        let is_meant = |peer: &NodeName| peers.is_empty() || peers.contains(peer);
-        let mut tried = Vec::new();
+        let is_affected_peer = |peer: &NodeName| peers.is_empty() || peers.contains(peer);
+        let mut trials = Vec::new();
         let mut has_inbound = false;
         for vital in self.iter() {
             if let Part::Link { from, to, channel } = &vital.part
                 && *channel == wanted
             {
-                let is_outbound = from == node && is_meant(to);
-                let is_inbound = to == node && is_meant(from);
+                let is_outbound = from == node && is_affected_peer(to);
+                let is_inbound = to == node && is_affected_peer(from);
                 if is_outbound || is_inbound {
                     let health = if vital.has_failed_hop() {
                         Health::Broken
                     } else {
                         vital.health
                     };
-                    tried.push((vital, health));
+                    trials.push((vital, health));
                 }
                 has_inbound |= is_inbound;
             }
@@ -206,9 +209,9 @@ impl Vitals {
         // An overlay echo passes both firewalls in both directions. Other probes test only one direction, so without an inbound one,
         // only failures count.
         if wanted != Channel::Overlay && !has_inbound {
-            tried.retain(|(_, health)| *health == Health::Broken);
+            trials.retain(|(_, health)| *health == Health::Broken);
         }
-        tried
+        trials
     }
 }
 

@@ -1,4 +1,11 @@
 //! Whether each published port answers on each node that should serve it.
+//!
+//! Each port gets a [`Vital`]: its measured health, with one observation for each hop on the way to the program.
+//!
+//! 1. A port is not judged if it is not TCP, or if no task is known to run.
+//! 2. If all probes connect, the port works, unless one of the tasks refuses the load balancer.
+//! 3. If a probe fails, the port may be unused or still starting. Otherwise it is broken, unless a firewall between the nodes
+//!    could explain the failure.
 
 use super::balancers::Balancer;
 use super::{Health, Part, Vital};
@@ -73,6 +80,7 @@ impl PortFailure {
 type ProbesByWorkload<'a> = HashMap<&'a str, Vec<&'a PortProbe>>;
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<TriedPort> {
+    // The probes are sent from the first host.
     let Some(manager) = ctx.snapshot.hosts.first() else {
         return Vec::new();
     };
@@ -108,8 +116,8 @@ fn measure_services<'a>(
         .port_probes
         .get()
         .map_or(&services.source, |probes| &probes.source);
-    let mut mesh = Balancer::all(ctx);
-    mesh.retain(|balancer| balancer.network.ingress);
+    let mut ingress_balancers = Balancer::all(ctx);
+    ingress_balancers.retain(|balancer| balancer.network.ingress);
 
     let mut tried = Vec::new();
     for service in services.iter().filter(|service| !service.ports.is_empty()) {
@@ -118,7 +126,7 @@ fn measure_services<'a>(
             server: Server::of(service, &[], ctx),
             probes: probes.get(service.name.as_str()).map_or(&[], Vec::as_slice),
             manager,
-            mesh: &mesh,
+            ingress_balancers: &ingress_balancers,
             ctx,
         };
         for port in &service.ports {
@@ -156,12 +164,13 @@ struct Publisher<'a, 'p> {
     /// The probes of all of the service's ports.
     probes: &'p [&'a PortProbe],
     manager: &'a Host,
-    mesh: &'p [Balancer<'a>],
+    /// The load balancers of the ingress network.
+    ingress_balancers: &'p [Balancer<'a>],
     ctx: &'p CheckContext<'a>,
 }
 
 impl Publisher<'_, '_> {
-    /// `None` for a port of SCTP.
+    /// Measures one port. Returns `None` for SCTP.
     fn measure(&self, port: &PublishedPort, source: &Source) -> Option<TriedPort> {
         let name = &self.service.name;
         let protocol = port.protocol?;
@@ -179,7 +188,7 @@ impl Publisher<'_, '_> {
         } else {
             "only on the nodes of its tasks"
         };
-        vital.saw(
+        vital.record_hop(
             Condition::Settings,
             self.service.into(),
             State::Holds,
@@ -188,7 +197,7 @@ impl Publisher<'_, '_> {
 
         if let Some(reason) = self.reason_not_to_try(&mut vital, protocol) {
             return Some(TriedPort::without_failure(
-                vital.with(Health::NotTried, reason),
+                vital.with_health(Health::NotTried, reason),
             ));
         }
 
@@ -215,7 +224,7 @@ impl Publisher<'_, '_> {
             return Some("its tasks were not seen");
         }
         if self.server.instances.is_empty() {
-            vital.saw(
+            vital.record_hop(
                 Condition::Published,
                 self.service.into(),
                 State::Broken,
@@ -231,7 +240,11 @@ impl Publisher<'_, '_> {
     }
 
     fn balancers_of(&self, port: &PublishedPort) -> &[Balancer<'_>] {
-        if port.ingress { self.mesh } else { &[] }
+        if port.ingress {
+            self.ingress_balancers
+        } else {
+            &[]
+        }
     }
 
     /// Notes whether the tasks listen on the target port.
@@ -255,7 +268,7 @@ impl Publisher<'_, '_> {
             ),
             None => (State::Holds, format!("published as {}", port.published)),
         };
-        let hop = vital.saw(Condition::Published, self.service.into(), state, evidence);
+        let hop = vital.record_hop(Condition::Published, self.service.into(), state, evidence);
         hop.object = Some(port.target.to_string());
     }
 
@@ -271,13 +284,13 @@ impl Publisher<'_, '_> {
         // A probe through the mesh reaches only one task, so a task that refuses the load balancer counts too.
         if let Some(task) = self.find_refusing_task(port) {
             if self.ctx.age_of(task.since) < time_to_open(&self.service.image, port.target, None) {
-                return vital.with(
+                return vital.with_health(
                     Health::Starting,
                     format!("a new task of {name} does not listen yet"),
                 );
             }
             vital.may_recover = true;
-            return vital.with(
+            return vital.with_health(
                 Health::Broken,
                 format!("a task of {name} refuses connections to port {number}"),
             );
@@ -291,16 +304,17 @@ impl Publisher<'_, '_> {
                 "a request over IPv6 has just got no answer from port {number} on {}",
                 host.name
             );
-            return vital.with(Health::NotTried, why).open_if(true);
+            return vital.with_health(Health::NotTried, why).blocking();
         }
 
         let nodes = match probes.len() {
-            0 if port.ingress && self.mesh.is_empty() => return vital,
-            0 => return vital.with(Health::NotTried, "no node was probed"),
+            // Neither a probe nor a load balancer was seen, so the vital stays untried.
+            0 if port.ingress && self.ingress_balancers.is_empty() => return vital,
+            0 => return vital.with_health(Health::NotTried, "no node was probed"),
             1..=3 => join_names(&Vec::from_iter(probes.iter().map(|probe| &probe.node))),
             many => counted(many, "node"),
         };
-        vital.with(
+        vital.with_health(
             Health::Holds,
             format!("port {number} accepts connections on {nodes}"),
         )
@@ -356,13 +370,15 @@ impl Publisher<'_, '_> {
         if self.may_be_unused(&failure, node) {
             vital.is_unused = true;
             let why = format!("{name} serves another port, and may not use port {number}");
-            return TriedPort::without_failure(vital.with(Health::NotTried, why));
+            return TriedPort::without_failure(vital.with_health(Health::NotTried, why));
         }
         if self.may_be_starting(&failure, youngest) {
             let why =
                 format!("{name} has just started, and its port {number} accepts no connection yet");
             return TriedPort::without_failure(
-                vital.with(Health::Starting, why).open_if(open.is_empty()),
+                vital
+                    .with_health(Health::Starting, why)
+                    .blocking_if(open.is_empty()),
             );
         }
 
@@ -424,7 +440,7 @@ impl Publisher<'_, '_> {
             SET_UP_TIME
         };
         let is_new = youngest.age.is_none_or(|age| age < grace.as_secs());
-        is_new || (failure.mismatch.is_none() && self.is_in_flux(&failure.probes))
+        is_new || (failure.mismatch.is_none() && self.is_swarm_changing(&failure.probes))
     }
 
     fn judge_failure(&self, mut vital: Vital, failure: &PortFailure, open: &[&PortProbe]) -> Vital {
@@ -443,30 +459,37 @@ impl Publisher<'_, '_> {
         let unexamined = nodes.into_iter().filter(|node| !self.ctx.is_examined(node));
         vital.elsewhere.extend(unexamined.cloned());
 
-        // Between two nodes, a firewall may turn the doctor away and still let clients in. So a local failure weighs more.
+        if self.fails_for_clients(failure, open) {
+            return vital.with_health(Health::Broken, seen);
+        }
+
+        let why = format!("{seen}, so it is unknown whether clients reach it");
+        vital
+            .with_health(Health::NotTried, why)
+            .blocking_if(failure.is_refused || failure.is_of_web())
+    }
+
+    /// Whether the failed probes prove that clients fail too. Between two nodes, a firewall may reject a probe and still let
+    /// clients in, so a failure on the probing node itself counts for more.
+    fn fails_for_clients(&self, failure: &PortFailure, open: &[&PortProbe]) -> bool {
         let interfaces = self.manager.interfaces.items();
         let fails_locally = failure.probes.iter().any(|probe| {
             interfaces
                 .iter()
                 .any(|interface| interface.holds(probe.addr.ip()))
         });
-        let is_broken = if failure.is_refused {
-            !failure.port.ingress || open.is_empty() || fails_locally || failure.is_of_web()
+
+        if failure.is_refused {
+            let is_host_mode = !failure.port.ingress;
+            let fails_everywhere = open.is_empty();
+            is_host_mode || fails_everywhere || fails_locally || failure.is_of_web()
         } else {
             fails_locally && failure.is_of_web()
-        };
-        if is_broken {
-            return vital.with(Health::Broken, seen);
         }
-
-        let why = format!("{seen}, so it is unknown whether clients reach it");
-        vital
-            .with(Health::NotTried, why)
-            .open_if(failure.is_refused || failure.is_of_web())
     }
 
     /// Whether tasks are coming and going, or the nodes of all these probes have only just joined or returned.
-    fn is_in_flux(&self, failed: &[PortProbe]) -> bool {
+    fn is_swarm_changing(&self, failed: &[PortProbe]) -> bool {
         let ctx = self.ctx;
         let settling = Settling::new(ctx);
         let is_recent = |time: Option<_>| time.is_some() && ctx.age_of(time).abs() < SET_UP_TIME;
@@ -516,7 +539,7 @@ fn note_probes(vital: &mut Vital, probes: &[&PortProbe]) {
             Outcome::Open => (State::Holds, format!("on {node}")),
             _ => (State::Broken, format!("on {node}: {outcome}")),
         };
-        let hop = vital.saw(
+        let hop = vital.record_hop(
             Condition::Entrance,
             Subject::Node(node.clone()),
             state,
@@ -538,7 +561,7 @@ fn container_port_vital(
     let target_port = container.published[&number];
     let subject = Subject::workload(name);
     let mut vital = Vital::new(Part::tcp_port(name, number), Observer::on(host), source);
-    vital.saw(
+    vital.record_hop(
         Condition::Settings,
         subject.clone(),
         State::Holds,
@@ -557,17 +580,17 @@ fn container_port_vital(
             Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
             None => (State::Holds, "its socket was seen".to_owned()),
         };
-    let hop = vital.saw(Condition::Published, subject, state, evidence);
+    let hop = vital.record_hop(Condition::Published, subject, state, evidence);
     hop.object = Some(target_port.to_string());
 
     let failure = vital.failed_hops().next().map(|hop| hop.evidence.clone());
     match failure {
-        Some(evidence) => vital.with(Health::NotTried, evidence),
+        Some(evidence) => vital.with_health(Health::NotTried, evidence),
         None if probes.is_empty() => Vital {
             is_unused: true,
             ..vital
         },
-        None => vital.with(
+        None => vital.with_health(
             Health::Holds,
             format!("port {number} accepts connections on {}", host.name),
         ),

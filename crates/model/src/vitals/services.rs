@@ -1,4 +1,4 @@
-//! Whether each service runs the tasks that it wants.
+//! Whether each service runs the tasks that it wants. Each gets a [`Vital`], which is a health with its evidence.
 
 use super::{Health, Part, Vital};
 use crate::CheckContext;
@@ -28,6 +28,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
             Ok(tasks) => {
                 let state = ctx.state_of(service);
                 let (health, evidence) = judge_service(service, &state, ctx);
+                // A service that only scales up does not keep the run from passing.
                 let must_wait = match state.phase {
                     Phase::AfterCrash => true,
                     Phase::Starting if purpose(service, ctx) == Purpose::Run => {
@@ -36,11 +37,11 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
                     _ => false,
                 };
                 Vital::new(part, observer.clone(), &tasks.source)
-                    .with(health, evidence)
-                    .open_if(must_wait)
+                    .with_health(health, evidence)
+                    .blocking_if(must_wait)
             }
             Err(gap) => Vital::new(part, observer.clone(), &gap.source)
-                .with(Health::NotTried, gap.why.to_string()),
+                .with_health(Health::NotTried, gap.why.to_string()),
         });
     }
     vitals

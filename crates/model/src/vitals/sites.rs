@@ -1,4 +1,7 @@
 //! Whether each URL that was requested answers.
+//!
+//! A [`Visit`] holds the doctor's requests for one URL. Its [`Vital`] is the verdict, with one *hop* for each thing that was seen:
+//! the certificate, the answer, the public addresses and the backend.
 
 use super::{Health, Part, Site, Vital};
 use crate::conditions::State;
@@ -86,7 +89,7 @@ fn conclude_from_hops(vital: Vital) -> Vital {
         State::Unknown => Health::NotTried,
         State::Broken => Health::Broken,
     };
-    vital.with(health, hop.evidence)
+    vital.with_health(health, hop.evidence)
 }
 
 fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
@@ -109,6 +112,7 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
         });
     }
 
+    // The URL names an IP address to which no request was sent, so the answer says nothing about that address.
     if let Ok(addr) = visit.host().parse::<IpAddr>()
         && visit.public().next().is_none()
         && visit

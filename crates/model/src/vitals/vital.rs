@@ -1,4 +1,7 @@
-//! One vital: what it is about, its health, and the observations behind that.
+//! A vital is something that users rely on and that the doctor measures, such as a published port.
+//!
+//! It names the [`Part`] of the swarm that was measured, its [`Health`], and the *hops*: one observation for each stage on the way,
+//! such as "the name resolves" and "the program listens". A [`Gap`] is the reason why a question has no answer.
 
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
@@ -131,7 +134,7 @@ impl Vital {
         }
     }
 
-    pub(super) fn with(self, health: Health, evidence: impl Into<String>) -> Self {
+    pub(super) fn with_health(self, health: Health, evidence: impl Into<String>) -> Self {
         Self {
             health,
             evidence: evidence.into(),
@@ -139,12 +142,17 @@ impl Vital {
         }
     }
 
-    pub(super) fn open_if(self, is_open: bool) -> Self {
+    /// Keeps the run from passing until this vital is decided.
+    pub(super) fn blocking(self) -> Self {
+        self.blocking_if(true)
+    }
+
+    pub(super) fn blocking_if(self, is_open: bool) -> Self {
         Self { is_open, ..self }
     }
 
     /// Records an observation at one hop, and returns it so that details can be added.
-    pub(super) fn saw(
+    pub(super) fn record_hop(
         &mut self,
         condition: Condition,
         subject: Subject,
@@ -266,7 +274,8 @@ impl Vital {
 
     /// Orders several results for one part: the worst trouble wins, then a result that is in use, then one that holds.
     pub(super) fn rank(&self) -> impl Ord + use<> {
-        let is_trouble = self.health > Health::NotTried || self.has_failed_hop();
+        let is_trouble =
+            matches!(self.health, Health::Starting | Health::Broken) || self.has_failed_hop();
         let trouble = is_trouble.then_some(self.health);
         (trouble, !self.is_unused, self.health == Health::Holds)
     }

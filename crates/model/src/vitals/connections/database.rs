@@ -36,16 +36,16 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
 
     let is_database = DATABASE_PORTS.contains(&port);
     let is_data_store = is_database || port == REDIS_PORT;
-    let is_peer = client.id == database.id
+    let is_client_a_database_peer = client.id == database.id
         || usual_port(&client.image) == Some(port)
         || (client.image == database.image && is_stateful(&client.image));
     let is_client_running = !Server::of(client, &[], ctx).instances.is_empty();
-    let is_needed = is_data_store && is_client_running && !is_peer;
-    if !is_needed || !has_settled(trace, server, database) {
+    let is_needed = is_data_store && is_client_running && !is_client_a_database_peer;
+    if !is_needed || !is_past_startup(trace, server, database) {
         return None;
     }
 
-    let has_spare = trace.client_service.dependencies.iter().any(|other| {
+    let reaches_other_database = trace.client_service.dependencies.iter().any(|other| {
         other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
     });
     // A cache may have been stopped because nothing uses it.
@@ -54,7 +54,7 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
     } else {
         trace.dependency.probe.is_some()
     };
-    Some(if is_certain && !has_spare {
+    Some(if is_certain && !reaches_other_database {
         Severity::Error
     } else {
         Severity::Warning
@@ -62,7 +62,7 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
 }
 
 /// Whether waiting will not help. Other checks say why a database that should run has no task.
-fn has_settled(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -> bool {
+fn is_past_startup(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Service) -> bool {
     if database.replicas == Some(0) {
         return true;
     }
@@ -94,20 +94,20 @@ fn severity_if_misdirected(
         return None;
     }
 
-    let before = servers_before_update(client, variable, port_variable.as_deref());
-    let was_right = names_database(&before, database, port);
+    let previous_servers = servers_before_update(client, variable, port_variable.as_deref());
+    let was_right_before_update = names_database(&previous_servers, database, port);
 
     let stack = client.stack();
     let has_client_in_stack = client_services
         .iter()
         .filter(|other| other.service.and_then(Service::stack) == stack)
         .any(|other| names_database(&other.dependencies, database, port));
-    let is_unused = stack.is_some() && database.stack() == stack && !has_client_in_stack;
+    let is_database_unused = stack.is_some() && database.stack() == stack && !has_client_in_stack;
 
-    let is_needed = was_right || (is_unused && port != REDIS_PORT);
+    let is_needed = was_right_before_update || (is_database_unused && port != REDIS_PORT);
     if is_needed && trace.dependency.probe.is_some() {
         Some(Severity::Error)
-    } else if was_right || is_unused {
+    } else if was_right_before_update || is_database_unused {
         Some(Severity::Warning)
     } else {
         None
@@ -127,17 +127,17 @@ fn servers_before_update(
     variable: &str,
     port_variable: Option<&str>,
 ) -> Vec<Dependency> {
-    let mut before = Service {
+    let mut previous_spec = Service {
         env: client.env.clone(),
         ..Service::default()
     };
     for edit in &client.edits {
         let is_address = edit.name == variable || Some(edit.name.as_str()) == port_variable;
         if is_address && let Some(old) = &edit.old {
-            before.env.insert(edit.name.clone(), old.clone());
+            previous_spec.env.insert(edit.name.clone(), old.clone());
         }
     }
-    before.named_servers()
+    previous_spec.named_servers()
 }
 
 /// The database that a wrong address stands for, with its port.

@@ -1,4 +1,7 @@
 //! Records the state of each hop of a connection in its vital, up to the first hop that fails.
+//!
+//! A [`Vital`] holds the measured health of the connection. The hops are, in order: the name resolves, the server has tasks, packets
+//! arrive, the program listens, and the VIP forwards.
 
 use crate::conditions::{Basis, State};
 use crate::networks::network_names::network_name;
@@ -17,7 +20,8 @@ pub(super) fn note_hops<'a>(
     balancers: &[Balancer<'a>],
     ctx: &CheckContext<'a>,
 ) {
-    if !note_name(vital, trace, ctx) {
+    let can_continue = note_name(vital, trace, ctx);
+    if !can_continue {
         return;
     }
     if let Some(server) = &trace.server
@@ -35,12 +39,14 @@ pub(super) fn note_hops<'a>(
             explain_unprobed(trace.client_service, vital, ctx),
         )
     });
+
+    // Without a known workload behind the address, there is no listener or VIP to look at.
     let Some(server) = &trace.server else {
         let client = Subject::workload(trace.client_service.name);
-        vital.saw(Condition::Reach, client, state, evidence);
+        vital.record_hop(Condition::Reach, client, state, evidence);
         return;
     };
-    vital.saw(
+    vital.record_hop(
         Condition::Delivery,
         Subject::workload(server.name),
         state,
@@ -58,7 +64,7 @@ fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a
     let client = Subject::workload(trace.client_service.name);
     let resolution = describe_resolution(trace, ctx);
     if let Some((condition, evidence)) = describe_early_fault(trace, ctx) {
-        vital.saw(condition, client, State::Broken, evidence);
+        vital.record_hop(condition, client, State::Broken, evidence);
         return false;
     }
 
@@ -69,14 +75,14 @@ fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a
 
     let Some(resolution) = resolution else {
         let evidence = explain_unprobed(trace.client_service, vital, ctx);
-        vital.saw(Condition::Name, client, State::Unknown, evidence);
+        vital.record_hop(Condition::Name, client, State::Unknown, evidence);
         return false;
     };
     if trace.lookup_failed() {
         let evidence = "the lookup failed, and the tasks that would explain it were not seen";
-        vital.saw(Condition::Name, client, State::Unknown, evidence.to_owned());
+        vital.record_hop(Condition::Name, client, State::Unknown, evidence.to_owned());
     } else {
-        vital.saw(Condition::Name, client, State::Holds, resolution);
+        vital.record_hop(Condition::Name, client, State::Holds, resolution);
     }
     true
 }
@@ -124,7 +130,7 @@ fn note_tasks(vital: &mut Vital, server: &Server<'_>, ctx: &CheckContext<'_>) ->
         0 => (State::Unknown, "its tasks were not seen".to_owned()),
         tasks => (State::Holds, counted(tasks, "task")),
     };
-    vital.saw(
+    vital.record_hop(
         Condition::Replicas,
         Subject::workload(server.name),
         state,
@@ -154,10 +160,11 @@ fn note_listener(
     port: u16,
     ctx: &CheckContext<'_>,
 ) {
-    let mut examined = server
-        .instances
-        .iter()
-        .filter_map(|task| Some((task, task.netns?)));
+    let has_matching_socket = server.instances.iter().any(|task| {
+        task.netns.is_some_and(|netns| {
+            find_listener_mismatch(&netns.listeners, &task.addrs, port).is_none()
+        })
+    });
     let (state, evidence) = match &trace.fault {
         Some(PathFailure::Refused(_, Some(mismatch))) => {
             (State::Broken, format!("it listens {mismatch}"))
@@ -166,16 +173,11 @@ fn note_listener(
             vital.elsewhere.extend(task.node.clone());
             (State::Broken, "connection refused".to_owned())
         }
-        _ if examined.any(|(task, netns)| {
-            find_listener_mismatch(&netns.listeners, &task.addrs, port).is_none()
-        }) =>
-        {
-            (State::Holds, "its socket was seen".to_owned())
-        }
+        _ if has_matching_socket => (State::Holds, "its socket was seen".to_owned()),
         _ if trace.has_connected() => (State::Holds, "a probe connects".to_owned()),
         _ => (State::Unknown, note_unexamined_node(server, vital, ctx)),
     };
-    vital.saw(
+    vital.record_hop(
         Condition::Listening,
         Subject::workload(server.name),
         state,
@@ -214,7 +216,7 @@ fn note_vip(
         (None, Some((_, vip))) => (State::Holds, format!("a probe connects to {vip}")),
         _ => return,
     };
-    let hop = vital.saw(
+    let hop = vital.record_hop(
         Condition::Vip,
         Subject::workload(server.name),
         state,

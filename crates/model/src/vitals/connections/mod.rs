@@ -1,4 +1,7 @@
 //! Whether each proxy reaches its backends, and each client the servers that it uses.
+//!
+//! Each connection is traced to its first fault. That fault gets a [`Weight`], which says how much it matters, and the result becomes
+//! a [`Vital`]: the health of the connection, with its evidence.
 
 mod database;
 mod hops;
@@ -42,7 +45,8 @@ impl WeighedConnection {
 }
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
-    let client_services = client_services(ctx, |_, _| ());
+    let ignore_gap = |_, _| ();
+    let client_services = client_services(ctx, ignore_gap);
     let mut failed_requests: Vec<SentRequest<'_>> = requests::sent_requests(ctx);
     failed_requests.retain(|sent| {
         matches!(
@@ -173,15 +177,15 @@ fn conclude_without_fault<'a>(
     if let Some(server) = &trace.server
         && !server.are_tasks_known(ctx)
     {
-        vital.with(
+        vital.with_health(
             Health::NotTried,
             format!("the tasks of {} were not seen", server.name),
         )
     } else if trace.has_connected() {
-        vital.with(Health::Holds, "a probe connects")
+        vital.with_health(Health::Holds, "a probe connects")
     } else {
         let evidence = hops::explain_unprobed(trace.client_service, &mut vital, ctx);
-        vital.with(Health::NotTried, evidence)
+        vital.with_health(Health::NotTried, evidence)
     }
 }
 
@@ -199,8 +203,8 @@ fn conclude_with_fault(
         .and_then(|server| server.service?.replicas);
     let is_stopped_site = trace.is_forwarding() && replicas == Some(0);
     let is_idle_setting = !leads_to_other_workload(trace) && !trace.is_tried();
-    vital.is_unused =
-        weight.severity() <= Some(Severity::Info) && (is_stopped_site || is_idle_setting);
+    let is_harmless = matches!(weight.severity(), None | Some(Severity::Info));
+    vital.is_unused = is_harmless && (is_stopped_site || is_idle_setting);
     vital.fails_by_hosts_file = matches!(
         fault,
         PathFailure::Overridden(_) | PathFailure::OnlyInHosts(_) | PathFailure::OwnHostname
@@ -208,15 +212,17 @@ fn conclude_with_fault(
     vital.may_recover = weight::may_recover(fault);
 
     match weight {
-        Weight::Matters(Severity::Error) => vital.with(Health::Broken, evidence),
+        Weight::Matters(Severity::Error) => vital.with_health(Health::Broken, evidence),
         Weight::Starting { is_needed } => {
             let server = trace.target();
             let client = trace.client_service.name;
             let evidence = format!(
                 "{server} has just started, and does not accept connections from {client} yet"
             );
-            vital.with(Health::Starting, evidence).open_if(is_needed)
+            vital
+                .with_health(Health::Starting, evidence)
+                .blocking_if(is_needed)
         }
-        Weight::Matters(_) | Weight::Unclear => vital.with(Health::NotTried, evidence),
+        Weight::Matters(_) | Weight::Unclear => vital.with_health(Health::NotTried, evidence),
     }
 }

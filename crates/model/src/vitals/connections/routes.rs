@@ -1,4 +1,8 @@
 //! How much a broken connection matters when a route of a proxy needs it.
+//!
+//! The client of each [`Trace`] here is the proxy, and its server is a backend. Some kinds of fault have a fixed verdict. Any other
+//! is excused while the backend starts or is updated. After that it is an error if it was observed directly and leaves a route
+//! without a working backend, and a warning otherwise.
 
 use super::weight::is_too_new;
 use crate::paths::listening::ListenerMismatch;
@@ -32,7 +36,7 @@ pub(super) fn route_verdict(
     ctx: &CheckContext<'_>,
 ) -> RouteVerdict {
     let service = trace.server_service();
-    if trace.dependency.origin == Origin::Label && is_judged_by_labels(trace, fault, service) {
+    if trace.dependency.origin == Origin::Label && is_left_to_label_check(trace, fault, service) {
         return RouteVerdict::LeftToLabelCheck;
     }
     if trace.routes().next().is_none() || trace.target() == trace.client_service.name {
@@ -146,7 +150,8 @@ fn is_directly_observed(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool 
     }
 }
 
-fn is_judged_by_labels(
+/// Whether the fault of a route from Traefik labels is left to `service/traefik-route`.
+fn is_left_to_label_check(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     service: Option<&Service>,
@@ -168,9 +173,8 @@ fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
     if trace.server_service().and_then(|service| service.replicas) != Some(0) {
         return RouteVerdict::NoRoute;
     }
-    if Platform::with_proxy(trace.client_service.name).is_some()
-        || trace.routes().any(|route| route.is_on_demand)
-    {
+    let is_platform_proxy = Platform::with_proxy(trace.client_service.name).is_some();
+    if is_platform_proxy || trace.routes().any(|route| route.is_on_demand) {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);
     }
 
@@ -179,15 +183,17 @@ fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
         .routing()
         .into_iter()
         .flat_map(|table| &table.routes);
-    let working: Vec<&Route> = all_routes
+    let working_routes: Vec<&Route> = all_routes
         .filter(|route| has_other_backend(route, trace))
         .collect();
-    let is_part_of_working_site = trace
-        .routes()
-        .any(|route| working.iter().any(|other| other.hosts == route.hosts));
+    let is_part_of_working_site = trace.routes().any(|route| {
+        working_routes
+            .iter()
+            .any(|other| other.hosts == route.hosts)
+    });
 
     // Stopping a whole site while the proxy serves others is probably intended, unlike stopping a part of one.
-    if !working.is_empty() && !is_part_of_working_site {
+    if !working_routes.is_empty() && !is_part_of_working_site {
         let has_visitors = trace.is_tried();
         return RouteVerdict::StoppedOnPurpose(if has_visitors {
             Severity::Warning

@@ -1,4 +1,10 @@
 //! Decides how much a failing connection matters. Its setting may be unused, or its server may still be starting.
+//!
+//! A [`Trace`] follows one connection from a client to a server. [`weigh`] rates its failure in three steps:
+//!
+//! 1. By itself, the failure is an error if it is certain and the client needs the connection. Otherwise it is at most a warning.
+//! 2. That changes if the user asks about the connection, if a proxy's route needs it, or if the server is a database.
+//! 3. A failure that still has no severity counts as starting if the server's task is new, and as unclear otherwise.
 
 use super::database::database_severity;
 use super::routes::{RouteVerdict, route_verdict};
@@ -40,15 +46,17 @@ pub(super) fn weigh(
     ctx: &CheckContext<'_>,
 ) -> Weight {
     let verdict = route_verdict(trace, fault, ctx);
-    let usual = usual_severity(trace, fault, ctx);
+    let base_severity = severity_of_fault(trace, fault, ctx);
     let severity = match verdict {
-        RouteVerdict::LeftToLabelCheck => usual,
+        RouteVerdict::LeftToLabelCheck => base_severity,
         _ if is_in_question => Some(Severity::Error),
-        RouteVerdict::AtLeast(severity) => usual.max(Some(severity)),
+        RouteVerdict::AtLeast(severity) => base_severity.max(Some(severity)),
         RouteVerdict::StoppedOnPurpose(severity) => Some(severity),
-        RouteVerdict::Starting if usual.is_none() => return Weight::Starting { is_needed: true },
+        RouteVerdict::Starting if base_severity.is_none() => {
+            return Weight::Starting { is_needed: true };
+        }
         RouteVerdict::Starting | RouteVerdict::NoRoute => {
-            usual.max(database_severity(trace, client_services, ctx))
+            base_severity.max(database_severity(trace, client_services, ctx))
         }
     };
 
@@ -64,7 +72,7 @@ pub(super) fn weigh(
 
 /// Whether the task at which the connection fails has not had the time to accept it.
 pub(super) fn is_too_new(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let (task, time) = match fault {
+    let (task, grace_period) = match fault {
         PathFailure::Refused(task, mismatch) => {
             let image = trace.server_service().map_or("", |service| &service.image);
             let port = trace.dependency.port.unwrap_or_default();
@@ -73,7 +81,7 @@ pub(super) fn is_too_new(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool
         PathFailure::Unanswered(task) => (task, SET_UP_TIME),
         _ => return false,
     };
-    task.age.is_some_and(|age| age < time.as_secs())
+    task.age.is_some_and(|age| age < grace_period.as_secs())
 }
 
 /// Whether the fault ends by itself once the server opens its port, or once the client tries again.
@@ -98,7 +106,7 @@ pub(super) fn is_asked(client_service: &ClientService<'_>, dependency: &Dependen
 /// Whether the user asks about the connection, or one of the doctor's own requests has failed at it.
 pub(super) fn is_in_question(
     trace: &Trace<'_, '_>,
-    failed: &[SentRequest<'_>],
+    failed_requests: &[SentRequest<'_>],
     ctx: &CheckContext<'_>,
 ) -> bool {
     let Trace {
@@ -106,6 +114,8 @@ pub(super) fn is_in_question(
         dependency,
         ..
     } = *trace;
+
+    // The proxy may still notice by itself that the backend has a new address.
     if matches!(
         trace.fault,
         Some(PathFailure::Stray(StrayAddress::JustVacated))
@@ -122,10 +132,11 @@ pub(super) fn is_in_question(
         trace.fault,
         Some(PathFailure::NoRecord | PathFailure::Unanswered(_))
     );
-    if failed.is_empty() || (is_gone && blocking_gauge(trace.target(), ctx).is_some()) {
+    if failed_requests.is_empty() || (is_gone && blocking_gauge(trace.target(), ctx).is_some()) {
         return false;
     }
 
+    // The client logged a failure during this run, so it coincides with the failed request.
     let is_logged_meanwhile = dependency
         .failure
         .as_ref()
@@ -134,7 +145,7 @@ pub(super) fn is_in_question(
         return true;
     }
 
-    failed
+    failed_requests
         .iter()
         .filter(|sent| sent.request.service.as_deref() == Some(client_service.name))
         .flat_map(|sent| &sent.request.backends)
@@ -142,7 +153,7 @@ pub(super) fn is_in_question(
 }
 
 /// The severity of a fault by itself. Returns `None` if it may be normal, or if another check explains it better.
-fn usual_severity(
+fn severity_of_fault(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
@@ -199,6 +210,9 @@ fn program_name(service: Option<&Service>) -> Option<&'static str> {
     Some(Program::of_service(service?, &Default::default())?.name)
 }
 
+/// Whether the fault deserves at least a warning. A setting may be unused, so most faults count only if the client is seen to try.
+///
+/// The order of the arms matters: each `_ if` arm rules out all faults below it.
 fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let client = trace.client_service;
     let is_attempted = is_attempted(trace, fault);
@@ -221,6 +235,7 @@ fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
         }
         PathFailure::Itself(Some(_)) => is_attempted,
         PathFailure::Itself(None) => is_attempted && is_service && !client.exits,
+        // A proxy's wrong address for a backend is rated by `route_verdict`.
         PathFailure::Stray(_) => false,
 
         _ if is_from_label => false,
@@ -254,6 +269,7 @@ fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     }
 }
 
+/// Whether the evidence for the fault is strong enough for an error.
 fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> bool {
     if may_quote_a_visitor(trace, fault) {
         return false;
