@@ -62,7 +62,7 @@ pub struct Meta {
 pub enum Grounds {
     /// A probe has failed, or the engine, the kernel or the program itself reports the failure.
     Measured,
-    /// Tables or settings say that something cannot work now. This yields to a vital that holds.
+    /// Tables or settings say that something cannot work now. A measurement that shows it working overrules this.
     Inferred,
     /// Something will fail later, such as the next start of dockerd. Nothing that works now disproves it.
     Predicted,
@@ -154,6 +154,7 @@ impl Check for BuiltIn {
     }
 }
 
+/// Marks the subject as inconclusive if the check failed with a gap, the reason why a fact is missing.
 fn record_gap(subject: Subject, result: CheckResult, out: &mut Findings<'_>) {
     if let Err(gap) = result {
         out.inconclusive(subject, gap);

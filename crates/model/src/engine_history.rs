@@ -61,6 +61,7 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
         } else if line.is_engine_ready() {
             is_ready = true;
         } else if !is_ready && let Some(start) = starts.last_mut() {
+            // A line of the swarm component before the engine is ready shows that it started as a member.
             start.as_member |= is_of_swarm_component(line);
         }
     }

@@ -2,6 +2,9 @@
 //!
 //! A check calls [`Findings::report`], and adds details to the [`Finding`] that it gets back. Most checks only need
 //! [`Finding::with`] and [`Finding::remedy`].
+//!
+//! Many fields only serve to find the root cause. They refer to *conditions*, the things that have to hold in a swarm, and to
+//! *vitals*, the things that were measured, such as a published port.
 
 mod evidence;
 mod output;
@@ -118,7 +121,7 @@ pub struct Finding {
     pub unsettled: Option<String>,
     /// Differences and changes that may be the cause, and that no second fact confirms.
     pub leads: Vec<String>,
-    /// What was seen to work around a failure whose cause is not known.
+    /// The nearby parts that were seen to work, if the cause of the failure is unknown.
     pub working: Vec<String>,
     /// The node from which it was seen, if several were examined.
     pub vantage: Option<NodeName>,

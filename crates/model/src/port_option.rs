@@ -103,16 +103,19 @@ fn protocol_field(port: &PublishedPort) -> &'static str {
     match port.protocol {
         Some(Protocol::Udp) => ",protocol=udp",
         Some(_) => "",
+        // `Protocol` has no variant for SCTP.
         None => ",protocol=sctp",
     }
 }
 
 /// Suggests a replacement for a port that is taken: the next free one, or for a privileged port such as 80, one from 8080 on.
 pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
-    let first = if taken < 1024 {
+    const FIRST_UNPRIVILEGED: u16 = 1024;
+
+    let first = if taken < FIRST_UNPRIVILEGED {
         taken + 8000
     } else {
-        taken.wrapping_add(1).max(1024)
+        taken.wrapping_add(1).max(FIRST_UNPRIVILEGED)
     };
     (first..=u16::MAX)
         .find(|port| in_use.clone().all(|used| used != *port))

@@ -27,14 +27,13 @@ pub fn usable_last_lines(lines: &[String], service: Option<&Service>) -> Vec<Str
     let last_error = lines.iter().rposition(|line| is_error(line));
 
     let mut usable = Vec::new();
-    let mut later_sentences = 0;
+    let mut later_messages = 0;
     for (index, line) in lines.iter().enumerate().rev() {
         // Checks look for the cause in the last lines that are not part of a printed object, so keep enough of those too.
-        let is_sentence = !is_part_of_object(line.trim());
-        let is_near_end =
-            usable.len() < LAST_LINES || (is_sentence && later_sentences < LAST_LINES);
-        if is_sentence {
-            later_sentences += 1;
+        let is_message = !is_part_of_object(line.trim());
+        let is_near_end = usable.len() < LAST_LINES || (is_message && later_messages < LAST_LINES);
+        if is_message {
+            later_messages += 1;
         }
 
         if is_near_end
@@ -79,6 +78,8 @@ fn is_known_error(line: &str) -> bool {
 }
 
 /// Masks every word of a line that makes no difference to the checks, unless the word `is_public`.
+///
+/// It tries masking one word at a time, and keeps the mask if the checks still learn the same from the line.
 pub fn matched_words(line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
     let words = word_ranges(line);
     let line = words

@@ -210,6 +210,7 @@ impl ServiceChange {
                     target: *from,
                     ingress: *ingress,
                 };
+                // For the routing mesh, the new port is added in a second update. See `later_flag`.
                 if *ingress {
                     return format!("--publish-rm {}", port_option::publish_rm_value(&old));
                 }
@@ -279,6 +280,7 @@ impl Step {
         };
 
         let changes_spec = *changes != [ServiceChange::Force];
+        // The service is not listed, so it is unknown whether it belongs to a stack.
         let Some(listed) = ctx.service_named(service) else {
             if changes_spec {
                 text.push_str(", and update the stack file too");

@@ -131,7 +131,7 @@ pub fn config_add_value(name: &str, file: &ConfigFile) -> String {
     ))
 }
 
-/// The fields that keep the owner and the mode of a config, each after a comma.
+/// The fields that keep the owner and the mode of a config, each after a comma. Docker's defaults, root and 0444, are left out.
 pub fn owner_and_mode_fields(file: &ConfigFile) -> String {
     let mut fields = String::new();
     for (key, id) in [("uid", &file.uid), ("gid", &file.gid)] {

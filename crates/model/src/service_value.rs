@@ -1,6 +1,9 @@
 //! The option of `docker service update` that changes a value which may have a secret in it.
 //!
 //! Such a value is not printed. The option reads it from the service, and passes it through `sed`.
+//! For example, to change the port in `DB=pg://app:secret@db:5433`, it pipes `docker service inspect` through `sed s/5433/5432/`.
+//!
+//! A secret is either *withheld*, which means known but never printed, or *redacted*, which means replaced by `***` and so unknown.
 
 use crate::{ServiceChange, shell_quote};
 use similar::{Algorithm, DiffTag, capture_diff_slices};
@@ -185,6 +188,7 @@ fn sed_script(old: &str, new: &str, withheld: &[&str]) -> Option<String> {
 
     let mut commands = Vec::new();
     for (number, (old_line, new_line)) in (1..).zip(old.lines().zip(new.lines())) {
+        // In a value with several lines, each sed command needs its line number.
         let address = if old.contains('\n') {
             number.to_string()
         } else {
@@ -235,11 +239,11 @@ fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
     let mut differences = Vec::new();
     let mut start = 0;
     for operation in capture_diff_slices(Algorithm::Myers, &old, &new) {
-        let (tag, gone, added) = operation.as_tag_tuple();
-        let end = start + gone.len();
+        let (tag, removed, added) = operation.as_tag_tuple();
+        let end = start + removed.len();
         if tag != DiffTag::Equal {
             // sed needs something to match, so an insertion also replaces the token before it.
-            let first = if gone.is_empty() && end < old.len() {
+            let first = if removed.is_empty() && end < old.len() {
                 start.saturating_sub(1)
             } else {
                 start

@@ -1,4 +1,12 @@
 //! After a reboot or an engine restart, the swarm needs some time to recover. This module postpones findings during that time.
+//!
+//! [`Settling::new`] looks for three kinds of recent event, and [`Settling::postpones`] matches each with the findings it can cause:
+//!
+//! - The managers are electing a leader, which looks like a lost quorum.
+//! - An engine is still creating its bridges and rules, so some are missing.
+//! - A node has just returned, so gossip, overlays and tasks have yet to catch up.
+//!
+//! A postponed finding is replaced by a [`Gap`], which says why there is no answer yet.
 
 use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
@@ -86,7 +94,9 @@ pub struct Return {
 pub struct Settling {
     /// The returns that each examined node has seen.
     pub returns: Vec<Return>,
+    /// The reason to wait, if the managers are electing a leader.
     election: Option<Gap>,
+    /// The engines that may still be creating bridges and rules.
     setting_up: Vec<Return>,
     now: Timestamp,
 }
@@ -110,7 +120,7 @@ impl Settling {
 
     /// Whether nothing has happened that could postpone a cause.
     pub fn is_over(&self) -> bool {
-        self.election.is_none() && self.within(SETTLE_LIMIT).next().is_none()
+        self.election.is_none() && self.returns_within(SETTLE_LIMIT).next().is_none()
     }
 
     /// The reason why it is too early to call the services healthy.
@@ -140,7 +150,7 @@ impl Settling {
             REPORT_LIMIT
         };
 
-        match self.within(limit).next() {
+        match self.returns_within(limit).next() {
             Some(returned) => Some(returned.gap()),
             None => awaited_node(ctx),
         }
@@ -166,11 +176,13 @@ impl Settling {
             return Some(returned.gap());
         }
 
-        let returned = self.within(SETTLE_LIMIT).next()?;
+        let returned = self.returns_within(SETTLE_LIMIT).next()?;
+        // Waiting does not bring back the tasks of a service that is never restarted.
         if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, ctx) {
             return None;
         }
 
+        // A finding that names its own reason, or a peer that is still down, is more than an effect of the restart.
         let is_symptom = cause.role.explains.is_empty() && consists_of(shows, RECOVERS_BY_ITSELF);
         let all_answer = ctx.snapshot.hosts.iter().all(all_peers_answer);
         (is_symptom && all_answer).then(|| returned.gap())
@@ -178,11 +190,11 @@ impl Settling {
 
     /// Whether a node has only just come back, so that its ports and tables may be incomplete.
     pub fn awaits(&self, node: &NodeName) -> bool {
-        self.within(SETTLE_LIMIT)
+        self.returns_within(SETTLE_LIMIT)
             .any(|returned| returned.node == *node)
     }
 
-    fn within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
+    fn returns_within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
         // The log of an engine that is still setting up may not show yet that it is a member, so such an engine always counts.
         self.returns
             .iter()
@@ -234,6 +246,7 @@ fn shows_present_start(log: &Log, host: &Host) -> bool {
         .engine
         .peek()
         .and_then(|engine| engine.running()?.started);
+    // An old or unknown start does not need to be in the log.
     let Some(started) = started.filter(|at| host.taken.duration_since(*at) < REJOIN_LIMIT) else {
         return true;
     };
@@ -271,12 +284,12 @@ fn unlogged_return(host: &Host) -> Option<Return> {
 /// The last return of this node itself, and of each of its peers.
 fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     // A manager opens its API only once it has a session, so the process alone counts too.
-    let runs = host.ping.peek().is_some()
+    let is_engine_running = host.ping.peek().is_some()
         || host
             .engine
             .peek()
             .is_some_and(|engine| engine.running().is_some());
-    if !runs {
+    if !is_engine_running {
         return Vec::new();
     }
 
@@ -284,11 +297,11 @@ fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
         Fact::Seen(log) if shows_present_start(log, host) => log,
         _ => return Vec::from_iter(unlogged_return(host)),
     };
-    if host
+    let is_out_of_swarm = host
         .info
         .peek()
-        .is_some_and(|info| !matches!(info.swarm.state, LocalState::Active | LocalState::Pending))
-    {
+        .is_some_and(|info| !matches!(info.swarm.state, LocalState::Active | LocalState::Pending));
+    if is_out_of_swarm {
         return Vec::new();
     }
 
@@ -314,9 +327,12 @@ fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     }
     for reach in &peers {
         if let Some(history) = gossip.get(&reach.peer.addr) {
-            if last_absence(reach, history, ctx).is_some_and(|since| may_still_rejoin(since, ctx)) {
+            let is_rejoining =
+                last_absence(reach, history, ctx).is_some_and(|since| may_still_rejoin(since, ctx));
+            let has_rejoined = history.had_other_name && history.left.is_none();
+            if is_rejoining {
                 add_return(ctx.name_of_peer(reach.peer), None);
-            } else if history.had_other_name && history.left.is_none() {
+            } else if has_rejoined {
                 add_return(ctx.name_of_peer(reach.peer), history.joined);
             }
         }
@@ -423,6 +439,7 @@ fn awaited_node(ctx: &CheckContext<'_>) -> Option<Gap> {
 
 /// The election that follows when a manager has just gone, and a majority still answers.
 fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
+    // If the nodes could be listed, there is a leader.
     let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else {
         return None;
     };
@@ -454,6 +471,7 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     let other_voters = remaining
         .iter()
         .filter(|reach| answers_as_member(reach, host) && reach.has_shaken_hands());
+    // Both counts include this manager. Without a majority, no election can succeed.
     let voters = 1 + other_voters.count();
     let members = 1 + others.len() + old_entries(host).len();
     if voters * 2 <= members {

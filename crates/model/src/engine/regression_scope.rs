@@ -1,4 +1,4 @@
-//! Which known regressions concern a host.
+//! Decides which known regressions concern a host. Each `row` is one entry of `regressions.toml`.
 
 use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
@@ -96,6 +96,7 @@ pub fn report_concerns(
     snapshot: &Snapshot,
     out: &mut Findings<'_>,
 ) -> CheckResult {
+    // Without `docker info` no regression can be judged, so fail once rather than for each row.
     host.info.get()?;
 
     for row in REGRESSIONS.iter().filter(|row| wanted(row.condition)) {
@@ -182,6 +183,7 @@ fn meets_condition(
 ) -> Result<bool, Gap> {
     Ok(match row.condition {
         Condition::Always => true,
+        // A worker cannot count the nodes, but it implies a manager besides itself.
         Condition::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
         Condition::PublishedPort => {
             let services = snapshot.services.get()?;
@@ -200,6 +202,7 @@ fn meets_condition(
             has_encrypted_overlay(host)? && affects_only_some(row, snapshot.nodes.get()?)
         }
         Condition::EncryptedOverlayOnCustomPort => {
+            // 0 stands for the default port, which is 4789.
             has_encrypted_overlay(host)?
                 && !matches!(snapshot.cluster.get()?.data_path_port, 0 | 4789)
         }

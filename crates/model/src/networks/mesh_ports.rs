@@ -52,6 +52,7 @@ impl PortInMesh<'_> {
             Some(rules) => !rules
                 .marked_ports
                 .contains(&(self.published, self.protocol)),
+            // The rules were not read, so go by a load balancer without any backend.
             None => sandbox.backends.as_ref().is_some_and(Vec::is_empty),
         }
     }
@@ -151,6 +152,7 @@ fn infer_protocols(
 ) -> (Vec<Protocol>, Certainty) {
     let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
     let has_sctp = rules.is_some_and(|rules| rules.marked_sctp_ports.contains(&published));
+    // There is one record for each protocol, so all but that for SCTP have to be TCP or UDP.
     let protocols = protocols_on_node(host, published, records.len() - usize::from(has_sctp));
 
     if protocols.is_empty() && !has_sctp {

@@ -20,7 +20,7 @@ pub struct Instruction {
 }
 
 impl Step {
-    /// An instruction whose words are computed, or come from a row or a rule. Fixed words belong in a table, for `step!`.
+    /// An instruction whose text is computed, or comes from the catalogue or a user's rule. Fixed text belongs in a table, for `step!`.
     pub fn manual(
         node: impl Into<Target>,
         effect: Effect,
@@ -58,6 +58,7 @@ impl Step {
             instruction
                 .commands
                 .extend(more.into_iter().map(Into::into));
+            // The repairs no longer cover all of the commands.
             instruction.repairs.clear();
         })
     }
@@ -80,7 +81,7 @@ impl Step {
             }
             Self::Manual(instruction) | Self::Alternative(instruction) => {
                 match &instruction.commands[..] {
-                    // The commands were withheld, or only a claim asks for them.
+                    // The commands were removed, because they show a secret or rest only on a program's log. So offer no repair either.
                     [] => Vec::new(),
                     [Command::Rollback { service }] => vec![Repair::RollBack {
                         service: service.clone(),

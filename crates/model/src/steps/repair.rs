@@ -103,6 +103,7 @@ pub enum RuleChain {
     },
     /// In front of the rule with this handle, or else at the start.
     Nft {
+        /// The family, the table and the name of the chain.
         chain: [String; 3],
         before: Option<u64>,
     },

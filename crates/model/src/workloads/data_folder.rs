@@ -125,6 +125,7 @@ fn data_folder_of(service: &Workload<'_>) -> Option<&'static str> {
         return None;
     }
 
+    // A tag without a version, such as `latest`, counts as the newest.
     let major = version(image).map_or(u32::MAX, |(major, _)| major);
     let known = PROGRAMS
         .data_folders

@@ -1,4 +1,4 @@
-//! Traefik and Portainer's agent read the swarm through the socket of the engine.
+//! Finds mistakes in the setup of Traefik and Portainer's agent, which read the swarm through the Docker socket.
 
 use super::view::Mount;
 use super::{Flaw, Setting, Workload};
@@ -104,6 +104,7 @@ fn find_missing_socket(
         return None;
     }
 
+    // The socket may have been put under `environment` instead of `volumes`.
     let name = service.name.value;
     let misplaced = service.env.iter().find(|(key, setting)| {
         key.contains("docker.sock") || setting.value.contains("docker.sock")
@@ -129,6 +130,7 @@ fn find_missing_socket(
     })
 }
 
+/// The agents find each other only through `tasks.SERVICE`. A single agent, or a name that is no known service, is not judged.
 fn find_wrong_cluster_address(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Option<Flaw> {
     let Setting { line, value } = *service.env.get(CLUSTER)?;
     let host = value.trim_start_matches("tasks.");
