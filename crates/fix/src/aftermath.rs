@@ -8,7 +8,7 @@ use crate::api::{items, swarm_state, text};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
-use crate::ops::{COPY, Operation, engine};
+use crate::ops::{Operation, STATE_COPY_DIR, engine};
 use crate::spec::ServiceSpec;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use swarm_terminal::text::count;
 use swarm_terminal::{Console, MessageKind};
 
 /// The script beside the journal that puts the old swarm state back.
-const WAY_BACK: &str = "restore-old-state.sh";
+const RESTORE_SCRIPT: &str = "restore-old-state.sh";
 
 /// Whether the other nodes know the address of the new leader.
 #[derive(Clone, Copy)]
@@ -81,10 +81,10 @@ async fn collect_advice(
         Some(Operation::Revive(_)) => advise_on_other_nodes(LeaderAddress::Known, context).await,
         Some(Operation::NewCluster(_)) => {
             let mut paragraphs = advise_on_other_nodes(LeaderAddress::Known, context).await?;
-            match write_way_back(receipt_dir, context).await {
+            match write_restore_script(receipt_dir, context).await {
                 Ok(advice) => paragraphs.push(advice),
                 Err(error) => {
-                    paragraphs.push(format!("{WAY_BACK} was not written: {error}").into())
+                    paragraphs.push(format!("{RESTORE_SCRIPT} was not written: {error}").into())
                 }
             }
             Ok(paragraphs)
@@ -93,6 +93,7 @@ async fn collect_advice(
     }
 }
 
+/// Describes the new cluster, which this node (`context.here`) leads, and says what each of the other nodes has to do.
 async fn advise_on_other_nodes(
     address: LeaderAddress,
     context: &FixContext<'_>,
@@ -120,6 +121,7 @@ async fn advise_on_other_nodes(
         )));
     }
 
+    // The new cluster has only this manager in raft, so the former managers have lost their `ManagerStatus`.
     let outside_raft = items(&nodes).filter(|node| !node["ManagerStatus"].is_object());
     let (managers, workers): (Vec<&Value>, Vec<&Value>) =
         outside_raft.partition(|node| node["Spec"]["Role"] == "manager");
@@ -131,7 +133,7 @@ async fn advise_on_other_nodes(
             paragraphs.extend(advise_after_move(&managers, &workers, raft, here));
             for spec in items(&context.get("/services").await?).map(ServiceSpec::current) {
                 for node in managers.iter().chain(&workers) {
-                    paragraphs.extend(advise_new_pin(&spec, node, here));
+                    paragraphs.extend(advise_new_constraint(&spec, node, here));
                 }
             }
         }
@@ -266,7 +268,7 @@ fn label_flags(node: &Value) -> Vec<String> {
 }
 
 /// A node gets a new ID when it joins again, so a constraint that names the old ID has to be replaced.
-fn advise_new_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
+fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
     let id = text(&node["ID"]);
     let (old, start) = spec
         .constraints()
@@ -295,10 +297,10 @@ fn advise_new_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<A
 }
 
 /// Writes the script that replaces the swarm state with its copy, and says where it is.
-async fn write_way_back(receipt_dir: &Path, context: &FixContext<'_>) -> Result<Advice> {
+async fn write_restore_script(receipt_dir: &Path, context: &FixContext<'_>) -> Result<Advice> {
     let quoted = |path: &Path| shell_quote(&path.to_string_lossy());
     let place = quoted(&swarm_state(&context.get("/info").await?));
-    let copy = quoted(&receipt_dir.join(COPY));
+    let copy = quoted(&receipt_dir.join(STATE_COPY_DIR));
     let stop = engine::command_for(engine::Action::Stop, context)?.join(" ");
     let start = engine::command_for(engine::Action::Start, context)?.join(" ");
 
@@ -308,7 +310,7 @@ async fn write_way_back(receipt_dir: &Path, context: &FixContext<'_>) -> Result<
          set -eu\ntest -d {copy}\n{stop}\ncp -a {place}/. {place}.new\nfind {place}/ -mindepth 1 -delete\n\
          cp -a {copy}/. {place}\n{start}\n"
     );
-    let path = receipt_dir.join(WAY_BACK);
+    let path = receipt_dir.join(RESTORE_SCRIPT);
     if context.system.read(&path)?.is_none() {
         context.system.create(&path, script.as_bytes())?;
     }

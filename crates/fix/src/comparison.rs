@@ -1,4 +1,12 @@
 //! Compares the swarm before and after a fix, to find the losses that the fix has caused and its forecast did not name.
+//!
+//! A [`Comparison`] answers two questions:
+//!
+//! - Is the fix to blame for a vital (something that has to work, such as a service or a route) that has broken?
+//! - Has anything been lost? Each restarted node must still have its membership and its plain containers (those that are not
+//!   swarm tasks). Each affected service must still have its local data, tasks, anonymous volumes and image.
+//!
+//! A loss does not count if the user has accepted it, or if someone else was deploying the service at the same time.
 
 use crate::preview::Preview;
 use std::collections::BTreeSet;
@@ -29,11 +37,11 @@ pub(crate) struct Comparison {
     before: Option<Snapshot>,
     impacts: Vec<Impact>,
     /// The nodes on which dockerd may have stopped.
-    restarted: BTreeSet<NodeName>,
+    restarted_nodes: BTreeSet<NodeName>,
     /// The names of the services that the plan updates.
-    updated: BTreeSet<String>,
+    updated_services: BTreeSet<String>,
     /// The services that the plan has pinned, so that they run with their data or not at all.
-    pinned: BTreeSet<String>,
+    pinned_services: BTreeSet<String>,
     /// The losses that the user has accepted.
     accepted: Forecast,
     /// The plain containers that came back, and have done their work since.
@@ -41,7 +49,7 @@ pub(crate) struct Comparison {
 }
 
 /// The swarm before and after the fix.
-struct Contexts<'a> {
+struct BeforeAndAfter<'a> {
     before: CheckContext<'a>,
     after: CheckContext<'a>,
 }
@@ -58,22 +66,27 @@ impl Comparison {
     /// Adds the part of the fix that one node applies.
     pub(crate) fn add_plan(&mut self, node: &NodeName, preview: &Preview, pins: &[Pin]) {
         self.impacts.extend_from_slice(&preview.impacts);
-        self.updated
+        self.updated_services
             .extend(preview.updated_services().map(str::to_owned));
-        self.pinned
+        self.pinned_services
             .extend(pins.iter().map(|pin| pin.service.clone()));
         if preview.impacts.contains(&Impact::RestartEngine) {
-            self.restarted.insert(node.clone());
+            self.restarted_nodes.insert(node.clone());
         }
     }
 
     /// Whether the plan stops anything that could fail to come back.
     pub(crate) fn stops_anything(&self) -> bool {
-        !self.restarted.is_empty() || !self.updated.is_empty()
+        !self.restarted_nodes.is_empty() || !self.updated_services.is_empty()
     }
 
     /// Whether the fix is to blame if this vital has broken.
-    pub(crate) fn is_in_reach(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
+    pub(crate) fn is_to_blame_for(
+        &self,
+        vital: &Vital,
+        after: &Diagnosis,
+        facts: &Snapshot,
+    ) -> bool {
         let Some(before) = &self.before else {
             return true;
         };
@@ -108,37 +121,38 @@ impl Comparison {
     }
 
     /// Describes the first unexpected loss, as a clause.
-    pub(crate) fn vanished(&self, after: &Snapshot) -> Option<String> {
+    pub(crate) fn describe_unexpected_loss(&self, after: &Snapshot) -> Option<String> {
         let before = self.before.as_ref()?;
-        let mut restarted = before
+        let mut restarted_nodes = before
             .hosts
             .iter()
-            .filter(|host| self.restarted.contains(&host.name));
-        if let Some(loss) = restarted.find_map(|host| self.lost_on_host(host, after)) {
+            .filter(|host| self.restarted_nodes.contains(&host.name));
+        if let Some(loss) = restarted_nodes.find_map(|host| self.describe_loss_on_host(host, after))
+        {
             return Some(loss);
         }
 
-        let contexts = Contexts {
+        let contexts = BeforeAndAfter {
             before: CheckContext::new(before),
             after: CheckContext::new(after),
         };
         before.services.items().iter().find_map(|service| {
-            self.lost_data(service, &contexts)
-                .or_else(|| self.lost_tasks(service, &contexts))
-                .or_else(|| self.lost_anonymous_volume(service, &contexts))
-                .or_else(|| self.lost_image(service, before, after))
+            self.describe_lost_data(service, &contexts)
+                .or_else(|| self.describe_lost_tasks(service, &contexts))
+                .or_else(|| self.describe_lost_anonymous_volume(service, &contexts))
+                .or_else(|| self.describe_changed_image(service, before, after))
         })
     }
 
-    fn lost_on_host(&self, old: &Host, after: &Snapshot) -> Option<String> {
+    fn describe_loss_on_host(&self, old: &Host, after: &Snapshot) -> Option<String> {
         let Some(new) = after.hosts.iter().find(|host| host.name == old.name) else {
             return Some(format!("{} does not answer", old.name));
         };
-        self.lost_membership(old, new)
-            .or_else(|| self.lost_container(old, new))
+        self.describe_lost_membership(old, new)
+            .or_else(|| self.describe_lost_container(old, new))
     }
 
-    fn lost_membership(&self, old: &Host, new: &Host) -> Option<String> {
+    fn describe_lost_membership(&self, old: &Host, new: &Host) -> Option<String> {
         let name = &old.name;
         if old.info.peek()?.swarm.state != LocalState::Active {
             return None;
@@ -155,25 +169,26 @@ impl Comparison {
         }
     }
 
-    fn lost_container(&self, old: &Host, new: &Host) -> Option<String> {
+    fn describe_lost_container(&self, old: &Host, new: &Host) -> Option<String> {
         let running = &new.inventory.peek()?.plain;
-
-        for before in &old.inventory.peek()?.plain {
-            let name = &before.name;
+        for old_container in &old.inventory.peek()?.plain {
+            let name = &old_container.name;
             let may_be_gone =
                 self.finished.contains(name) || self.has_accepted(name, &[LossKind::Container]);
             if may_be_gone {
                 continue;
             }
 
-            let Some(after) = running.iter().find(|container| container.name == *name) else {
+            let Some(new_container) = running.iter().find(|container| container.name == *name)
+            else {
                 return Some(format!(
                     "the container {name} on {} no longer runs",
                     old.name
                 ));
             };
-            let mut volumes = before.anonymous_volumes.iter();
-            if let Some(volume) = volumes.find(|volume| !after.anonymous_volumes.contains(volume)) {
+            let kept_volumes = &new_container.anonymous_volumes;
+            let mut old_volumes = old_container.anonymous_volumes.iter();
+            if let Some(volume) = old_volumes.find(|volume| !kept_volumes.contains(volume)) {
                 return Some(format!(
                     "the container {name} on {} runs without its files in {}",
                     old.name, volume.target
@@ -184,35 +199,44 @@ impl Comparison {
     }
 
     /// A service with a single replica leaves its local data behind if its task moves to another node.
-    fn lost_data<'a>(
+    fn describe_lost_data<'a>(
         &self,
         old: &'a Service,
-        Contexts { before, after }: &Contexts<'a>,
+        BeforeAndAfter { before, after }: &BeforeAndAfter<'a>,
     ) -> Option<String> {
         let name = &old.name;
         if old.replicas != Some(1) || old.job {
             return None;
         }
         let data = LocalData::kept_by(old)?;
-        if self.pinned.contains(name)
+        if self.pinned_services.contains(name)
             || self.has_accepted(name, &[LossKind::LocalData])
             || self.is_deployed_by_others(name, after.snapshot)
         {
             return None;
         }
 
-        let earlier = data_holders(old, before);
-        let now = *data_holders(find_service(name, after.snapshot)?, after).first()?;
-        let is_touched = self.updated.contains(name)
-            || earlier
+        let old_nodes = data_holders(old, before);
+        let new_service = find_service(name, after.snapshot)?;
+        let new_node = *data_holders(new_service, after).first()?;
+
+        let is_affected_by_fix = self.updated_services.contains(name)
+            || old_nodes
                 .iter()
-                .any(|node| self.restarted.contains(&node.name));
-        let has_moved = !earlier.is_empty() && earlier.iter().all(|node| node.name != now.name);
-        (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
+                .any(|node| self.restarted_nodes.contains(&node.name));
+        let has_moved =
+            !old_nodes.is_empty() && old_nodes.iter().all(|node| node.name != new_node.name);
+        (is_affected_by_fix && has_moved)
+            .then(|| format!("{name} runs on {}, without {data}", new_node.name))
     }
 
     /// Without a digest, a new task pulls its tag again. Image IDs are compared per node, because the same image can have another ID elsewhere.
-    fn lost_image(&self, old: &Service, before: &Snapshot, after: &Snapshot) -> Option<String> {
+    fn describe_changed_image(
+        &self,
+        old: &Service,
+        before: &Snapshot,
+        after: &Snapshot,
+    ) -> Option<String> {
         let name = &old.name;
         let is_same_tag = find_service(name, after)?.image == old.image && !old.image.contains('@');
         if !is_same_tag
@@ -223,14 +247,15 @@ impl Comparison {
         }
 
         for host in &after.hosts {
-            let is_touched = self.restarted.contains(&host.name) || self.updated.contains(name);
-            if !is_touched {
+            let is_affected_by_fix =
+                self.restarted_nodes.contains(&host.name) || self.updated_services.contains(name);
+            if !is_affected_by_fix {
                 continue;
             }
 
-            let earlier = running_images(name, &host.name, before);
-            let now = running_images(name, &host.name, after);
-            if !earlier.is_empty() && !now.is_subset(&earlier) {
+            let old_images = running_images(name, &host.name, before);
+            let new_images = running_images(name, &host.name, after);
+            if !old_images.is_empty() && !new_images.is_subset(&old_images) {
                 return Some(format!(
                     "{name} runs another build of {} on {}",
                     old.image, host.name
@@ -250,7 +275,7 @@ impl Comparison {
         let client = Subject::workload(&service.name);
         let was_on_restarted_node = !self.restarted_nodes_of(service, before).is_empty();
         let uses_updated_server = self
-            .updated
+            .updated_services
             .iter()
             .any(|server| *server != service.name && may_use(&client, server, before.snapshot));
 
@@ -269,15 +294,15 @@ impl Comparison {
         let tasks = state.running.iter().filter_map(|id| before.task(id));
         nodes_of(tasks, before)
             .into_iter()
-            .filter(|node| self.restarted.contains(node))
+            .filter(|node| self.restarted_nodes.contains(node))
             .collect()
     }
 
     /// A client that crashes while its server restarts comes back with new anonymous volumes.
-    fn lost_anonymous_volume<'a>(
+    fn describe_lost_anonymous_volume<'a>(
         &self,
         old: &'a Service,
-        Contexts { before, after }: &Contexts<'a>,
+        BeforeAndAfter { before, after }: &BeforeAndAfter<'a>,
     ) -> Option<String> {
         let name = &old.name;
         if !self.was_disturbed(old, before, after.snapshot)
@@ -311,14 +336,15 @@ impl Comparison {
     fn must_recover<'a>(
         &self,
         old: &'a Service,
-        Contexts { before, after }: &Contexts<'a>,
+        BeforeAndAfter { before, after }: &BeforeAndAfter<'a>,
     ) -> bool {
         let name = &old.name;
         // A task that is meant to finish is lost only if it has failed.
         let has_failed = !newly_failed_tasks(old, before, after).is_empty();
         let is_meant_to_run = purpose(old, before) == Purpose::Run
             || (has_failed && old.restart == RestartCondition::None);
-        let waits_for_worker = self.pinned.contains(name) && self.impacts.contains(&Impact::Move);
+        let waits_for_worker =
+            self.pinned_services.contains(name) && self.impacts.contains(&Impact::Move);
 
         self.was_disturbed(old, before, after.snapshot)
             && is_meant_to_run
@@ -327,8 +353,12 @@ impl Comparison {
     }
 
     /// Counts the tasks directly, because the vital of the service may have been broken or not selected before the fix.
-    fn lost_tasks<'a>(&self, old: &'a Service, contexts: &Contexts<'a>) -> Option<String> {
-        let Contexts { before, after } = contexts;
+    fn describe_lost_tasks<'a>(
+        &self,
+        old: &'a Service,
+        contexts: &BeforeAndAfter<'a>,
+    ) -> Option<String> {
+        let BeforeAndAfter { before, after } = contexts;
         // Without the list of tasks, every service would seem to have lost them.
         if !self.must_recover(old, contexts) || after.snapshot.tasks.peek().is_none() {
             return None;
@@ -357,7 +387,7 @@ impl Comparison {
     pub(crate) fn update_under_way<'a>(&self, after: &'a Snapshot) -> Option<&'a str> {
         let ctx = CheckContext::new(after);
         let service = after.services.items().iter().find(|service| {
-            is_update_progressing(service, &ctx) && self.updated.contains(&service.name)
+            is_update_progressing(service, &ctx) && self.updated_services.contains(&service.name)
         })?;
         Some(&service.name)
     }
@@ -381,10 +411,8 @@ impl Comparison {
         let Some(before) = &self.before else {
             return false;
         };
-        if self.updated.contains(name)
-            || before.services.peek().is_none()
-            || after.services.peek().is_none()
-        {
+        let can_compare = before.services.peek().is_some() && after.services.peek().is_some();
+        if self.updated_services.contains(name) || !can_compare {
             return false;
         }
 

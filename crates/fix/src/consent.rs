@@ -43,18 +43,21 @@ impl Permission<'_> {
         })
     }
 
-    /// Whether something of this level may be applied. `what` is the check or the receipt that `--confirm` names.
+    /// Whether a plan of this level may be applied.
+    ///
+    /// With `--yes`, a destructive plan also needs `--confirm ID=NAME`. ID is `confirm_id` (a check, receipt or command), and NAME
+    /// is this node or its cluster. `level_option`, such as `--fix=`, is only quoted in the refusal.
     pub(super) fn consent(
         &self,
         level: Level,
-        what: &str,
+        confirm_id: &str,
         here: &NodeName,
         cluster: Option<&str>,
-        option: &str,
+        level_option: &str,
     ) -> Consent {
         let word = level.as_str();
         if level > self.limit() {
-            return Consent::Withheld(format!("it is {word}; allow it with {option}{word}"));
+            return Consent::Withheld(format!("it is {word}; allow it with {level_option}{word}"));
         }
         if !self.yes {
             return Consent::Asked {
@@ -62,17 +65,17 @@ impl Permission<'_> {
             };
         }
 
-        let confirmed = |given: &String| {
-            let names = [Some(here.as_str()), cluster];
-            given
-                .split_once('=')
-                .is_some_and(|(id, name)| id == what && names.contains(&Some(name)))
-        };
-        if level < Level::Destructive || self.confirm.iter().any(confirmed) {
+        let accepted_names = [Some(here.as_str()), cluster];
+        let is_confirmed = self
+            .confirm
+            .iter()
+            .filter_map(|argument| argument.split_once('='))
+            .any(|(id, name)| id == confirm_id && accepted_names.contains(&Some(name)));
+        if level < Level::Destructive || is_confirmed {
             Consent::Given
         } else {
             Consent::Withheld(format!(
-                "it is destructive; confirm with --confirm {what}={here}"
+                "it is destructive; confirm with --confirm {confirm_id}={here}"
             ))
         }
     }
@@ -90,31 +93,31 @@ pub(crate) fn ensure_terminal(hint: &str) -> Result<()> {
 
 /// Fails unless a person agrees. `hint` says how a script agrees instead.
 pub(crate) async fn ask_at_terminal(
-    what: &str,
+    action: &str,
     name: Option<&str>,
     hint: &str,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<()> {
     ensure_terminal(hint)?;
-    if ask_yes_or_no(console, &context.interrupts, what, &context.here, name).await? {
+    if ask_yes_or_no(console, &context.interrupts, action, &context.here, name).await? {
         Ok(())
     } else {
         Err(FixError::Declined)
     }
 }
 
-/// Asks until the answer is clear, and returns whether it is yes.
+/// Asks until the answer is clear, and returns whether it is yes. If `name` is given, the user has to type it in place of `y`.
 pub(crate) async fn ask_yes_or_no(
     console: &Console,
     interrupts: &Interrupts,
-    what: &str,
+    action: &str,
     here: &NodeName,
     name: Option<&str>,
 ) -> Result<bool> {
     let question = match name {
-        Some(name) => format!("{what} on {here}? Type {name} to confirm [n]"),
-        None => format!("{what} on {here}? [y/n]"),
+        Some(name) => format!("{action} on {here}? Type {name} to confirm [n]"),
+        None => format!("{action} on {here}? [y/n]"),
     };
 
     loop {

@@ -106,7 +106,7 @@ impl<'a> FixContext<'a> {
     pub(crate) async fn pause(&self, time: Duration) -> Result<()> {
         Ok(self
             .interrupts
-            .unless_caught(self.system.sleep(time))
+            .unless_interrupted(self.system.sleep(time))
             .await?)
     }
 

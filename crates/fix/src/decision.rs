@@ -28,7 +28,7 @@ pub struct Terms<'a> {
     pub(crate) permission: Permission<'a>,
     pub(crate) level: Level,
     /// The check, receipt or command that `--confirm` names.
-    pub(crate) what: &'a str,
+    pub(crate) confirm_id: &'a str,
     /// The node that `--confirm` names.
     pub(crate) node: &'a NodeName,
     /// `--confirm` may name the cluster in place of the node.
@@ -61,13 +61,13 @@ impl<'a> Terms<'a> {
     pub fn new(
         permission: Permission<'a>,
         level: Level,
-        what: &'a str,
+        confirm_id: &'a str,
         context: &'a FixContext<'_>,
     ) -> Self {
         Self {
             permission,
             level,
-            what,
+            confirm_id,
             node: &context.here,
             cluster: context.cluster.as_deref(),
             level_option: "--fix=",
@@ -75,8 +75,13 @@ impl<'a> Terms<'a> {
     }
 
     fn consent(&self, level: Level) -> Consent {
-        self.permission
-            .consent(level, self.what, self.node, self.cluster, self.level_option)
+        self.permission.consent(
+            level,
+            self.confirm_id,
+            self.node,
+            self.cluster,
+            self.level_option,
+        )
     }
 
     /// Fails if the command line rules out a plan of this level, whatever its forecast.
@@ -119,7 +124,7 @@ impl Assessment {
     pub async fn of_this_host(preview: &Preview, context: &FixContext<'_>) -> Result<Self> {
         let facts = context
             .interrupts
-            .unless_caught(context.system.survey())
+            .unless_interrupted(context.system.survey())
             .await?;
         Ok(Self::new([(&context.here, preview)], &facts))
     }
@@ -176,16 +181,17 @@ impl Assessment {
     }
 }
 
+/// Fails unless the command line of an unattended run accepts the losses. Any loss needs the consent of a destructive plan.
 fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
-    if let Some(label) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
+    if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
         return Err(FixError::Refused(format!(
             "{}. Run it at a terminal, without --yes",
-            label.summary
+            forbidden.summary
         )));
     }
 
     let Terms {
-        what,
+        confirm_id,
         node,
         level_option,
         ..
@@ -193,7 +199,7 @@ fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
     match losses.first() {
         Some(loss) if terms.consent(Level::Destructive) != Consent::Given => {
             Err(FixError::Refused(format!(
-                "the risk to {} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {what}={node}",
+                "the risk to {} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {confirm_id}={node}",
                 loss.object
             )))
         }

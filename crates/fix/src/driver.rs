@@ -3,18 +3,18 @@
 use crate::comparison::Comparison;
 use crate::consent::{Consent, Permission, ensure_terminal};
 use crate::context::FixContext;
-use crate::conversation::{Conversation, Turn};
+use crate::conversation::{Conversation, ConversationEnd};
 use crate::ended::Ended;
 use crate::error::{Expected, FixError};
 use crate::goal::Goal;
 use crate::journal::Record;
 use crate::plan::Plan;
 use crate::problem::Problem;
-use crate::session::{LOST_QUORUM, SETTLE_TIMEOUT, Session, StackFile, Stage, Swarm, Tally};
+use crate::session::{LOST_QUORUM, Mode, SETTLE_TIMEOUT, Session, StackFile, Swarm, Tally};
 use crate::signals::Interrupts;
 use crate::system::real::{RealSystem, not_on_engine_host};
 use crate::system::replay::Replay;
-use crate::unsettled::OutOfSight;
+use crate::unsettled::UnseenTasks;
 use futures_util::future::LocalBoxFuture;
 use std::cell::OnceCell;
 use std::io::IsTerminal as _;
@@ -52,7 +52,7 @@ pub fn fix<'a>(
 ) -> LocalBoxFuture<'a, Expected<Ended>> {
     Box::pin(async move {
         let interrupts = Interrupts::default();
-        let only = match scope {
+        let only_check = match scope {
             Scope::Everything => None,
             Scope::Check(check) => Some(check),
             Scope::NewCluster => Some(LOST_QUORUM),
@@ -60,13 +60,13 @@ pub fn fix<'a>(
 
         let work = async {
             reject_destructive_fleet_fix(run, fixing, allowed, scope)?;
-            if !only_plans(fixing) {
+            if !is_preview_only(fixing) {
                 ensure_can_apply(run, fixing)?;
             }
 
             let session = Session {
                 run: run.clone(),
-                may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
+                may_offer_ssh: !run.fleet.all_nodes && only_check.is_none(),
                 state: OnceCell::new(),
                 unlock_key: OnceCell::new(),
                 fixing,
@@ -75,9 +75,9 @@ pub fn fix<'a>(
                     level: allowed,
                     confirm: &fixing.confirm,
                 },
-                only,
+                only_check,
                 forces_cluster: matches!(scope, Scope::NewCluster),
-                stage: Stage::Live,
+                mode: Mode::Live,
                 policy,
                 console,
                 interrupts: interrupts.clone(),
@@ -92,7 +92,7 @@ pub fn fix<'a>(
     })
 }
 
-fn only_plans(fixing: &Fixing) -> bool {
+fn is_preview_only(fixing: &Fixing) -> bool {
     fixing.dry_run || fixing.emit_script.is_some()
 }
 
@@ -134,6 +134,10 @@ fn ensure_can_apply(run: &Run, fixing: &Fixing) -> Expected<()> {
     Ok(())
 }
 
+/// Runs `--fix` on a real swarm.
+///
+/// A move of the manager to a new address and a dry run each replace the main loop. Otherwise, the work of interrupted runs is
+/// finished first, and then each root cause gets its turn.
 async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     let mut swarm = session.examine().await?;
     if session.forces_cluster {
@@ -146,13 +150,13 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
 
     if let Some((check, relocation)) = session.requested_move(&swarm.diagnosis, &context.here) {
         let comparison = Box::pin(session.move_swarm(relocation, check, &swarm, &context)).await?;
-        if only_plans(session.fixing) {
+        if is_preview_only(session.fixing) {
             return Ok(Ended::without_changes(swarm.diagnosis));
         }
         context.renew(&swarm.diagnosis).await;
         return Box::pin(session.finish_move(check, comparison, &context)).await;
     }
-    if only_plans(session.fixing) {
+    if is_preview_only(session.fixing) {
         session.show_plans(&swarm.diagnosis, &context).await?;
         return Ok(Ended::without_changes(swarm.diagnosis));
     }
@@ -211,12 +215,12 @@ async fn resume_interrupted(
             .await
     };
 
-    let worker = session.worker(context)?;
-    let mut sequence = worker.sequence();
+    let executor = session.executor(context)?;
+    let mut sequence = executor.sequence();
     let outcomes = sequence.resume(verify).await?;
 
-    tally.engine_cycled = sequence.engine_cycled;
-    tally.cut_off = sequence.cut_off;
+    tally.engine_restarted_at = sequence.engine_restarted_at;
+    tally.interrupted_expiries = sequence.interrupted_expiries;
     Ok(!outcomes.is_empty())
 }
 
@@ -236,7 +240,7 @@ async fn fix_and_summarize(
 ) -> Expected<Ended> {
     let causes = swarm.diagnosis.findings.iter();
     tally.earlier = causes.map(|cause| cause.finding.clone()).collect();
-    let out_of_sight = fix_each_cause(session, &mut swarm, context, &mut tally).await?;
+    let unseen_tasks = fix_each_cause(session, &mut swarm, context, &mut tally).await?;
 
     // The user has agreed to one particular plan on another node, and that plan no longer came up.
     if session.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed() == 0 {
@@ -248,7 +252,7 @@ async fn fix_and_summarize(
     if session.forces_cluster && !tally.refused.is_empty() {
         swarm = session.examine().await?;
     }
-    Ok(session.summarize(swarm, &out_of_sight, tally))
+    Ok(session.summarize(swarm, &unseen_tasks, tally))
 }
 
 /// Returns the parts of the swarm that the last examination could not check.
@@ -257,7 +261,7 @@ async fn fix_each_cause(
     swarm: &mut Swarm,
     context: &mut FixContext<'_>,
     tally: &mut Tally,
-) -> Expected<OutOfSight> {
+) -> Expected<UnseenTasks> {
     context.renew(&swarm.diagnosis).await;
     while let Some(cause) = next_cause(session, swarm, tally) {
         context.departed = swarm.departed();
@@ -274,16 +278,16 @@ async fn fix_each_cause(
             cause,
         };
         match Box::pin(conversation.hold(plan, tally)).await? {
-            Turn::Left => {}
-            Turn::Quit => break,
-            Turn::GoElsewhere => {
+            ConversationEnd::Left => {}
+            ConversationEnd::Quit => break,
+            ConversationEnd::ExamineOtherNodes => {
                 tally.tried.remove(&Problem::of(&cause.finding));
                 session.extend_to_all_nodes(swarm).await;
             }
-            Turn::Tried => {
+            ConversationEnd::Tried => {
                 let lost = examine_after_fix(session, swarm, tally, context).await?;
                 // A recording has only one repair.
-                if matches!(session.stage, Stage::Recorded(_)) {
+                if matches!(session.mode, Mode::Recorded(_)) {
                     break;
                 }
                 context.renew(&swarm.diagnosis).await;
@@ -300,10 +304,10 @@ async fn fix_each_cause(
     }
 
     // After a restart of dockerd, tasks may have moved to nodes that this run does not examine.
-    if tally.engine_cycled.is_some() && !swarm.uses_ssh() {
-        Ok(OutOfSight::now(context).await)
+    if tally.engine_restarted_at.is_some() && !swarm.uses_ssh() {
+        Ok(UnseenTasks::now(context).await)
     } else {
-        Ok(OutOfSight::default())
+        Ok(UnseenTasks::default())
     }
 }
 
@@ -328,21 +332,22 @@ async fn examine_after_fix(
     swarm: &mut Swarm,
     tally: &Tally,
     context: &FixContext<'_>,
-) -> Expected<OutOfSight> {
+) -> Expected<UnseenTasks> {
     let mut after = session.examine_when_settled(swarm, tally, context).await?;
     if !tally.resolved().is_empty() {
         after.drop_new_unexplained_errors(&swarm.diagnosis);
     }
 
-    let lost = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
+    let lost = UnseenTasks::between(&swarm.diagnosis, &after.diagnosis);
     *swarm = after;
     Ok(lost)
 }
 
-fn has_gone_wrong(session: &Session<'_>, lost: &OutOfSight, tally: &Tally) -> bool {
+/// An unattended run stops after any outage or failed fix. At a terminal, only an outage after a restart of dockerd stops it.
+fn has_gone_wrong(session: &Session<'_>, lost: &UnseenTasks, tally: &Tally) -> bool {
     if session.permission.yes {
         lost.has_outage() || tally.failed() > 0
     } else {
-        lost.has_outage() && tally.engine_cycled.is_some()
+        lost.has_outage() && tally.engine_restarted_at.is_some()
     }
 }

@@ -1,4 +1,7 @@
 //! Judges whether a fix has worked: its problem is gone, the vitals that the problem broke hold again, and no other vital has broken.
+//!
+//! A vital is something that has to work, such as a node, a link between two nodes, a service or a published port. Its [`Part`]
+//! identifies it from one examination to the next. A `Part::Member` is a member of an application's own cluster, such as NiFi.
 
 use crate::comparison::Comparison;
 use crate::error::{FixError, Result};
@@ -53,22 +56,23 @@ impl Verification {
 /// A verdict, and how much longer than the operations' own time it may take to improve. `None` if waiting will not help.
 type Judgement = (Verification, Option<Duration>);
 
+/// The conditions under which a fix counts as successful.
 pub(crate) struct Goal {
     pub(crate) problem: Problem,
     /// The broken vitals that the problem explains.
-    restores: BTreeSet<Part>,
+    vitals_to_restore: BTreeSet<Part>,
     /// The services of which every vital counts, because a new task or address renames their vitals.
     services: BTreeSet<Subject>,
     /// The vitals that held before the fix.
-    held: BTreeSet<Part>,
+    working_before: BTreeSet<Part>,
     /// The other root causes. What they break is not held against this fix.
-    others: BTreeSet<Problem>,
+    other_causes: BTreeSet<Problem>,
     /// The problems of earlier fixes, which have to stay away.
     pub(crate) resolved: BTreeSet<Problem>,
     /// The swarm before the fix, and the parts of it that the fix can affect.
     pub(crate) comparison: Comparison,
     /// A clause that names what the fix has unexpectedly lost.
-    pub(crate) vanished: Option<String>,
+    pub(crate) unexpected_loss: Option<String>,
 }
 
 impl Goal {
@@ -76,13 +80,13 @@ impl Goal {
     pub(crate) fn without_vitals(problem: Problem) -> Self {
         Self {
             problem,
-            restores: BTreeSet::new(),
+            vitals_to_restore: BTreeSet::new(),
             services: BTreeSet::new(),
-            held: BTreeSet::new(),
-            others: BTreeSet::new(),
+            working_before: BTreeSet::new(),
+            other_causes: BTreeSet::new(),
             resolved: BTreeSet::new(),
             comparison: Comparison::default(),
-            vanished: None,
+            unexpected_loss: None,
         }
     }
 
@@ -96,13 +100,13 @@ impl Goal {
         for vital in before.vitals.iter() {
             match vital.state() {
                 State::Holds => {
-                    goal.held.insert(vital.part.clone());
+                    goal.working_before.insert(vital.part.clone());
                 }
                 State::Broken
                     if explains(cause, vital)
                         && !leads_to_other_down_node(vital, cause, before) =>
                 {
-                    goal.restores.insert(vital.part.clone());
+                    goal.vitals_to_restore.insert(vital.part.clone());
                 }
                 _ => {}
             }
@@ -114,20 +118,20 @@ impl Goal {
             goal.services.insert(cause.finding.subject.clone());
         }
 
-        goal.others.extend(
+        goal.other_causes.extend(
             before
                 .findings
                 .iter()
                 .map(|other| Problem::of(&other.finding)),
         );
-        goal.others.remove(&goal.problem);
+        goal.other_causes.remove(&goal.problem);
         goal
     }
 
     /// A forced cluster does not bring back the managers that it gives up, nor the links to them.
     pub(crate) fn give_up(&mut self, managers: &[String]) {
         let is_lost = |node: &NodeName| managers.iter().any(|lost| lost == node.as_str());
-        self.restores.retain(|part| match part {
+        self.vitals_to_restore.retain(|part| match part {
             Part::Link { from, to, .. } => !is_lost(from) && !is_lost(to),
             Part::Node(node) => !is_lost(node),
             _ => true,
@@ -140,19 +144,27 @@ impl Goal {
             .vitals
             .iter()
             .filter(|vital| vital.state() == State::Holds);
-        self.held = holding
+        self.working_before = holding
             .map(|vital| vital.part.clone())
-            .filter(|part| !self.restores.contains(part))
+            .filter(|part| !self.vitals_to_restore.contains(part))
             .collect();
 
-        self.others
+        self.other_causes
             .extend(now.findings.iter().map(|cause| Problem::of(&cause.finding)));
-        self.others.remove(&self.problem);
+        self.other_causes.remove(&self.problem);
     }
 
+    /// Returns the verdict of the first rule that applies:
+    ///
+    /// 1. The fix has caused an unexpected loss: harmed.
+    /// 2. Swarm is still rolling out the change: unknown.
+    /// 3. The problem remains, or that of an earlier fix is back: failed.
+    /// 4. A relevant vital is broken: harmed if it worked before, and otherwise not enough.
+    /// 5. A relevant vital is still starting, could not be measured, or was not seen to work: unknown.
+    /// 6. Otherwise the problem is fixed.
     pub(crate) fn judge(&self, after: &Diagnosis, facts: &Snapshot) -> Judgement {
-        if let Some(what) = &self.vanished {
-            return (Verification::Harmed(format!("since the fix, {what}")), None);
+        if let Some(loss) = &self.unexpected_loss {
+            return (Verification::Harmed(format!("since the fix, {loss}")), None);
         }
         // The old tasks have the problem until it is their turn, and an update's delay can be minutes.
         if let Some(service) = self.comparison.update_under_way(facts) {
@@ -165,26 +177,27 @@ impl Goal {
             return (Verification::Failed(why), Some(Duration::ZERO));
         }
 
-        let concerned: Vec<&Vital> = after
+        let relevant: Vec<&Vital> = after
             .vitals
             .iter()
-            .filter(|vital| self.is_concerned(vital, after, facts))
+            .filter(|vital| self.is_relevant(vital, after, facts))
             .collect();
-        self.judge_broken(&concerned, after)
-            .or_else(|| self.judge_pending(&concerned, after))
-            .or_else(|| self.judge_unproven(&concerned, after))
+        self.judge_broken(&relevant, after)
+            .or_else(|| self.judge_pending(&relevant, after))
+            .or_else(|| self.judge_unproven(&relevant, after))
             .unwrap_or((Verification::Fixed, None))
     }
 
     /// Whether the fix should restore this vital, may have broken it, or has to wait for it.
-    fn is_concerned(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
-        self.aims_at(vital)
-            || (self.held.contains(&vital.part) && self.comparison.is_in_reach(vital, after, facts))
-            || (vital.health == Health::Starting && self.is_peer(vital, after))
+    fn is_relevant(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
+        self.is_target(vital)
+            || (self.working_before.contains(&vital.part)
+                && self.comparison.is_to_blame_for(vital, after, facts))
+            || (vital.health == Health::Starting && self.is_peer_of_target(vital, after))
     }
 
-    fn judge_broken(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
-        let (with_other_cause, unexplained): (Vec<&Vital>, Vec<&Vital>) = concerned
+    fn judge_broken(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let (with_other_cause, unexplained): (Vec<&Vital>, Vec<&Vital>) = relevant
             .iter()
             .copied()
             .filter(|vital| vital.state() == State::Broken)
@@ -192,7 +205,7 @@ impl Goal {
 
         if let Some(vital) = unexplained
             .iter()
-            .find(|vital| self.held.contains(&vital.part))
+            .find(|vital| self.working_before.contains(&vital.part))
         {
             let why = format!("since the fix, {}", vital.part.failure());
             return Some((Verification::Harmed(why), Some(RECOVERY_GRACE)));
@@ -201,17 +214,18 @@ impl Goal {
             return Some((not_enough(vital), Some(RECOVERY_GRACE)));
         }
 
+        // Another root cause keeps these vitals broken, so waiting will not help.
         let vital = with_other_cause
             .iter()
-            .find(|vital| self.restores.contains(&vital.part))?;
+            .find(|vital| self.vitals_to_restore.contains(&vital.part))?;
         Some((not_enough(vital), None))
     }
 
-    /// The verdict if a vital is still awaited, or the check of the problem could not run.
-    fn judge_pending(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
-        let awaited = concerned
+    /// The verdict if a vital is still awaited or lacks facts (has a gap), or if the check of the problem could not run.
+    fn judge_pending(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let awaited = relevant
             .iter()
-            .filter(|vital| vital.gap().is_some() || (self.aims_at(vital) && vital.is_awaited()));
+            .filter(|vital| vital.gap().is_some() || (self.is_target(vital) && vital.is_awaited()));
         if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
             let why = vital.evidence.clone();
             return Some((Verification::Unknown(why), Some(grace_for(vital))));
@@ -226,10 +240,10 @@ impl Goal {
         Some((Verification::Unknown(why), Some(grace)))
     }
 
-    fn judge_unproven(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
-        let vital = concerned
+    fn judge_unproven(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let vital = relevant
             .iter()
-            .find(|vital| self.is_unproven(vital) && !self.is_closed_otherwise(vital, after))?;
+            .find(|vital| self.is_unproven(vital) && !self.is_closed_on_purpose(vital, after))?;
 
         let why = format!(
             "nothing shows yet that {}: {}",
@@ -246,7 +260,7 @@ impl Goal {
     /// A clause that names something that was broken and works now. The last vital is chosen, because it is the closest to users.
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
         let restored = self
-            .restores
+            .vitals_to_restore
             .iter()
             .filter_map(|part| after.vitals.get(part));
         restored
@@ -256,7 +270,7 @@ impl Goal {
     }
 
     /// Whether the vital is a cluster member that runs the same program as one that the fix is about.
-    fn is_peer(&self, vital: &Vital, after: &Diagnosis) -> bool {
+    fn is_peer_of_target(&self, vital: &Vital, after: &Diagnosis) -> bool {
         let Part::Member {
             program: wanted, ..
         } = vital.part
@@ -265,12 +279,12 @@ impl Goal {
         };
         after.vitals.iter().any(|other| {
             matches!(other.part, Part::Member { program, .. } if program == wanted)
-                && self.aims_at(other)
+                && self.is_target(other)
         })
     }
 
     /// Whether the vital is a port of an unrelated service that a firewall closes on purpose. No probe can show that it works.
-    fn is_closed_otherwise(&self, vital: &Vital, after: &Diagnosis) -> bool {
+    fn is_closed_on_purpose(&self, vital: &Vital, after: &Diagnosis) -> bool {
         let Part::Port { port, .. } = vital.part else {
             return false;
         };
@@ -282,7 +296,7 @@ impl Goal {
 
     /// Whether only a request to a site can show the effect.
     pub(crate) fn needs_requests(&self) -> bool {
-        self.restores
+        self.vitals_to_restore
             .iter()
             .any(|part| matches!(part, Part::Site(_)))
             || self.problem.check == swarm_checks::service::REQUEST_FAILED.id
@@ -303,20 +317,22 @@ impl Goal {
         Some(format!("it brings back {returned}"))
     }
 
-    fn aims_at(&self, vital: &Vital) -> bool {
-        self.restores.contains(&vital.part) || self.services.contains(&vital.part.subject())
+    /// Whether the fix is meant to make this vital work.
+    fn is_target(&self, vital: &Vital) -> bool {
+        self.vitals_to_restore.contains(&vital.part)
+            || self.services.contains(&vital.part.subject())
     }
 
     fn has_other_cause(&self, vital: &Vital, after: &Diagnosis) -> bool {
         after.findings.iter().any(|cause| {
-            self.others.contains(&Problem::of(&cause.finding)) && explains(cause, vital)
+            self.other_causes.contains(&Problem::of(&cause.finding)) && explains(cause, vital)
         })
     }
 
     /// Whether the fix is about a vital that was neither seen to work nor counts as broken.
     fn is_unproven(&self, vital: &Vital) -> bool {
-        let is_essential = self.restores.contains(&vital.part)
-            || (self.aims_at(vital)
+        let is_essential = self.vitals_to_restore.contains(&vital.part)
+            || (self.is_target(vital)
                 && matches!(vital.part, Part::Service(_) | Part::Member { .. }));
         // A worker cannot ask whether it is Ready, so it goes by its own engine.
         let is_seen_from_inside =
@@ -338,13 +354,13 @@ fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) ->
         return false;
     };
 
-    let mut others = before
+    let mut other_causes = before
         .findings
         .iter()
         .filter(|other| Problem::of(&other.finding) != Problem::of(&cause.finding));
     node.state() == State::Broken
         && cause.finding.subject != node.part.subject()
-        && others.any(|other| explains(other, node))
+        && other_causes.any(|other| explains(other, node))
 }
 
 fn explains(cause: &Cause, vital: &Vital) -> bool {

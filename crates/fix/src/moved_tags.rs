@@ -10,8 +10,8 @@ use std::time::Duration;
 use swarm_checks::forecast::Impact;
 use swarm_facts::GapReason;
 
-const QUESTIONS_AT_ONCE: usize = 50;
-const MAX_QUESTIONS: usize = 200;
+const CONCURRENT_LOOKUPS: usize = 50;
+const MAX_LOOKUPS: usize = 200;
 const REGISTRY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The image that a service runs on this host.
@@ -23,7 +23,7 @@ struct RunningImage<'a> {
 
 /// Adds an impact for each service with a moved tag whose task on this host is replaced by the other `impacts`.
 pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
-    let restarts = impacts.contains(&Impact::RestartEngine);
+    let restarts_engine = impacts.contains(&Impact::RestartEngine);
     let updated: Vec<String> = impacts
         .iter()
         .filter_map(|impact| match impact {
@@ -32,7 +32,7 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         })
         .collect();
 
-    if !restarts && updated.is_empty() {
+    if !restarts_engine && updated.is_empty() {
         return;
     }
     // A request would start a stopped engine through its socket.
@@ -45,19 +45,19 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         return;
     };
     let mut images = images_without_digest(&containers);
-    images.retain(|image| restarts || updated.iter().any(|name| name == image.service));
+    images.retain(|image| restarts_engine || updated.iter().any(|name| name == image.service));
 
-    let (asked, unasked) = images.split_at(images.len().min(MAX_QUESTIONS));
-    for image in unasked {
+    let (within_limit, over_limit) = images.split_at(images.len().min(MAX_LOOKUPS));
+    for image in over_limit {
         impacts.push(Impact::PullUnknownImage {
             service: image.service.to_owned(),
-            why: format!("only the tags of {MAX_QUESTIONS} services are looked up"),
+            why: format!("only the tags of {MAX_LOOKUPS} services are looked up"),
         });
     }
 
-    for batch in asked.chunks(QUESTIONS_AT_ONCE) {
-        let questions = batch.iter().map(|image| impact_of_pull(image, context));
-        impacts.extend(join_all(questions).await.into_iter().flatten());
+    for batch in within_limit.chunks(CONCURRENT_LOOKUPS) {
+        let lookups = batch.iter().map(|image| impact_of_pull(image, context));
+        impacts.extend(join_all(lookups).await.into_iter().flatten());
     }
 }
 
@@ -87,7 +87,7 @@ async fn impact_of_pull(image: &RunningImage<'_>, context: &FixContext<'_>) -> O
     }
 }
 
-/// Asks the registry through the engine.
+/// Whether the registry now offers another image under `name` than the local image `id`. The engine makes the request.
 async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result<bool> {
     let is_safe_in_path = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
     if !name.chars().chain(id.chars()).all(is_safe_in_path) {
@@ -96,12 +96,13 @@ async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result
 
     let image = context.get(&format!("/images/{id}/json")).await?;
     let digests: Vec<&str> = items(&image["RepoDigests"]).map(text).collect();
+    // Without a local digest, there is nothing to compare with the registry's answer.
     if digests.is_empty() {
         return Ok(false);
     }
 
-    let question = format!("/distribution/{name}/json");
-    let offered = match tokio::time::timeout(REGISTRY_TIMEOUT, context.get(&question)).await {
+    let path = format!("/distribution/{name}/json");
+    let offered = match tokio::time::timeout(REGISTRY_TIMEOUT, context.get(&path)).await {
         Ok(Ok(offered)) => offered,
         // No registry is expected to know an image that was built or loaded here.
         _ if !was_pulled(&image, name) => return Ok(false),

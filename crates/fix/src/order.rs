@@ -1,4 +1,7 @@
 //! The orders that the node at the user's terminal sends to other nodes over ssh, and how those nodes carry them out.
+//!
+//! A fix on another node takes three orders: `Preview`, `Apply` once the user has agreed, and `Close` once the result is verified.
+//! The receipt, which is the journal for a rollback, stays on that node.
 
 use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance, Permission, Preview, Terms};
@@ -11,7 +14,7 @@ use crate::restart;
 use crate::sequence::Heading;
 use crate::signals::Interrupts;
 use crate::system::real::RealSystem;
-use crate::work::{HostSteps, Work, Worker};
+use crate::work::{HostSteps, LocalExecutor, Work};
 use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -30,7 +33,7 @@ use swarm_terminal::{Console, Stream, Terminal};
 /// How long to wait for an answer. The node finishes or rolls back its operations even if the connection is lost.
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// An order may hold a secret, so it is sent on standard input. Version 1.0.0 sends it as an argument.
-const FROM_INPUT: &str = "-";
+const FROM_STDIN: &str = "-";
 const MAX_BYTES: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
@@ -64,7 +67,7 @@ impl Order {
     pub(crate) async fn send<T: DeserializeOwned>(&self, login: &Login) -> Result<T> {
         // An undo needs the program on the node.
         let keeps_program = !matches!(self, Self::Preview(_));
-        let command = ["fix", "order", "--order", FROM_INPUT];
+        let command = ["fix", "order", "--order", FROM_STDIN];
         let output = login
             .run_with_input(&command, &json!(self).to_string(), TIMEOUT, keeps_program)
             .await
@@ -84,11 +87,11 @@ impl Order {
         answer.map_err(FixError::Failed)
     }
 
-    async fn carry_out(self, worker: &Worker<'_>, run: &Run) -> Result<Value> {
+    async fn carry_out(self, executor: &LocalExecutor<'_>, run: &Run) -> Result<Value> {
         match self {
             Self::Preview(work) => {
-                let planned = plan_work(work, worker, run).await?;
-                Ok(json!(Preview::new(&planned, worker.context).await?))
+                let planned = plan_work(work, executor, run).await?;
+                Ok(json!(Preview::new(&planned, executor.context).await?))
             }
             Self::Apply {
                 work,
@@ -96,8 +99,8 @@ impl Order {
                 clearance,
                 heading,
             } => {
-                let planned = plan_work(work, worker, run).await?;
-                let receipt = apply(planned, &digest, clearance, *heading, worker).await?;
+                let planned = plan_work(work, executor, run).await?;
+                let receipt = apply(planned, &digest, clearance, *heading, executor).await?;
                 Ok(receipt.into())
             }
             Self::Close {
@@ -106,25 +109,28 @@ impl Order {
                 outcome,
                 is_interrupted,
             } => {
-                let why = if is_interrupted {
-                    FixError::Declined
-                } else {
-                    failed("it did not help")
+                // Without an outcome, the receipt is rolled back.
+                let outcome_or_failure = match outcome {
+                    Some(outcome) => Ok(outcome),
+                    None if is_fixed => Ok(Outcome::Fixed),
+                    None if is_interrupted => Err(FixError::Declined),
+                    None => Err(failed("it did not help")),
                 };
-                let outcome = outcome.or(is_fixed.then_some(Outcome::Fixed));
-                let closed = worker
+                let closed = executor
                     .sequence()
-                    .close(&receipt, outcome.ok_or(why))
+                    .close(&receipt, outcome_or_failure)
                     .await?;
                 Ok(json!(closed))
             }
             Self::FinishedContainers(since) => Ok(json!(
-                restart::finished_containers(since, worker.context).await?
+                restart::finished_containers(since, executor.context).await?
             )),
-            Self::Recall => match journal::records(worker.receipts, worker.context.system)?.pop() {
-                Some((_, newest)) => Ok(json!(newest?.begun.shown)),
-                None => Ok(json!(journal::Shown::default())),
-            },
+            Self::Recall => {
+                match journal::records(executor.receipts, executor.context.system)?.pop() {
+                    Some((_, newest)) => Ok(json!(newest?.begun.shown)),
+                    None => Ok(json!(journal::Shown::default())),
+                }
+            }
         }
     }
 
@@ -157,12 +163,12 @@ impl Order {
         }
 
         let console = &Console::new(Terminal::PLAIN, Stream::Discard);
-        let worker = Worker {
+        let executor = LocalExecutor {
             context: &context,
             receipts: &state.receipts,
             console,
         };
-        Box::pin(self.carry_out(&worker, run)).await
+        Box::pin(self.carry_out(&executor, run)).await
     }
 }
 
@@ -172,7 +178,7 @@ async fn apply(
     previewed_digest: &str,
     clearance: Option<Clearance>,
     heading: Heading,
-    worker: &Worker<'_>,
+    executor: &LocalExecutor<'_>,
 ) -> Result<String> {
     if planned.digest() != previewed_digest {
         return Err(FixError::Changed {
@@ -182,9 +188,9 @@ async fn apply(
 
     let clearance = match clearance {
         Some(clearance) => clearance,
-        None => decide_alone(&planned, &heading.check, worker.context).await?,
+        None => decide_alone(&planned, &heading.check, executor.context).await?,
     };
-    worker.apply(&clearance.admit(planned)?, heading).await
+    executor.apply(&clearance.admit(planned)?, heading).await
 }
 
 /// Decides on an order that came without a forecast. Nobody can be asked here, so any loss is a refusal.
@@ -219,11 +225,11 @@ fn failed(why: impl ToString) -> FixError {
     FixError::Failed(why.to_string())
 }
 
-async fn plan_work(mut work: Work, worker: &Worker<'_>, run: &Run) -> Result<Planned> {
+async fn plan_work(mut work: Work, executor: &LocalExecutor<'_>, run: &Run) -> Result<Planned> {
     if let Some(host) = &mut work.host {
         host.steps = Box::pin(find_local_steps(host, run)).await?;
     }
-    worker.plan(&work).await
+    executor.plan(&work).await
 }
 
 /// Examines this node, and takes the steps from its own remedy.
@@ -255,7 +261,7 @@ async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
 pub fn serve_order<'a>(order: &'a str, fix: &'a Fix) -> LocalBoxFuture<'a, Expected<String>> {
     Box::pin(async move {
         let parsed = match order {
-            FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
+            FROM_STDIN => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
             _ => serde_json::from_str(order),
         };
         let order: Order =
@@ -270,7 +276,7 @@ pub fn serve_order<'a>(order: &'a str, fix: &'a Fix) -> LocalBoxFuture<'a, Expec
 /// If this is not the host of the engine.
 pub fn serve_preview<'a>(run: &'a Run, check: &'a str) -> LocalBoxFuture<'a, Expected<String>> {
     Box::pin(async move {
-        let may_disrupt = run.fix.flatten() > Some(Level::Safe);
+        let may_disrupt = run.fix.flatten().is_some_and(|level| level > Level::Safe);
         let host = HostSteps {
             check: check.to_owned(),
             object: None,

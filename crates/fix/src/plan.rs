@@ -46,6 +46,7 @@ impl Plan {
             .collect()
     }
 
+    /// Plans the remedy of a finding for the node `here`. On weak evidence, a destructive remedy is left entirely to the user.
     pub(super) fn of(finding: &Finding, here: &NodeName) -> Self {
         let mut plan = Self::split(finding, here);
         if plan.level() == Level::Destructive
@@ -141,6 +142,7 @@ impl Plan {
         let why = match manual {
             Some(step) if is_unattended => why_step_needs_user(step),
             Some(_) => "its steps are still open; see above",
+            // The first step is automatic and has this node's name, and yet it was not planned here.
             None if automatic_start.is_some() => {
                 "several nodes have this hostname, so run the fix on the node itself, without --all-nodes"
             }

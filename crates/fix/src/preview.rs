@@ -14,6 +14,8 @@ use std::time::Duration;
 use swarm_checks::forecast::{Impact, SpecEdit};
 use swarm_options::Level;
 
+const DIFF_CONTEXT_LINES: usize = 0;
+
 /// The changes that a plan would make. The user may read this on another node, so the digest binds their consent to the plan.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -26,6 +28,7 @@ pub struct Preview {
     pub(crate) services: Vec<ServiceDiff>,
     pub(crate) expiries: Vec<Expiry>,
     pub(crate) is_disruptive: bool,
+    /// The plan stops or starts dockerd or its swarm component, so the tasks of the node start again.
     pub(crate) cycles_engine: bool,
     pub(crate) undo: Undo,
     pub(crate) settles_within: Duration,
@@ -110,7 +113,7 @@ impl Preview {
 
         Self {
             changes: planned.changes(),
-            diff: planned.diff(0),
+            diff: planned.diff(DIFF_CONTEXT_LINES),
             notes: planned.notes.clone(),
             impacts,
             services: planned.services.clone(),
@@ -127,8 +130,8 @@ impl Preview {
     }
 }
 
-/// Whether an impact only removes a pin after an earlier step has replaced the tasks. That is harmless, because the new
-/// tasks have their nodes by then.
+/// Whether an impact only removes a pin (a constraint that holds tasks on their node) after an earlier step has replaced the
+/// tasks. That is harmless, because the new tasks have their nodes by then.
 fn only_unpins(impact: &Impact, earlier: &[Impact]) -> bool {
     let Impact::UpdateService(update) = impact else {
         return false;

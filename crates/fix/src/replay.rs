@@ -4,7 +4,7 @@ use crate::consent::Permission;
 use crate::driver;
 use crate::ended::Ended;
 use crate::recording::Recording;
-use crate::session::{Session, Stage};
+use crate::session::{Mode, Session};
 use crate::signals::Interrupts;
 use crate::system::replay::Replay;
 use std::cell::OnceCell;
@@ -35,9 +35,9 @@ pub async fn replay(
             level: Some(Level::Destructive),
             confirm: &[],
         },
-        only: None,
+        only_check: None,
         forces_cluster: false,
-        stage: Stage::Recorded(&replay),
+        mode: Mode::Recorded(&replay),
         policy: &policy,
         console,
         interrupts: interrupts.clone(),

@@ -4,7 +4,7 @@ use crate::api::{items, path_segment, swarm_state, text};
 use crate::comeback::read_node_key;
 use crate::context::FixContext;
 use crate::error::Result;
-use crate::ops::TASKS;
+use crate::ops::TASK_DATABASE;
 use crate::raft::{is_always_restarted, node_key};
 use serde_json::Value;
 use std::path::Path;
@@ -43,13 +43,17 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 }
 
-/// Only the policy `unless-stopped` remembers that somebody has stopped a container.
+/// Whether dockerd starts this stopped container when it starts. Only the policy `unless-stopped` remembers a manual stop.
 ///
 /// Source: moby `daemon/internal/restartmanager/restartmanager.go`, `ShouldRestart`.
 fn is_started_with_engine(stopped: &Value) -> bool {
     let policy = &stopped["HostConfig"]["RestartPolicy"];
     let limit = policy["MaximumRetryCount"].as_u64().unwrap_or(0);
-    let has_attempts_left = limit == 0 || stopped["RestartCount"].as_u64() < Some(limit);
+    let is_unlimited = limit == 0;
+    let has_attempts_left = is_unlimited
+        || stopped["RestartCount"]
+            .as_u64()
+            .is_none_or(|count| count < limit);
 
     match text(&policy["Name"]) {
         "always" => true,
@@ -60,7 +64,8 @@ fn is_started_with_engine(stopped: &Value) -> bool {
 
 /// Finds the tasks that swarm may not restart. A worker cannot list services, but stores each task with its restart policy.
 async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
-    let path = swarm_state(&context.get("/info").await?).join(TASKS);
+    let path = swarm_state(&context.get("/info").await?).join(TASK_DATABASE);
+    // Without the database, every task counts as one that may not be restarted.
     let database = read_task_database(&path, context).unwrap_or_default();
 
     let mut impacts = Vec::new();

@@ -1,4 +1,6 @@
 //! Applying operations one after the other, and rolling them back. Nothing here asks a person or runs a check.
+//!
+//! A [`Receipt`] is the open journal of one fix, and a [`Record`] is its parsed content. `record.begun` is the journal's header.
 
 use crate::comeback;
 use crate::context::FixContext;
@@ -214,11 +216,11 @@ pub(super) async fn recover(
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Interrupted> {
-    let is_forcing = |step: &RecordedStep| {
+    let is_unfinished_new_cluster = |step: &RecordedStep| {
         step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
     };
-    let was_forcing = record.steps.iter().any(is_forcing);
-    let may_have_stopped_engine = was_forcing
+    let was_creating_cluster = record.steps.iter().any(is_unfinished_new_cluster);
+    let may_have_stopped_engine = was_creating_cluster
         || record
             .steps
             .iter()
@@ -233,7 +235,7 @@ pub(super) async fn recover(
         if may_have_stopped_engine {
             start_engine(context).await?;
         }
-        if was_forcing && let Err(error) = settle_new_cluster(context).await {
+        if was_creating_cluster && let Err(error) = settle_new_cluster(context).await {
             console.say(MessageKind::Bad, &error.to_string());
         }
         comeback::unlock_and_start_containers(&record.begun.containers, context, console).await;
@@ -262,7 +264,7 @@ pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) 
     if record
         .identity
         .as_ref()
-        .is_none_or(|then| then.machine_id == now.machine_id)
+        .is_none_or(|recorded| recorded.machine_id == now.machine_id)
     {
         return Ok(());
     }
@@ -274,11 +276,11 @@ pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) 
 
 /// Refuses to revert on another host or engine, or if the node has changed its swarm since the fix.
 pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>) -> Result<()> {
-    let Some(then) = &record.identity else {
+    let Some(recorded) = &record.identity else {
         return Ok(());
     };
     let now = context.system.identity().await;
-    match find_mismatch(record, then, &now) {
+    match find_mismatch(record, recorded, &now) {
         Some(what) => Err(FixError::Refused(format!(
             "{} cannot be undone: {what}",
             record.id
@@ -287,10 +289,12 @@ pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>
     }
 }
 
-fn find_mismatch(record: &Record, then: &Identity, now: &Identity) -> Option<&'static str> {
-    if now.machine_id != then.machine_id {
+fn find_mismatch(record: &Record, recorded: &Identity, now: &Identity) -> Option<&'static str> {
+    if now.machine_id != recorded.machine_id {
         return Some("it was made on another host");
     }
+
+    // The swarm membership matters only to operations that go through the engine.
     if !record
         .steps
         .iter()
@@ -303,10 +307,10 @@ fn find_mismatch(record: &Record, then: &Identity, now: &Identity) -> Option<&'s
     if now.node_id.is_none() {
         return Some("the engine does not answer, so its swarm membership is unknown");
     }
-    if then.node_id.is_some() && then.node_id != now.node_id {
+    if recorded.node_id.is_some() && recorded.node_id != now.node_id {
         return Some("this node left or joined a swarm since; its present state would be lost");
     }
-    if let (Some(old), Some(new)) = (then.known_cluster(), now.known_cluster())
+    if let (Some(old), Some(new)) = (recorded.known_cluster(), now.known_cluster())
         && old != new
     {
         return Some("this node belongs to another swarm since; its present state would be lost");

@@ -8,14 +8,14 @@ use swarm_options::Level;
 use swarm_terminal::text::clean;
 
 /// A shell function that controls dockerd through systemd or the init script.
-const ENGINE: &str = r#"engine() {
+const ENGINE_FUNCTION: &str = r#"engine() {
     [ -d /run/systemd/system ] || { /etc/init.d/docker "$1"; return; }
     [ "$1" = reload ] || systemctl reset-failed docker.service docker.socket 2> /dev/null || true
     systemctl "$1" docker
 }
 "#;
 /// A shell function that runs a fix. Exit codes 1 and 3 are no failure: they mean that other findings or incomplete checks are left.
-const FIX: &str = r#"fix() {
+const FIX_FUNCTION: &str = r#"fix() {
     command -v swarm-doctor > /dev/null || { echo "install swarm-doctor here for this: swarm-doctor fix $1" >&2; exit 1; }
     swarm-doctor fix "$1" --level "$2" --yes || case $? in 1 | 3) ;; *) return 1 ;; esac
 }
@@ -87,7 +87,7 @@ fn commented_section(target: &Target, lines: Vec<String>) -> String {
     text
 }
 
-/// The lines of a plan for one target.
+/// The lines of a plan for one target: comments on the finding and its losses, and then each step with its commands.
 fn plan_lines(
     plan: &Plan,
     steps: &[&Step],
@@ -118,19 +118,19 @@ fn plan_lines(
     // The steps after a manual one have to wait for it.
     let first_manual = steps
         .iter()
-        .position(|step| is_manual(step))
+        .position(|step| is_left_to_user(step))
         .unwrap_or(steps.len());
-    let by_doctor = steps.iter().any(|step| needs_doctor(step));
+    let is_applied_by_doctor = steps.iter().any(|step| needs_doctor(step));
     for (index, step) in steps.iter().enumerate() {
         lines.push(format!("# {}", one_line(&step.text())));
         let runs = reason.is_none() && index < first_manual && !has_placeholder(step);
         if !runs {
             lines.extend(step.commands().iter().map(|command| comment_out(command)));
-        } else if !by_doctor {
+        } else if !is_applied_by_doctor {
             lines.extend(shell_commands(step, functions));
         } else if index == 0 {
             // One call of swarm-doctor applies all steps.
-            functions.insert(FIX);
+            functions.insert(FIX_FUNCTION);
             lines.push(format!("fix {} {}", shell_quote(&check), level.as_str()));
         }
     }
@@ -157,14 +157,15 @@ fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Op
     // A destructive sequence must not start if it would stop halfway.
     let needs_user = steps
         .iter()
-        .any(|step| is_manual(step) || has_placeholder(step));
+        .any(|step| is_left_to_user(step) || has_placeholder(step));
     if level == Level::Destructive && needs_user {
         return Some("it needs values that only you know".to_owned());
     }
     None
 }
 
-fn is_manual(step: &Step) -> bool {
+/// Whether the script leaves a step to the user. Besides manual steps, that includes the two that run `--force-new-cluster`.
+fn is_left_to_user(step: &Step) -> bool {
     step.is_manual()
         || matches!(
             step,
@@ -211,11 +212,12 @@ fn shell_commands(step: &Step, functions: &mut Functions) -> Vec<String> {
                 .collect();
         }
     };
-    functions.insert(ENGINE);
+    functions.insert(ENGINE_FUNCTION);
     vec![format!("engine {action}")]
 }
 
 /// The text on one line, with escapes for the characters that would hide or reorder it.
 fn one_line(text: &str) -> String {
-    clean(&text.replace(char::is_control, " "), false).into_owned()
+    let ascii_only = false;
+    clean(&text.replace(char::is_control, " "), ascii_only).into_owned()
 }

@@ -1,6 +1,7 @@
 //! The sequence of one fix: record it, apply it, verify it, and roll it back if it did not help.
 //!
-//! The caller has a cleared plan, and supplies the verification.
+//! The caller supplies a plan that the user has agreed to ([`Cleared`]), and the verification. Each fix has a receipt: its
+//! journal and its backups. The receipt stays open until the fix is verified or rolled back.
 
 use crate::aftermath::show_aftermath;
 use crate::api::path_segment;
@@ -31,9 +32,9 @@ pub struct Sequence<'a> {
     receipts: &'a Path,
     console: &'a Console,
     /// The uptime at which the wait for the tasks ended, if dockerd was stopped or started.
-    pub(crate) engine_cycled: Option<Duration>,
+    pub(crate) engine_restarted_at: Option<Duration>,
     /// The expiries of resumed fixes that were cut off before their stack file was edited.
-    pub(crate) cut_off: Vec<Expiry>,
+    pub(crate) interrupted_expiries: Vec<Expiry>,
 }
 
 /// The description of a fix that its receipt records beside the operations.
@@ -77,12 +78,13 @@ impl<'a> Sequence<'a> {
             context,
             receipts,
             console,
-            engine_cycled: None,
-            cut_off: Vec::new(),
+            engine_restarted_at: None,
+            interrupted_expiries: Vec::new(),
         }
     }
 
-    /// Applies the operations, and returns the id of a receipt that stays open for the verification. If one fails, all are rolled back.
+    /// Applies the operations. `Continue` has the ID of a receipt that stays open for the verification. `Break` means that an
+    /// operation has failed, and says how the rollback went.
     ///
     /// # Errors
     /// If the engine is another one by now, or the journal cannot be written.
@@ -157,6 +159,7 @@ impl<'a> Sequence<'a> {
 
         if record.find_irreversible(self.context).await.is_some() {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
+            // The receipt stays open, so that the next run verifies the fix.
             if matches!(error, FixError::Interrupted(_)) {
                 return Ok(Attempt {
                     outcome: None,
@@ -229,7 +232,7 @@ impl<'a> Sequence<'a> {
             run::recover(receipts, record, context, console).await?
         {
             if cycles_engine {
-                self.engine_cycled = Some(context.system.uptime());
+                self.engine_restarted_at = Some(context.system.uptime());
             }
             return Ok(outcome);
         }
@@ -239,6 +242,7 @@ impl<'a> Sequence<'a> {
 
         let is_irreversible = record.find_irreversible(context).await.is_some();
         let outcome = if record.begun.shared {
+            // Other nodes still have steps to do, so this part alone cannot be verified.
             Outcome::DoneHere
         } else {
             match verify(record).await?.outcome() {
@@ -269,7 +273,7 @@ impl<'a> Sequence<'a> {
             "Its stack file may lack the change, so the next deploy may undo it.",
         );
         show::to_make_it_last(self.console, expiries);
-        self.cut_off.extend_from_slice(expiries);
+        self.interrupted_expiries.extend_from_slice(expiries);
         Ok(())
     }
 
@@ -280,7 +284,7 @@ impl<'a> Sequence<'a> {
             self.console
                 .say(MessageKind::Bad, &format!("So far, {outage}."));
         }
-        self.engine_cycled = Some(self.context.system.uptime());
+        self.engine_restarted_at = Some(self.context.system.uptime());
     }
 
     fn announce(&self, record: &Record, outcome: Outcome) {

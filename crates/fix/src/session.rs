@@ -23,7 +23,7 @@ use crate::stack_file::{self, Origin};
 use crate::system::System;
 use crate::system::real::RealSystem;
 use crate::system::replay::Replay;
-use crate::work::{Work, Worker};
+use crate::work::{LocalExecutor, Work};
 use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -38,7 +38,7 @@ use swarm_terminal::{Console, MessageKind};
 
 pub(crate) use forced::LOST_QUORUM;
 pub(crate) use job::Job;
-pub(crate) use swarm::{Place, Swarm};
+pub(crate) use swarm::{ReachableNode, Swarm};
 pub(crate) use tally::{Applied, Tally};
 
 /// How long the effects of a fix on other checks may take to settle.
@@ -51,10 +51,10 @@ pub(super) struct Session<'a> {
     pub(super) fixing: &'a Fixing,
     pub(super) permission: Permission<'a>,
     /// The ID of the only check whose findings are fixed.
-    pub(super) only: Option<&'a str>,
+    pub(super) only_check: Option<&'a str>,
     /// `--force-new-cluster`.
     pub(super) forces_cluster: bool,
-    pub(super) stage: Stage<'a>,
+    pub(super) mode: Mode<'a>,
     pub(super) policy: &'a Policy,
     pub(super) console: &'a Console,
     pub(super) interrupts: Interrupts,
@@ -69,7 +69,7 @@ pub(super) struct Session<'a> {
 
 /// Whether a session changes real hosts or plays a recording.
 #[derive(Clone, Copy)]
-pub(crate) enum Stage<'a> {
+pub(crate) enum Mode<'a> {
     /// On this host, and perhaps on others over ssh.
     Live,
     /// On a recording. Nothing is locked, written or started.
@@ -162,8 +162,8 @@ impl Session<'_> {
         )
     }
 
-    /// The worker that changes this host. The first call takes the lock.
-    pub(crate) fn worker<'w>(&'w self, context: &'w FixContext<'w>) -> Result<Worker<'w>> {
+    /// The executor that changes this host. The first call takes the lock.
+    pub(crate) fn executor<'w>(&'w self, context: &'w FixContext<'w>) -> Result<LocalExecutor<'w>> {
         let state = match self.state.get() {
             Some(state) => state,
             None => {
@@ -171,7 +171,7 @@ impl Session<'_> {
                 self.state.get_or_init(|| locked)
             }
         };
-        Ok(Worker {
+        Ok(LocalExecutor {
             context,
             receipts: &state.receipts,
             console: self.console,
@@ -180,17 +180,17 @@ impl Session<'_> {
 
     /// Plans work for this host. A dry run takes no lock, because that would create the state directory.
     pub(crate) async fn plan_here(&self, work: &Work, context: &FixContext<'_>) -> Result<Planned> {
-        if !self.fixing.dry_run && matches!(self.stage, Stage::Live) {
-            return self.worker(context)?.plan(work).await;
+        if !self.fixing.dry_run && matches!(self.mode, Mode::Live) {
+            return self.executor(context)?.plan(work).await;
         }
 
         let receipts = &self.fixing.receipts.state_dir.join("receipts");
-        let worker = Worker {
+        let executor = LocalExecutor {
             context,
             receipts,
             console: self.console,
         };
-        worker.plan(work).await
+        executor.plan(work).await
     }
 
     /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
@@ -214,6 +214,7 @@ impl Session<'_> {
     }
 
     pub(crate) fn is_in_scope(&self, finding: &Finding) -> bool {
-        self.only.is_none_or(|only| finding.check == only)
+        self.only_check
+            .is_none_or(|only_check| finding.check == only_check)
     }
 }

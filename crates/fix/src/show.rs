@@ -1,4 +1,7 @@
 //! Prints plans, their diffs and their forecasts.
+//!
+//! `plan.here` holds the steps that `--fix` applies, and `plan.rest` those that are left to the user.
+//! `Indent(2, 4)` indents the first line by two columns, and the lines that it wraps into by four.
 
 use crate::lasting::{Expiry, describe_duration};
 use crate::plan::Plan;
@@ -28,7 +31,8 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
         write_diff(writer, difference)?;
 
         // For a forced cluster, the title has already listed the other steps.
-        if plan.lost_managers().is_none() && !plan.rest.is_empty() {
+        let forces_cluster = plan.lost_managers().is_some();
+        if !forces_cluster && !plan.rest.is_empty() {
             write_manual_steps(writer, plan, remedy)?;
         }
         Ok(())
@@ -82,7 +86,8 @@ fn write_manual_steps(
 /// Prints the title of the remedy. A forced cluster is the last resort, so the gentler steps are listed before it.
 pub(crate) fn title(console: &Console, plan: &Plan, remedy: &Remedy) {
     console.write(|writer| {
-        if plan.lost_managers().is_some() && !plan.rest.is_empty() {
+        let forces_cluster = plan.lost_managers().is_some();
+        if forces_cluster && !plan.rest.is_empty() {
             writer.flow(
                 Indent(2, 4),
                 &[Span::plain("First try to bring the other managers back:")],

@@ -71,7 +71,7 @@ impl Interrupts {
     }
 
     /// Runs `work`, but abandons it if a signal arrives. So `work` must not change anything.
-    pub(super) async fn unless_caught<T>(
+    pub(super) async fn unless_interrupted<T>(
         &self,
         work: impl Future<Output = T>,
     ) -> Result<T, Signal> {

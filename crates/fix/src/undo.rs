@@ -87,7 +87,8 @@ pub async fn undo_receipt(
         return Ok(Ended::with_exit(ExitCode::Healthy, summary));
     }
     ensure_reversible(&record, context).await?;
-    if record.needs_no_undo() && record.outcome.is_some() {
+    let is_closed = record.outcome.is_some();
+    if record.needs_no_undo() && is_closed {
         let summary = format!("{id} has nothing to undo.");
         return Ok(Ended::with_exit(ExitCode::Healthy, summary));
     }

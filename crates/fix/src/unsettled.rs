@@ -13,14 +13,14 @@ const TASKS_NOT_BACK: &str = "change/tasks-not-running";
 
 /// The tasks that the checks cannot see after dockerd was stopped or started.
 #[derive(Default)]
-pub(crate) struct OutOfSight {
+pub(crate) struct UnseenTasks {
     outage: Option<Outage>,
     /// The services that had a task on this node, and have none now.
-    departed: Vec<String>,
+    moved_away: Vec<String>,
 }
 
 /// The problems of an earlier diagnosis that this one does not have.
-pub(crate) fn vanished<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a Finding> {
+pub(crate) fn findings_now_gone<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a Finding> {
     let is_found = |old: &Finding| {
         now.all_findings()
             .any(|new| new.check == old.check && new.subject == old.subject)
@@ -31,15 +31,15 @@ pub(crate) fn vanished<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a F
         .collect()
 }
 
-impl OutOfSight {
+impl UnseenTasks {
     /// The services that ran in full before, and lack tasks now.
     pub(crate) fn between(before: &Diagnosis, after: &Diagnosis) -> Self {
-        let known = services_lacking_tasks(before);
+        let already_down = services_lacking_tasks(before);
         let mut down = services_lacking_tasks(after);
-        down.retain(|name| !known.contains(name));
+        down.retain(|name| !already_down.contains(name));
         Self {
             outage: (!down.is_empty()).then_some(Outage::Services(down)),
-            departed: Vec::new(),
+            moved_away: Vec::new(),
         }
     }
 
@@ -50,20 +50,20 @@ impl OutOfSight {
     /// Asks the engine of this host which tasks are down or have left.
     pub(crate) async fn now(context: &FixContext<'_>) -> Self {
         let local = context.local_services().await.unwrap_or_default();
-        let departed = match &context.ran_here {
+        let moved_away = match &context.ran_here {
             Some(before) => before.difference(&local).cloned().collect(),
             None => Vec::new(),
         };
         Self {
             outage: workload::outage(context).await,
-            departed,
+            moved_away,
         }
     }
 
     /// Marks the checks that prove nothing yet as unknown. Returns a line for each open point.
     pub(crate) fn note(&self, earlier: &[Finding], diagnosis: &mut Diagnosis) -> Vec<String> {
         let mut lines = Vec::new();
-        for finding in vanished(earlier, diagnosis) {
+        for finding in findings_now_gone(earlier, diagnosis) {
             // If its check can see the subject, the problem is really gone.
             let Some(why) = self.why_hidden(finding, diagnosis) else {
                 continue;
@@ -106,7 +106,7 @@ impl OutOfSight {
 
         match (&finding.subject, &self.outage) {
             (Subject::Service(_) | Subject::Network(_), Some(outage)) => Some(outage.to_string()),
-            (Subject::Service(name), None) if self.departed.contains(name) => {
+            (Subject::Service(name), None) if self.moved_away.contains(name) => {
                 Some(format!("the tasks of {name} have moved to other nodes"))
             }
             _ => None,
@@ -127,6 +127,7 @@ fn mark_as_unknown(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
         .verdicts
         .iter_mut()
         .find(|verdict| verdict.check == finding.check);
+    // A verdict that is already incomplete needs no further reason.
     let Some(verdict) = verdict.filter(|verdict| !verdict.is_open()) else {
         return;
     };
@@ -136,6 +137,7 @@ fn mark_as_unknown(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
     verdict.status = verdict.status.max(Status::Unknown);
 }
 
+/// A gap is the report's record of why a check could not decide.
 fn undecidable_gap(what: String) -> Gap {
     let source = Source {
         need: FactGroup::Tasks,
@@ -155,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_finding_stays_open_while_its_tasks_are_down_or_elsewhere() {
-        let outcome = |out_of_sight: OutOfSight| {
+        let outcome = |unseen_tasks: UnseenTasks| {
             let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
             let mut earlier = std::mem::take(&mut diagnosis.findings).remove(0).finding;
             earlier.subject = Subject::Service("web".into());
@@ -163,22 +165,22 @@ mod tests {
                 .verdicts
                 .iter_mut()
                 .for_each(|verdict| verdict.unknown.clear());
-            let lines = out_of_sight.note(&[earlier], &mut diagnosis);
+            let lines = unseen_tasks.note(&[earlier], &mut diagnosis);
             (lines.len(), diagnosis.exit_code(FailOn::Error, false))
         };
         let web = || vec!["web".to_owned()];
-        assert_eq!(outcome(OutOfSight::default()), (0, ExitCode::Healthy));
+        assert_eq!(outcome(UnseenTasks::default()), (0, ExitCode::Healthy));
         assert_eq!(
-            outcome(OutOfSight {
+            outcome(UnseenTasks {
                 outage: None,
-                departed: web()
+                moved_away: web()
             }),
             (1, ExitCode::Unknown)
         );
         assert_eq!(
-            outcome(OutOfSight {
+            outcome(UnseenTasks {
                 outage: Some(Outage::Services(web())),
-                departed: web()
+                moved_away: web()
             }),
             (2, ExitCode::Unknown)
         );

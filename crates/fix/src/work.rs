@@ -21,7 +21,7 @@ use swarm_terminal::Console;
 pub(crate) struct Work {
     /// Whether this work only prevents the losses of the work that follows.
     pub(crate) is_safeguard: bool,
-    /// The pins that the forecast has asked for.
+    /// The constraints that keep restarted tasks on the nodes with their data.
     pub(crate) pins: Vec<Pin>,
     /// The key that unlocks this manager after its restart.
     pub(crate) unlock_key: Option<String>,
@@ -54,13 +54,13 @@ pub(crate) struct Rejoin {
 }
 
 /// Does work on this host, whichever node has asked for it. The caller holds the lock on the receipts.
-pub(crate) struct Worker<'a> {
+pub(crate) struct LocalExecutor<'a> {
     pub(crate) context: &'a FixContext<'a>,
     pub(crate) receipts: &'a Path,
     pub(crate) console: &'a Console,
 }
 
-impl Worker<'_> {
+impl LocalExecutor<'_> {
     /// Turns work into operations and checks their preconditions, without changing anything.
     pub(crate) async fn plan(&self, work: &Work) -> Result<Planned> {
         let context = self.context;

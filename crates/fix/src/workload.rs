@@ -33,7 +33,7 @@ pub(crate) enum Outage {
 
 impl Outage {
     /// How long it is worth waiting for the outage to end.
-    fn patience(&self) -> Duration {
+    fn max_wait(&self) -> Duration {
         match self {
             Self::SwarmStopped | Self::Unknown(FixError::NoEngine(_)) => Duration::ZERO,
             Self::NotBackOnWorker(_) | Self::Connecting => Duration::from_secs(30),
@@ -67,7 +67,7 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
     let began = context.system.uptime();
     loop {
         let outage = outage(context).await?;
-        if context.system.uptime() >= began + outage.patience()
+        if context.system.uptime() >= began + outage.max_wait()
             || context.interrupts.caught().is_some()
         {
             return Some(outage);
@@ -143,6 +143,7 @@ struct RestartedManager<'a> {
 
 impl RestartedManager<'_> {
     fn outage(&self, ctx: &CheckContext<'_>) -> std::result::Result<Option<Outage>, Gap> {
+        // Fail if one of these lists could not be parsed, because the helpers below would take it for empty.
         ctx.snapshot.nodes.get()?;
         ctx.snapshot.tasks.get()?;
         if !is_ready(&self.id, ctx) {
@@ -160,6 +161,7 @@ impl RestartedManager<'_> {
     }
 
     fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+        // Waiting is pointless if no node can take the tasks.
         if !has_possible_node(service, ctx) {
             return false;
         }

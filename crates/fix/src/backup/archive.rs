@@ -16,6 +16,7 @@ use swarm_os::sha256;
 const FORMAT: u32 = 1;
 const MANIFEST: &str = "manifest.json";
 const STATE: &str = "swarm";
+const COMPRESSION_LEVEL: i32 = 1;
 /// Limits on what is unpacked: the size and file count of the swarm state, and the size of the manifest.
 const MAX_BYTES: u64 = 16 << 30;
 const MAX_FILES: usize = 10_000;
@@ -98,15 +99,15 @@ impl<R: Read> Read for Digesting<R> {
 
 /// Packs the verified part of the raft log, with the keys of that moment. The engine may append to the log meanwhile.
 pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result<()> {
-    let before = list_other_files(state, Path::new(""))?;
+    let files_at_start = list_other_files(state, Path::new(""))?;
     let log = Log::read(state)?;
 
-    let mut encoder = zstd::Encoder::new(out, 1)?;
+    let mut encoder = zstd::Encoder::new(out, COMPRESSION_LEVEL)?;
     encoder.include_checksum(true)?;
     let mut tar = tar::Builder::new(encoder);
 
     let mut files = BTreeMap::new();
-    let other_files = before.iter().map(|(path, (size, _))| (path, size));
+    let other_files = files_at_start.iter().map(|(path, (size, _))| (path, size));
     for (path, size) in other_files.chain(&log.files) {
         let file = File::open(state.join(path))?;
         let name = Path::new(STATE).join(path);
@@ -115,7 +116,7 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
         files.insert(name, content.finish());
     }
 
-    if list_other_files(state, Path::new(""))? != before {
+    if list_other_files(state, Path::new(""))? != files_at_start {
         return Err(io::Error::other(
             "its keys or settings changed during each copy, which --stop prevents",
         ));
@@ -261,6 +262,7 @@ fn verify(
         )));
     }
 
+    // Reading the log verifies its checksums.
     Log::read(&directory.join(STATE))?;
     if raft_log(&directory.join(STATE))? != Some(manifest.raft) {
         return Err(damaged("its raft log does not end where the manifest says"));

@@ -65,7 +65,7 @@ async fn engine_info(
 ) -> Expected<Value> {
     if let Ok(info) = context
         .interrupts
-        .unless_caught(context.get("/info"))
+        .unless_interrupted(context.get("/info"))
         .await?
     {
         return Ok(info);

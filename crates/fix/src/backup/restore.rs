@@ -12,7 +12,7 @@ use crate::decision::{Assessment, Clearance, Terms};
 use crate::error::Expected;
 use crate::journal::Receipt;
 use crate::lock::StateLock;
-use crate::ops::{Planned, Revival, start_engine};
+use crate::ops::{Planned, RestorePlanner, start_engine};
 use crate::raft::{SavedManager, node_key};
 use crate::workload;
 use futures_util::future::LocalBoxFuture;
@@ -27,9 +27,9 @@ use swarm_terminal::{Console, MessageKind};
 
 /// The command, as receipts and `--confirm` name it.
 const COMMAND: &str = "restore";
-const ASKS_ENGINE: &str =
+const STARTS_ENGINE_NOTE: &str =
     "dockerd is down. It is started first, and the backup goes into the data root that it reports.";
-const UNCONFIRMED: &str =
+const UNCONFIRMED_NOTE: &str =
     "No leader confirmed this backup when it was taken, so it may lack earlier changes.";
 
 /// Re-creates a swarm on this host from a backup.
@@ -63,6 +63,7 @@ pub(super) fn restore_for<'a>(
     })
 }
 
+/// Verifies the backup, shows the plan, gets consent, and applies the plan. `moved` is set if the restore ends a move to a new address.
 async fn restore_here(
     moved: Option<Move>,
     restore: &Restore,
@@ -89,18 +90,18 @@ async fn restore_here(
     show_contents(&saved, restore, console);
     let verified = describe_verification(&saved);
 
-    let revival = Revival::new(saved_state, saved, &context)?;
-    let (mut planned, target) = plan_restore(&revival, restore, &state, &context).await?;
+    let planner = RestorePlanner::new(saved_state, saved, &context)?;
+    let (mut planned, target) = plan_restore(&planner, restore, &state, &context).await?;
     // Only a running dockerd shows a data root that a flag sets. It is not started if it would then return to a swarm.
-    let asks_engine = context.system.engine_pid().is_none()
+    let starts_engine_first = context.system.engine_pid().is_none()
         && restore.data_root.is_none()
         && !target.join(node_key::PATH).exists();
-    if asks_engine {
-        planned.notes.push(ASKS_ENGINE.to_owned());
+    if starts_engine_first {
+        planned.notes.push(STARTS_ENGINE_NOTE.to_owned());
     }
     let origin = &backup.manifest.origin;
     if origin.unconfirmed {
-        planned.notes.push(UNCONFIRMED.to_owned());
+        planned.notes.push(UNCONFIRMED_NOTE.to_owned());
     }
 
     let title = format!(
@@ -115,13 +116,14 @@ async fn restore_here(
     }
 
     let mut clearance = get_consent(assessment, restore, &context, console).await?;
-    if asks_engine {
+    if starts_engine_first {
+        // The running engine may report another data root, so plan again.
         start_engine(&context).await?;
-        (planned, _) = plan_restore(&revival, restore, &state, &context).await?;
+        (planned, _) = plan_restore(&planner, restore, &state, &context).await?;
         clearance = clearance.renew(assess(&planned, &context).await?)?;
     }
 
-    revival.prepare(&key_file)?;
+    planner.prepare(&key_file)?;
     let stopped = moved.map(|moved| moved.containers).unwrap_or_default();
     let cleared = clearance.admit(planned)?;
     let receipt = apply(
@@ -163,7 +165,7 @@ fn describe_verification(saved: &SavedManager) -> &'static str {
 
 /// Returns the plan, and the folder of the swarm state that it replaces.
 async fn plan_restore(
-    revival: &Revival,
+    planner: &RestorePlanner,
     restore: &Restore,
     state: &StateLock,
     context: &FixContext<'_>,
@@ -171,7 +173,7 @@ async fn plan_restore(
     let info = engine_info(&restore.source, restore.data_root.as_deref(), context).await?;
     let planned = context
         .interrupts
-        .unless_caught(revival.plan(&info, context))
+        .unless_interrupted(planner.plan(&info, context))
         .await??;
     planned.ensure_room(&state.receipts, context)?;
     Ok((planned, swarm_state(&info)))
@@ -241,7 +243,7 @@ async fn unlock(
     } else if io::stdin().is_terminal() {
         context
             .interrupts
-            .unless_caught(console.secret("Unlock key:"))
+            .unless_interrupted(console.secret("Unlock key:"))
             .await?
     } else {
         None

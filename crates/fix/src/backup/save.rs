@@ -11,7 +11,7 @@ use crate::decision::{Cleared, Permission, Terms};
 use crate::error::{Expected, FixError, Result};
 use crate::journal;
 use crate::lock::StateLock;
-use crate::ops::{COPY, Planned};
+use crate::ops::{Planned, STATE_COPY_DIR};
 use crate::raft::{Log, SavedManager, damaged, node_key};
 use futures_util::future::LocalBoxFuture;
 use std::fs::{self, File};
@@ -81,6 +81,7 @@ fn target_path(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
     }
 }
 
+/// Confirms that the state is up to date, packs it (from a copy, with `--stop`), verifies the archive, and moves it to `path`.
 async fn save_to(
     path: &Path,
     backup: &Backup,
@@ -89,41 +90,41 @@ async fn save_to(
     console: &Console,
 ) -> Expected<ExitCode> {
     let info = engine_info(&backup.source, backup.data_root.as_deref(), context).await?;
-    let live = swarm_state(&info);
-    if !live.join("raft").is_dir() {
+    let live_state = swarm_state(&info);
+    if !live_state.join("raft").is_dir() {
         return Err(ExpectedError::usage(format!(
             "{} has no raft log; run the backup on a manager, with --data-root if dockerd is down and uses another folder",
-            live.display()
+            live_state.display()
         )));
     }
 
-    let node_id = read_node_id(&live, context).await?;
+    let node_id = read_node_id(&live_state, context).await?;
     let is_locked = context
         .system
-        .read(&live.join(node_key::PATH))?
+        .read(&live_state.join(node_key::PATH))?
         .is_some_and(|key| node_key::is_locked(&key));
 
     let mut stop = None;
     if backup.stop && context.system.engine_pid().is_some() {
         stop = Some(plan_and_confirm_stop(backup, &info, state, context, console).await?);
     }
-    let doubt = check_freshness(path, &live, &info, context).await?;
+    let freshness_error = check_freshness(path, &live_state, &info, context).await?;
 
-    let unlock_key = if is_locked && doubt.is_none() {
+    let unlock_key = if is_locked && freshness_error.is_none() {
         fetch_unlock_key(&info, context).await
     } else {
         None
     };
     let from = match stop {
         Some(planned) => copy_while_stopped(&planned, state, context, console).await?,
-        None => live.clone(),
+        None => live_state.clone(),
     };
 
     let origin = Origin {
         taken: context.system.now(),
         host: context.here.to_string(),
         engine: text(&info["ServerVersion"]).to_owned(),
-        unconfirmed: doubt.is_some(),
+        unconfirmed: freshness_error.is_some(),
     };
     let draft = Draft {
         from,
@@ -133,11 +134,11 @@ async fn save_to(
         origin,
         unlock_key,
     };
-    let (file, end) = retry_until_intact(&live, context, || draft.write()).await?;
-    let may_replace = backup.force && doubt.is_none();
+    let (file, log_end) = retry_until_intact(&live_state, context, || draft.write()).await?;
+    let may_replace = backup.force && freshness_error.is_none();
     publish(file, path, may_replace).map_err(|error| ExpectedError::file("write", path, &error))?;
 
-    let exit = report_saved(path, &live, end, doubt, console);
+    let exit = report_saved(path, &live_state, log_end, freshness_error, console);
     let advice = if is_locked {
         "A restore needs today's unlock key, so store that key in another place."
     } else {
@@ -150,25 +151,25 @@ async fn save_to(
     Ok(exit)
 }
 
-async fn read_node_id(live: &Path, context: &FixContext<'_>) -> Expected<String> {
-    let log = retry_until_intact(live, context, || Ok(Log::read(live))).await?;
+async fn read_node_id(live_state: &Path, context: &FixContext<'_>) -> Expected<String> {
+    let log = retry_until_intact(live_state, context, || Ok(Log::read(live_state))).await?;
     Ok(log.owner.node_id)
 }
 
 /// Returns the reason if the state may be out of date. Such a state must not replace an older backup at `path`.
 async fn check_freshness(
     path: &Path,
-    live: &Path,
+    live_state: &Path,
     info: &serde_json::Value,
     context: &FixContext<'_>,
 ) -> Expected<Option<FixError>> {
-    let confirmation = freshness::confirm(live, info, context);
-    match context.interrupts.unless_caught(confirmation).await? {
+    let confirmation = freshness::confirm(live_state, info, context);
+    match context.interrupts.unless_interrupted(confirmation).await? {
         Ok(()) => Ok(None),
         Err(why) if path.exists() => Err(ExpectedError::refused(format!(
             "{} was not replaced: the state in {} may be out of date, because {why}; back up another manager, or name a new file",
             path.display(),
-            live.display()
+            live_state.display()
         ))),
         Err(why) => Ok(Some(why)),
     }
@@ -191,28 +192,28 @@ async fn copy_while_stopped(
         console,
     )
     .await?;
-    Ok(receipt.directory.join(COPY))
+    Ok(receipt.directory.join(STATE_COPY_DIR))
 }
 
 fn report_saved(
     path: &Path,
-    live: &Path,
-    end: RaftLog,
-    doubt: Option<FixError>,
+    live_state: &Path,
+    log_end: RaftLog,
+    freshness_error: Option<FixError>,
     console: &Console,
 ) -> ExitCode {
-    let (exit, kind, verdict) = match doubt {
+    let (exit, kind, verdict) = match freshness_error {
         None => (
             ExitCode::Healthy,
             MessageKind::Good,
-            format!("It has every change up to raft entry {}.", end.index),
+            format!("It has every change up to raft entry {}.", log_end.index),
         ),
         Some(why) => (
             ExitCode::Unknown,
             MessageKind::Bad,
             format!(
                 "The state in {} may be out of date, because {why}.",
-                live.display()
+                live_state.display()
             ),
         ),
     };
@@ -236,7 +237,7 @@ async fn plan_and_confirm_stop(
     let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
 
     // A backup is never worth the quorum, since it also works without a stop.
-    if let Some(gap) = assessment
+    if let Some(quorum_loss) = assessment
         .forecast()
         .losses
         .iter()
@@ -244,7 +245,7 @@ async fn plan_and_confirm_stop(
     {
         return Err(FixError::Refused(format!(
             "the swarm would lose its quorum: {}",
-            gap.summary
+            quorum_loss.summary
         )));
     }
 
@@ -276,6 +277,7 @@ async fn fetch_unlock_key(info: &serde_json::Value, context: &FixContext<'_>) ->
 }
 
 /// Repeats `read` while its inner result is an error, because files that the engine is writing look damaged for a moment.
+/// An outer error is final.
 async fn retry_until_intact<T>(
     state: &Path,
     context: &FixContext<'_>,
@@ -331,7 +333,7 @@ impl Draft<'_> {
                 &error,
             )),
             Err(error) => Ok(Err(error)),
-            Ok(end) => Ok(Ok((file, end))),
+            Ok(log_end) => Ok(Ok((file, log_end))),
         }
     }
 
@@ -393,7 +395,7 @@ fn remove_copies(state: &StateLock, context: &FixContext<'_>) -> Result<()> {
             continue;
         }
 
-        let copy = state.receipts.join(id).join(COPY);
+        let copy = state.receipts.join(id).join(STATE_COPY_DIR);
         for folder in [copy.with_extension("partial"), copy] {
             if folder.exists() {
                 fs::remove_dir_all(&folder).map_err(FixError::io("remove", &folder))?;

@@ -1,7 +1,10 @@
-//! Applies a cleared proposal, and compares the result with its forecast.
+//! Applies a proposal that the user has agreed to, verifies the result, and then keeps the change or rolls it back.
+//!
+//! A proposal consists of jobs, each on one node. Each job writes a receipt, the journal from which it can be rolled back.
+//! An expiry is a later event, such as a reboot or a deploy, that would undo the change.
 
 use super::proposal::Proposal;
-use super::{Conversation, Halt, Reply};
+use super::{Conversation, EarlyExit, Reply};
 use crate::comparison::Comparison;
 use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance};
@@ -46,7 +49,7 @@ impl Conversation<'_> {
 
         let applied = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {
-            tally.engine_cycled = Some(self.context.system.uptime());
+            tally.engine_restarted_at = Some(self.context.system.uptime());
         }
 
         let verified = match applied {
@@ -54,7 +57,7 @@ impl Conversation<'_> {
                 "it is done on this node, and the other nodes still need their steps".into(),
             )),
             Ok(()) => self.verify(&mut goal, &proposal).await,
-            Err(Halt::Error(error)) => Err(error),
+            Err(EarlyExit::Error(error)) => Err(error),
             Err(halt) => {
                 let failure = Verification::Failed("a step by hand was left out".into());
                 for remark in self.close_receipts(&proposal, &failure).await {
@@ -93,6 +96,7 @@ impl Conversation<'_> {
             .examine()
             .await
             .map_err(|error| FixError::Failed(error.to_string()))?;
+        // With `--yes` there was no wait for an answer, so the forecast is still fresh.
         if !self.session.permission.yes {
             facts = self.session.survey(self.context).await?;
             clearance = clearance.renew(Assessment::of_jobs(&proposal.jobs, &facts))?;
@@ -122,7 +126,8 @@ impl Conversation<'_> {
             self.wait_for_user(&job.steps_before).await?;
             self.context.ensure_not_interrupted().await?;
 
-            let heading = receipt_heading(job, plan, &proposal.expiries, &proposal.averted);
+            let heading =
+                receipt_heading(job, plan, &proposal.expiries, &proposal.averted_expiries);
             job.apply(heading, clearance, self.session, self.context)
                 .await?;
         }
@@ -148,14 +153,14 @@ impl Conversation<'_> {
             .await?;
 
         if verification.outcome().is_ok() && goal.comparison.stops_anything() {
-            goal.vanished = session
-                .find_vanished(&mut goal.comparison, &proposal.jobs, context)
+            goal.unexpected_loss = session
+                .find_unexpected_loss(&mut goal.comparison, &proposal.jobs, context)
                 .await?;
         }
 
-        // A rollback brings back neither what has vanished nor what a restart has stopped, so it is not offered for those.
-        if let Some(what) = &goal.vanished {
-            return Ok(Verification::Harmed(format!("since the fix, {what}")));
+        // A rollback brings back neither what was lost nor what a restart has stopped, so it is not offered for those.
+        if let Some(loss) = &goal.unexpected_loss {
+            return Ok(Verification::Harmed(format!("since the fix, {loss}")));
         }
         if let Verification::Harmed(why) = &verification
             && !proposal.cycles_engine()
@@ -186,7 +191,7 @@ impl Conversation<'_> {
         Ok(())
     }
 
-    /// A rollback would bring the first problem back, so a person chooses between the two.
+    /// A rollback would bring the first problem back, so a person chooses between the two. With `--yes`, the fix is rolled back.
     async fn wants_rollback(&self, why: &str) -> bool {
         if self.session.permission.yes {
             return true;
@@ -293,8 +298,13 @@ fn node_of_expiry(expiry: &Expiry, jobs: &[Job]) -> Target {
     }
 }
 
-/// `averted` are the expiries that the edit of the stack file prevents. They come back if a job is cut off before that edit.
-fn receipt_heading(job: &Job, plan: &Plan, expiries: &[Expiry], averted: &[Expiry]) -> Heading {
+/// `averted_expiries` are those that the edit of the stack file prevents. They come back if a job is cut off before that edit.
+fn receipt_heading(
+    job: &Job,
+    plan: &Plan,
+    expiries: &[Expiry],
+    averted_expiries: &[Expiry],
+) -> Heading {
     let (check, subject) = plan.key();
     let title = match &plan.finding.remedy {
         Some(remedy) => remedy.title.to_string(),
@@ -304,7 +314,7 @@ fn receipt_heading(job: &Job, plan: &Plan, expiries: &[Expiry], averted: &[Expir
         changes: job.preview.changes.clone(),
         expiries: expiries.to_vec(),
         expiries_if_cut_off: if job.work.stack_edits.is_empty() {
-            averted.to_vec()
+            averted_expiries.to_vec()
         } else {
             Vec::new()
         },

@@ -1,4 +1,7 @@
 //! The dialogue about one root cause: ask the user, show the plan, apply it and verify the result.
+//!
+//! `plan.here` holds the steps that `--fix` applies, and `plan.rest` those that are left to the user.
+//! `permission.yes` is `--yes`: the run is unattended, so no question can be asked.
 
 mod attempt;
 mod proposal;
@@ -39,32 +42,32 @@ pub(crate) struct Conversation<'a> {
 
 /// How a conversation ended.
 #[derive(PartialEq, Eq)]
-pub(crate) enum Turn {
+pub(crate) enum ConversationEnd {
     /// The swarm may have changed.
     Tried,
     /// The user wants the other nodes to be examined.
-    GoElsewhere,
+    ExamineOtherNodes,
     /// The problem was left as it is.
     Left,
     Quit,
 }
 
 /// Why a conversation stops early.
-enum Halt {
+enum EarlyExit {
     Declined,
     Quit,
     Error(FixError),
 }
 
-type Reply<T = ()> = std::result::Result<T, Halt>;
+type Reply<T = ()> = std::result::Result<T, EarlyExit>;
 
-impl From<FixError> for Halt {
+impl From<FixError> for EarlyExit {
     fn from(error: FixError) -> Self {
         Self::Error(error)
     }
 }
 
-impl From<Signal> for Halt {
+impl From<Signal> for EarlyExit {
     fn from(signal: Signal) -> Self {
         Self::Error(signal.into())
     }
@@ -72,38 +75,39 @@ impl From<Signal> for Halt {
 
 impl Conversation<'_> {
     /// Holds the whole conversation. `plan` has the steps that need no input from the user.
-    pub(crate) async fn hold(&self, plan: Plan, tally: &mut Tally) -> Expected<Turn> {
+    pub(crate) async fn hold(&self, plan: Plan, tally: &mut Tally) -> Expected<ConversationEnd> {
         let failed_before = tally.failures.len();
         let turn = match self.discuss(plan, tally).await {
             Ok(turn) => turn,
-            Err(Halt::Declined) => Turn::Left,
-            Err(Halt::Quit | Halt::Error(FixError::Interrupted(_))) => Turn::Quit,
-            Err(Halt::Error(why)) => {
+            Err(EarlyExit::Declined) => ConversationEnd::Left,
+            Err(EarlyExit::Quit | EarlyExit::Error(FixError::Interrupted(_))) => {
+                ConversationEnd::Quit
+            }
+            Err(EarlyExit::Error(why)) => {
                 if !matches!(why, FixError::AboveLevel(_)) {
                     tally.refused.insert(Problem::of(&self.cause.finding));
                 }
                 self.session
                     .console
                     .say(MessageKind::Bad, &format!("Not applied: {why}"));
-                Turn::Left
+                ConversationEnd::Left
             }
         };
 
         let Some(signal) = self.session.interrupts.caught() else {
             return Ok(turn);
         };
-        let last = tally
-            .failures
-            .get(failed_before)
-            .map(|(_, why)| format!(" ({why})"))
-            .unwrap_or_default();
-        let what = format!(
-            "interrupted by {signal}{last}; finished fixes stay, and the same command continues with the rest"
+        let failure_note = match tally.failures.get(failed_before) {
+            Some((_, why)) => format!(" ({why})"),
+            None => String::new(),
+        };
+        let message = format!(
+            "interrupted by {signal}{failure_note}; finished fixes stay, and the same command continues with the rest"
         );
-        Err(ExpectedError::interrupted(&what, signal.exit_code()))
+        Err(ExpectedError::interrupted(&message, signal.exit_code()))
     }
 
-    async fn discuss(&self, mut plan: Plan, tally: &mut Tally) -> Reply<Turn> {
+    async fn discuss(&self, mut plan: Plan, tally: &mut Tally) -> Reply<ConversationEnd> {
         let console = self.session.console;
         let number = tally.tried.len();
         if let Some(refusal) = self.find_refusal(&plan) {
@@ -114,17 +118,17 @@ impl Conversation<'_> {
             Some(remedy) if self.is_worth_asking(&plan, remedy) => remedy.clone(),
             _ => {
                 show::plan(console, &plan, number, &[]);
-                return Ok(Turn::Left);
+                return Ok(ConversationEnd::Left);
             }
         };
 
         show::problem(console, &plan.finding, number);
         if plan.here.is_empty() && self.wants_other_nodes().await? {
-            return Ok(Turn::GoElsewhere);
+            return Ok(ConversationEnd::ExamineOtherNodes);
         }
 
         show::title(console, &plan, &remedy);
-        if !self.session.permission.yes && self.place_for_host_steps(&plan).is_none() {
+        if !self.session.permission.yes && self.node_for_host_steps(&plan).is_none() {
             plan.here = self.choose_way(&remedy).await?;
             plan.rest.clear();
         }
@@ -132,7 +136,7 @@ impl Conversation<'_> {
         let mut proposal = Box::pin(self.propose(&plan)).await?;
         if proposal.jobs.is_empty() {
             self.guide_manual_steps(plan, &remedy, tally).await?;
-            return Ok(Turn::Tried);
+            return Ok(ConversationEnd::Tried);
         }
 
         let facts = Box::pin(self.prepare(&mut proposal)).await?;
@@ -140,9 +144,10 @@ impl Conversation<'_> {
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
         Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await?;
-        Ok(Turn::Tried)
+        Ok(ConversationEnd::Tried)
     }
 
+    /// A plan with automatic steps is always offered. Any other needs a user at the terminal, and a problem that is serious enough.
     fn is_worth_asking(&self, plan: &Plan, remedy: &Remedy) -> bool {
         if !plan.here.is_empty() {
             return true;
@@ -156,14 +161,14 @@ impl Conversation<'_> {
             Severity::Warning => remedy
                 .steps
                 .iter()
-                .any(|step| self.place_for_repairs(step).is_some()),
+                .any(|step| self.node_for_repairs(step).is_some()),
             Severity::Info => false,
         }
     }
 
     /// The reason to refuse a plan before it is prepared, if there is one.
     fn find_refusal(&self, plan: &Plan) -> Option<FixError> {
-        let host = self.place_for_host_steps(plan);
+        let host = self.node_for_host_steps(plan);
         let why = match host {
             None => plan.too_weak?.to_owned(),
             Some((node, Reach::Ssh(_))) if plan.level() == Level::Destructive => {
@@ -172,8 +177,9 @@ impl Conversation<'_> {
             Some(_) => return self.terms(plan.level(), plan).ensure_level().err(),
         };
 
-        let is_asked_for = self.session.permission.limit() == Level::Destructive;
-        Some(if is_asked_for {
+        // Only `Refused` is counted as a refusal, so it is used only if the command line allows every level.
+        let allows_every_level = self.session.permission.limit() == Level::Destructive;
+        Some(if allows_every_level {
             FixError::Refused(why)
         } else {
             FixError::AboveLevel(why)
@@ -182,7 +188,7 @@ impl Conversation<'_> {
 
     fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> Terms<'t> {
         let node = self
-            .place_for_host_steps(plan)
+            .node_for_host_steps(plan)
             .map_or(&self.context.here, |(node, _)| node);
         Terms {
             node,
@@ -208,7 +214,7 @@ impl Conversation<'_> {
                 .iter()
                 .all(|job| job.preview.digest != *agreed)
         {
-            return Err(Halt::Declined);
+            return Err(EarlyExit::Declined);
         }
 
         let nodes = BTreeSet::from_iter(proposal.jobs.iter().map(|job| &job.node));

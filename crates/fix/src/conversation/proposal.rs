@@ -1,9 +1,12 @@
-//! Works out what each node would do, and shows it.
+//! Turns the steps that `--fix` applies (`plan.here`) into jobs, each for one node, and shows them to the user.
+//!
+//! Steps come in two kinds. Host steps change one host or its membership, and form a single job. Repairs, such as the update of
+//! a service, are assigned step by step, and may alternate with manual steps.
 
 use super::{Conversation, Reply};
 use crate::lasting::Expiry;
 use crate::plan::Plan;
-use crate::session::{Job, Place};
+use crate::session::{Job, ReachableNode};
 use crate::show;
 use crate::work::{HostSteps, Work};
 use swarm_checks::forecast::Forecast;
@@ -19,9 +22,10 @@ pub(super) struct Proposal {
     /// The manual steps after the last job.
     pub(super) steps_after: Vec<Step>,
     pub(super) level: Level,
+    /// The later events, such as a reboot or a deploy, that would undo the change.
     pub(super) expiries: Vec<Expiry>,
     /// The expiries that the edit of the stack file prevents.
-    pub(super) averted: Vec<Expiry>,
+    pub(super) averted_expiries: Vec<Expiry>,
     /// Notes about the whole proposal. Each job has its own notes too.
     pub(super) notes: Vec<String>,
 }
@@ -31,8 +35,8 @@ impl Proposal {
         self.jobs.iter().any(|job| job.preview.cycles_engine)
     }
 
-    /// Adds repairs and edits to the last job, if that is on the same node.
-    pub(super) fn add(&mut self, place: &Place, work: Work) {
+    /// Adds work as a new job. Repairs and edits join the last job instead, if it is on the same node and no manual step lies between.
+    pub(super) fn add(&mut self, place: &ReachableNode, work: Work) {
         match self.jobs.last_mut() {
             Some(last)
                 if last.is_at(place) && work.host.is_none() && self.steps_after.is_empty() =>
@@ -51,7 +55,7 @@ impl Proposal {
 
 impl Conversation<'_> {
     /// The node that can make the repairs of a step. `None` if the user has to make them.
-    pub(super) fn place_for_repairs(&self, step: &Step) -> Option<&Place> {
+    pub(super) fn node_for_repairs(&self, step: &Step) -> Option<&ReachableNode> {
         let repairs = step.repairs();
         let remedy = self.cause.finding.remedy.as_ref()?;
         if remedy.risk().max(step.effect().risk()) == Risk::Destructive {
@@ -69,7 +73,7 @@ impl Conversation<'_> {
     }
 
     /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
-    pub(super) fn place_for_host_steps(&self, plan: &Plan) -> Option<&Place> {
+    pub(super) fn node_for_host_steps(&self, plan: &Plan) -> Option<&ReachableNode> {
         let node = plan.here.first()?.target();
         let is_automatic_on_one_node = matches!(node, Target::Node(_))
             && plan
@@ -83,7 +87,7 @@ impl Conversation<'_> {
         let has_only_repairs = plan
             .here
             .iter()
-            .all(|step| self.place_for_repairs(step).is_some());
+            .all(|step| self.node_for_repairs(step).is_some());
         if has_only_repairs {
             return None;
         }
@@ -96,10 +100,10 @@ impl Conversation<'_> {
             steps_after: Vec::new(),
             level: Level::Safe,
             expiries: Vec::new(),
-            averted: Vec::new(),
+            averted_expiries: Vec::new(),
             notes: Vec::new(),
         };
-        match self.place_for_host_steps(plan) {
+        match self.node_for_host_steps(plan) {
             Some(place) => self.add_host_steps(&mut proposal, plan, place),
             None => self.add_repairs(&mut proposal, &plan.here).await?,
         }
@@ -126,7 +130,7 @@ impl Conversation<'_> {
         Ok(facts)
     }
 
-    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &Place) {
+    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &ReachableNode) {
         proposal.level = plan.level();
         let host = HostSteps {
             check: plan.finding.check.to_string(),
@@ -145,10 +149,11 @@ impl Conversation<'_> {
 
     async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
         for step in steps {
-            let Some(place) = self.place_for_repairs(step) else {
+            let Some(place) = self.node_for_repairs(step) else {
                 // A read-only step right after a job only checks the result, and our verification does that.
                 let follows_job = !proposal.jobs.is_empty() && proposal.steps_after.is_empty();
-                if !follows_job || step.effect() != Effect::Reads {
+                let only_checks_result = follows_job && step.effect() == Effect::Reads;
+                if !only_checks_result {
                     proposal.steps_after.push(step.clone());
                 }
                 continue;
@@ -195,13 +200,13 @@ impl Conversation<'_> {
             self.say_indented(note);
         }
 
-        let open = plan.open_steps();
-        if !open.is_empty() {
+        let manual_steps = plan.open_steps();
+        if !manual_steps.is_empty() {
             self.say_indented("Then, by hand:");
-            console.write(|writer| swarm_terminal::steps(writer, 0, &open));
+            console.write(|writer| swarm_terminal::steps(writer, 0, &manual_steps));
         }
 
-        let is_complete_and_reversible = open.is_empty() && !plan.is_final();
+        let is_complete_and_reversible = manual_steps.is_empty() && !plan.is_final();
         if is_complete_and_reversible || !proposal.expiries.is_empty() {
             show::duration(console, &proposal.expiries);
         }

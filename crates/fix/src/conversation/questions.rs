@@ -1,8 +1,8 @@
 //! The questions of a conversation. Each is repeated until the answer is valid.
 
-use super::{Conversation, Halt, Reply};
+use super::{Conversation, EarlyExit, Reply};
 use crate::plan::Plan;
-use crate::session::Stage;
+use crate::session::Mode;
 use crate::show;
 use swarm_facts::Availability;
 use swarm_facts::swarm::NodeState;
@@ -11,7 +11,7 @@ use swarm_model::{Remedy, Repair, ServiceChange, Step};
 use swarm_terminal::MessageKind;
 
 impl Conversation<'_> {
-    /// Asks until `read` accepts the answer. `n` leaves the cause, and `q` quits.
+    /// Asks until `parse` accepts the answer. `n` skips the problem, `s` shows its evidence, and `q` quits.
     async fn choose<T>(
         &self,
         question: &str,
@@ -22,13 +22,13 @@ impl Conversation<'_> {
             let answer = self
                 .session
                 .interrupts
-                .unless_caught(self.session.console.ask(question))
+                .unless_interrupted(self.session.console.ask(question))
                 .await?
-                .ok_or(Halt::Quit)?;
+                .ok_or(EarlyExit::Quit)?;
             match (parse(&answer), answer.as_str()) {
                 (Some(choice), _) => return Ok(choice),
-                (_, "n" | "no") => return Err(Halt::Declined),
-                (_, "q" | "quit") => return Err(Halt::Quit),
+                (_, "n" | "no") => return Err(EarlyExit::Declined),
+                (_, "q" | "quit") => return Err(EarlyExit::Quit),
                 (_, "s" | "show") => show::evidence(self.session.console, &self.cause.finding),
                 _ => self.say(&format!(
                     "{help}; n leaves this problem, s shows its evidence, and q quits."
@@ -52,7 +52,7 @@ impl Conversation<'_> {
             return Ok(false);
         }
         match self.confirm(question, meaning).await {
-            Err(Halt::Declined) => Ok(false),
+            Err(EarlyExit::Declined) => Ok(false),
             answer => answer.map(|()| true),
         }
     }
@@ -62,18 +62,19 @@ impl Conversation<'_> {
         let question = match plan.lost_managers() {
             None => format!("Apply this fix on {nodes}?"),
             Some(lost) => {
-                let who = match lost {
+                let question_start = match lost {
                     [] => "Are the other managers".to_owned(),
-                    [one] => format!("Is {one}"),
+                    [manager] => format!("Is {manager}"),
                     several => format!("Are {}", join_names(several)),
                 };
                 format!(
-                    "{who} gone for good? This makes {nodes} the only manager and restarts its tasks."
+                    "{question_start} gone for good? This makes {nodes} the only manager and restarts its tasks."
                 )
             }
         };
 
-        if matches!(self.session.stage, Stage::Recorded(replay) if replay.agrees) {
+        // The replay of a recorded repair can answer by itself, and prints the answer that a user would type.
+        if matches!(self.session.mode, Mode::Recorded(replay) if replay.agrees) {
             self.say(&format!("{question} {}", name.unwrap_or("y")));
             return Ok(());
         }
@@ -108,7 +109,7 @@ impl Conversation<'_> {
         let others = alternatives
             .into_iter()
             .chain(remedy.asked_way.as_deref().cloned())
-            .filter(|step| self.place_for_repairs(step).is_some());
+            .filter(|step| self.node_for_repairs(step).is_some());
         let mut ways = vec![main];
         ways.extend(others.map(|step| vec![step]));
         ways.retain(|way| !way.is_empty());
@@ -117,18 +118,18 @@ impl Conversation<'_> {
         }
 
         for (number, way) in (1..).zip(&ways) {
-            let who = if self.place_for_repairs(&way[0]).is_some() {
+            let prefix = if self.node_for_repairs(&way[0]).is_some() {
                 ""
             } else {
                 "by hand: "
             };
-            self.say_indented(&format!("{number}) {who}{}", way[0].text()));
+            self.say_indented(&format!("{number}) {prefix}{}", way[0].text()));
         }
 
         let numbers: Vec<String> = (1..=ways.len()).map(|number| number.to_string()).collect();
         let parse = |answer: &str| {
-            ways.get(numbers.iter().position(|number| number == answer)?)
-                .cloned()
+            let index = numbers.iter().position(|number| number == answer)?;
+            ways.get(index).cloned()
         };
         self.choose(
             &format!("Which way? [{}/n/q]", numbers.join("/")),
@@ -199,18 +200,18 @@ impl Conversation<'_> {
         loop {
             let answer = if swarm_redaction::is_secret(name) {
                 interrupts
-                    .unless_caught(
+                    .unless_interrupted(
                         console.secret(&format!("Value of {name} (hidden; Enter skips):")),
                     )
                     .await?
             } else {
                 interrupts
-                    .unless_caught(console.ask(&format!("Value of {name} (Enter skips):")))
+                    .unless_interrupted(console.ask(&format!("Value of {name} (Enter skips):")))
                     .await?
             };
 
-            match answer.ok_or(Halt::Quit)? {
-                value if value.is_empty() => return Err(Halt::Declined),
+            match answer.ok_or(EarlyExit::Quit)? {
+                value if value.is_empty() => return Err(EarlyExit::Declined),
                 value if value.contains(char::is_control) => console.say(
                     MessageKind::Bad,
                     "That has a control character, as an arrow key makes it. Type it again.",

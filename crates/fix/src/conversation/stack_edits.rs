@@ -12,7 +12,7 @@ use crate::work::Work;
 use swarm_examine::fleet::Reach;
 
 impl Conversation<'_> {
-    /// Adds the edits of the stack file, and notes what stays temporary.
+    /// Adds the edits of the stack file. A change that cannot be written there gets an expiry: a warning that the next deploy undoes it.
     pub(super) async fn make_lasting(&self, proposal: &mut Proposal) -> Reply {
         proposal.expiries = proposal
             .jobs
@@ -41,7 +41,7 @@ impl Conversation<'_> {
                 proposal.expiries.push(expiry);
             } else {
                 self.add_stack_edit(proposal, file, diff);
-                proposal.averted.push(expiry);
+                proposal.averted_expiries.push(expiry);
             }
         }
         Ok(())
@@ -68,6 +68,8 @@ impl Conversation<'_> {
         let origin = file.origin.get_or_init(|| {
             Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items())
         });
+
+        // This only plans the edit, on a plan that is thrown away, to learn whether the file can take it.
         if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
             return Ok(Some(format!("{why}.")));
         }

@@ -167,6 +167,7 @@ pub(super) struct Receipt<'a> {
 }
 
 impl<'a> Receipt<'a> {
+    /// Creates a receipt whose ID is the time and the check, such as `20260101T120000Z-live-restore`, plus a number if that is taken.
     pub(super) fn begin(
         receipts: &Path,
         begun: ReceiptHeader,
@@ -190,7 +191,7 @@ impl<'a> Receipt<'a> {
                 text: Vec::new(),
                 system,
             };
-            let line = receipt.line(&Event::Begun(Box::new(begun)))?;
+            let line = receipt.encode_line(&Event::Begun(Box::new(begun)))?;
             system.create(&receipt.directory.join(JOURNAL), &line)?;
             receipt.text = line;
             return Ok(receipt);
@@ -224,7 +225,7 @@ impl<'a> Receipt<'a> {
         })
     }
 
-    fn line(&self, event: &Event) -> Result<Vec<u8>> {
+    fn encode_line(&self, event: &Event) -> Result<Vec<u8>> {
         if unversioned::is_format_of(&self.text) {
             return unversioned::line(event);
         }
@@ -235,7 +236,7 @@ impl<'a> Receipt<'a> {
 
     /// Records an event. It is on disk when this returns.
     pub(super) fn note(&mut self, event: &Event) -> Result<()> {
-        let line = self.line(event)?;
+        let line = self.encode_line(event)?;
         let path = self.directory.join(JOURNAL);
         if let Err(error) = self.system.append(&path, &line) {
             // Part of the line may have been written, and the next record has to follow the last valid one.
@@ -266,8 +267,8 @@ impl<'a> Receipt<'a> {
 }
 
 /// The first digits of the SHA-256 of all lines before and of this one.
-fn checksum(before: &[u8], json: &str) -> String {
-    let digest = swarm_os::sha256::of([before, json.as_bytes()].concat());
+fn checksum(earlier_lines: &[u8], json: &str) -> String {
+    let digest = swarm_os::sha256::of([earlier_lines, json.as_bytes()].concat());
     digest[..CHECKSUM_DIGITS].to_owned()
 }
 
@@ -283,7 +284,7 @@ pub(super) fn records(
     receipts: &Path,
     system: &dyn System,
 ) -> Result<Vec<(String, Result<Record>)>> {
-    let mut all = Vec::new();
+    let mut records = Vec::new();
     for id in system.list(receipts)? {
         let directory = receipts.join(&id);
         let record = system.read(&directory.join(JOURNAL)).and_then(|text| {
@@ -291,10 +292,10 @@ pub(super) fn records(
         });
         // A receipt whose first record was cut off by an interruption did nothing.
         if let Some(record) = record.transpose() {
-            all.push((id, record));
+            records.push((id, record));
         }
     }
-    Ok(all)
+    Ok(records)
 }
 
 /// Parses a journal. `None` if an interruption cut off its first record.

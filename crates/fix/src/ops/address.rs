@@ -78,7 +78,8 @@ async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
     let Ok(Some(neighbour)) = context.system.neighbour(addr) else {
         return false;
     };
-    !neighbour.failed && neighbour.confirmed < PROBE_TIMEOUT * 2
+    let has_just_answered = neighbour.confirmed < PROBE_TIMEOUT * 2;
+    !neighbour.failed && has_just_answered
 }
 
 impl AddressAdd {

@@ -111,6 +111,7 @@ fn active_profile(device: &str, context: &FixContext<'_>) -> Option<String> {
 /// specific route wins over the subnet's own route, whatever their order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
     let AddressAdd { addr, prefix, .. } = *address;
+    // A /31 or /32 is too small to be split into two subnets.
     if !address.as_source || !(1..31).contains(&prefix) {
         return Vec::new();
     }
@@ -120,8 +121,8 @@ fn source_routes(address: &AddressAdd) -> Vec<String> {
     };
 
     let network = network.to_bits();
-    let half = 1 << (31 - prefix);
-    [network, network + half]
+    let addresses_per_half = 1 << (31 - prefix);
+    [network, network + addresses_per_half]
         .map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1))
         .to_vec()
 }

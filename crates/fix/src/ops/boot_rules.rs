@@ -1,4 +1,9 @@
 //! Repeats a firewall change in the file that loads the rules at boot, if that file is clearly their source.
+//!
+//! A file counts as the source if its systemd unit is enabled and it contains the rule or policy that the change is about.
+//! Otherwise the plan gets an expiry: a warning that a reboot undoes the change, with the line that would make it last.
+//!
+//! An nftables chain is passed as `[family, table, chain]`.
 
 use super::firewall::normalize_rule;
 use super::nft::nft_rules;
@@ -12,16 +17,16 @@ use std::time::Duration;
 use swarm_model::FirewallChange;
 
 /// Files of rules on Debian and on Red Hat, each with the unit that loads it.
-type Sources = [(&'static str, &'static str); 2];
-const IPV4: Sources = [
+type RuleFiles = [(&'static str, &'static str); 2];
+const IPV4: RuleFiles = [
     ("/etc/iptables/rules.v4", "netfilter-persistent"),
     ("/etc/sysconfig/iptables", "iptables"),
 ];
-const IPV6: Sources = [
+const IPV6: RuleFiles = [
     ("/etc/iptables/rules.v6", "netfilter-persistent"),
     ("/etc/sysconfig/ip6tables", "ip6tables"),
 ];
-const NFT: Sources = [
+const NFT: RuleFiles = [
     ("/etc/nftables.conf", "nftables"),
     ("/etc/sysconfig/nftables.conf", "nftables"),
 ];
@@ -97,7 +102,7 @@ fn note_temporary(planned: &mut Planned, line: String) {
 /// Plans an edit of the first source whose unit is enabled and in which `find` succeeds. Returns whether there is one.
 fn try_plan_edit(
     planned: &mut Planned,
-    sources: Sources,
+    sources: RuleFiles,
     find: &dyn Fn(&[&str]) -> Option<LineEdit>,
     context: &FixContext<'_>,
 ) -> bool {
@@ -131,7 +136,7 @@ fn edit_rules(content: &str, find: &dyn Fn(&[&str]) -> Option<LineEdit>) -> Resu
     }
 }
 
-fn iptables_sources(program: &str) -> Sources {
+fn iptables_sources(program: &str) -> RuleFiles {
     if program.starts_with("ip6") {
         IPV6
     } else {

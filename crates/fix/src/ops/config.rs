@@ -16,6 +16,8 @@ use std::path::Path;
 use std::time::Duration;
 use swarm_options::Level;
 
+const DIFF_CONTEXT_LINES: usize = 0;
+
 /// Replaces a config of a service with a new one. The new ID is not known in advance, so both are referred to by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ConfigSwap {
@@ -59,9 +61,11 @@ pub(super) async fn plan(
     spec["Name"] = new.into();
     spec["Data"] = BASE64_STANDARD.encode(&after).into();
 
-    planned
-        .other_diffs
-        .extend(file::diff([old, new], [&before, &after], 0));
+    planned.other_diffs.extend(file::diff(
+        [old, new],
+        [&before, &after],
+        DIFF_CONTEXT_LINES,
+    ));
     let advice = format!("{advice}, and deploy it under a new name");
     planned.expiries.push(Expiry {
         until: Until::Deploy,
@@ -167,7 +171,7 @@ impl Change for ConfigSwap {
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(service) = self.service_with_config(&self.new, context).await? {
             replace_config(&service, &self.new, &self.old, context).await?;
-            // A pin may be reverted next, and the new tasks have to get their nodes before that.
+            // A placement constraint of this fix may be reverted next, so wait until it has placed the new tasks.
             let _ = wait_for_rollout(&self.service, context).await;
         }
 

@@ -167,10 +167,13 @@ async fn wait_until_answering(context: &FixContext<'_>) -> Result<()> {
 
 impl Change for EngineAction {
     fn describe(&self) -> String {
-        match (self.action, self.argv.is_empty()) {
-            (Action::Reload, _) => "reload dockerd: SIGHUP".into(),
-            (action, true) => format!("{} dockerd (it runs already)", action.verb()),
-            (action, false) => format!("{} dockerd: {}", action.verb(), self.argv.join(" ")),
+        let verb = self.action.verb();
+        if self.action == Action::Reload {
+            "reload dockerd: SIGHUP".into()
+        } else if self.runs_a_command() {
+            format!("{verb} dockerd: {}", self.argv.join(" "))
+        } else {
+            format!("{verb} dockerd (it runs already)")
         }
     }
 

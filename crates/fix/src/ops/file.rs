@@ -22,17 +22,17 @@ pub(crate) struct FileEdit {
     pub(super) validation: Option<Validation>,
 }
 
-/// Plans to set or remove a key of daemon.json; `rejected` if the reason is that dockerd rejects the key.
+/// Plans to set the key at the JSON `pointer` of daemon.json, or to remove it if `new_value` is `None`.
 pub(super) fn plan_edit(
     planned: &mut Planned,
     path: &Path,
     pointer: &str,
-    to: Option<&str>,
-    rejected: bool,
+    new_value: Option<&str>,
+    dockerd_rejects_key: bool,
     context: &FixContext<'_>,
 ) -> Result<()> {
     edit(planned, path, context, |text| {
-        json::set_or_remove(text, pointer, to).map_err(|reason| FixError::Protected {
+        json::set_or_remove(text, pointer, new_value).map_err(|reason| FixError::Protected {
             path: path.to_owned(),
             reason,
         })
@@ -40,7 +40,7 @@ pub(super) fn plan_edit(
 
     if let Some(edit) = find_planned_edit(planned, path) {
         let validation = edit.validation.get_or_insert_default();
-        if rejected && let Some(key) = json::pointer_keys(pointer).next() {
+        if dockerd_rejects_key && let Some(key) = json::pointer_keys(pointer).next() {
             validation.rejected_keys.insert(key);
         }
     }
@@ -67,6 +67,7 @@ pub(super) fn plan_repair(
     )?;
 
     if let Some(edit) = find_planned_edit(planned, path) {
+        // An empty validation still makes `dockerd --validate` check the new file.
         edit.validation.get_or_insert_default();
     }
     Ok(())
@@ -214,22 +215,22 @@ impl FileEdit {
         })
     }
 
-    /// The changed lines, with `around` lines of context.
-    pub(crate) fn diff(&self, around: usize) -> Vec<String> {
+    /// The changed lines, with `context_lines` unchanged lines around them.
+    pub(crate) fn diff(&self, context_lines: usize) -> Vec<String> {
         let old = self.before.planned_text();
         let new = self.after.planned_text();
         let path = self.path.to_string_lossy();
-        diff([&path, &path], [&old, &new], around)
+        diff([&path, &path], [&old, &new], context_lines)
     }
 }
 
 /// The difference of two texts in the form of `diff -u`, without secrets.
-pub(super) fn diff(names: [&str; 2], texts: [&str; 2], around: usize) -> Vec<String> {
+pub(super) fn diff(names: [&str; 2], texts: [&str; 2], context_lines: usize) -> Vec<String> {
     let [old, new] = texts.map(|text| text.lines().collect::<Vec<_>>());
     let mut diff = vec![format!("--- {}", names[0]), format!("+++ {}", names[1])];
     let hunks = similar::group_diff_ops(
         similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new),
-        around,
+        context_lines,
     );
 
     for (index, hunk) in hunks.iter().enumerate() {

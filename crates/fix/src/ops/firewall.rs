@@ -111,7 +111,7 @@ impl FirewallEdit {
     fn in_effect(&self, context: &FixContext<'_>) -> Result<bool> {
         self.applied
             .as_ref()
-            .map_or(Ok(true), |query| query.answer(context))
+            .map_or(Ok(true), |query| query.shows_change_in_effect(context))
     }
 }
 
@@ -195,6 +195,7 @@ impl Query {
                 "--query-interface=",
             )),
 
+            // ufw skips a rule that it already has, so adding the rule again would not move it to the top.
             FirewallChange::UfwAllow { first: true, .. }
             | FirewallChange::UfwAllowFrom { first: true, .. }
                 if ufw_has_rule(&ufw_rule(&argv), context)? =>
@@ -216,7 +217,7 @@ impl Query {
         })
     }
 
-    fn answer(&self, context: &FixContext<'_>) -> Result<bool> {
+    fn shows_change_in_effect(&self, context: &FixContext<'_>) -> Result<bool> {
         match self {
             Self::Succeeds(argv) => answers_yes(argv, context),
             Self::EndsWithNo(argv) => Ok(!answers_yes(argv, context)?),
@@ -336,10 +337,11 @@ pub(super) fn normalize_rule(rule: &[String]) -> Vec<&str> {
             "-m" | "--comment" => {
                 rest.next();
             }
-            "--reject-with" => words.extend(
-                rest.next()
-                    .filter(|kind| !kind.ends_with("port-unreachable")),
-            ),
+            "--reject-with" => {
+                // Port unreachable is the default answer of REJECT.
+                let answer = rest.next();
+                words.extend(answer.filter(|kind| !kind.ends_with("port-unreachable")));
+            }
             _ => words.push(word.strip_suffix("/32").unwrap_or(word)),
         }
     }
@@ -373,7 +375,7 @@ pub(super) fn ufw_list_command() -> Vec<String> {
     to_argv(&["ufw", "show", "added"])
 }
 
-/// The rule that a command of ufw adds or deletes, as ufw lists it.
+/// The rule that a command of ufw adds or deletes, as ufw lists it: `ufw insert 1 allow 2377/tcp` gives `ufw allow 2377/tcp`.
 fn ufw_rule(argv: &[String]) -> String {
     argv.iter()
         .filter(|word| !matches!(word.as_str(), "delete" | "insert" | "1" | "prepend"))

@@ -1,4 +1,7 @@
-//! The impacts of each operation, which the forecast evaluates. The matches are exhaustive, so a new operation has to be added here.
+//! Translates each operation into impacts, from which the forecast works out what a fix would cost.
+//!
+//! `Impact::Configure` is the mildest: a setting changes, and nothing is stopped. The matches are exhaustive, so a new
+//! operation has to be added here.
 
 use super::engine::Action;
 use super::file::{FileEdit, is_managed};
@@ -153,7 +156,8 @@ fn file_edit_impacts(edit: &FileEdit) -> Vec<Impact> {
             path: edit.path.display().to_string(),
         });
     }
-    if edit.validation.is_some() {
+    let is_daemon_json = edit.validation.is_some();
+    if is_daemon_json {
         impacts.push(Impact::WriteDaemonJson(
             swarm_redaction::redact(&after).into_owned(),
         ));
@@ -187,14 +191,17 @@ pub(super) async fn update_impacts(
     };
     let present = ServiceSpec::current(&service);
 
-    let edit = match new.as_ref().map(ServiceSpec::without_secrets) {
+    let edit = match &new {
         None => SpecEdit::Settings(Vec::new()),
-        Some(Some(whole)) => SpecEdit::Whole(whole),
-        Some(None) => {
-            return Ok(vec![Impact::Unknown(format!(
-                "the new specification of {} could not be read",
-                present.name()
-            ))]);
+        Some(spec) => {
+            let Some(redacted) = spec.without_secrets() else {
+                let why = format!(
+                    "the new specification of {} could not be read",
+                    present.name()
+                );
+                return Ok(vec![Impact::Unknown(why)]);
+            };
+            SpecEdit::Whole(redacted)
         }
     };
     Ok(vec![Impact::UpdateService(ServiceUpdate {
@@ -214,6 +221,7 @@ async fn declared_volumes(image: &str, context: &FixContext<'_>) -> Option<Vec<S
     }
 }
 
+/// The impacts of `--force-new-cluster`, which strands the data that services keep on the other managers.
 async fn forced_cluster_impacts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
     let mut impacts = vec![Impact::RestartEngine];
     let state = swarm_state(&context.get("/info").await?);

@@ -16,7 +16,7 @@ use swarm_options::Level;
 /// How long a removed network may take to be gone on every node.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Plans to give the network another subnet.
+/// Plans to give the network another subnet: unpublish the ports of all services, replace the network, and publish them again.
 pub(super) async fn plan(
     planned: &mut Planned,
     subnet: &str,
@@ -243,6 +243,7 @@ fn creation_request(network: &Value) -> Value {
 /// Refuses while a service publishes a port through the network, other than those with these ids.
 pub(super) async fn ensure_unused(except: &BTreeSet<&str>, context: &FixContext<'_>) -> Result<()> {
     let services = context.get("/services").await?;
+    // `removal` returns `Some` for exactly those services that have ports in the routing mesh.
     let user = items(&services)
         .filter_map(MeshPorts::removal)
         .find(|user| !except.contains(user.id.as_str()));

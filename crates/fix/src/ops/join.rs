@@ -24,7 +24,7 @@ use swarm_options::Level;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The default listen address of an engine.
-const LISTEN: &str = "0.0.0.0:2377";
+const DEFAULT_LISTEN_ADDR: &str = "0.0.0.0:2377";
 
 /// Joins a swarm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -62,14 +62,14 @@ pub(super) async fn plan_join(
     }
 
     let manager = find_manager_for_token(&root_ca, &info, context).await?;
+    // The node keeps the addresses of its previous membership, if the host still has them.
     let old = recorded_settings(&info, context);
-    let held = |key: &str| address_if_held(&old[key], context);
-    let advertise = advertise.or_else(|| held("AdvertiseAddr"));
+    let advertise = advertise.or_else(|| address_if_held(&old["AdvertiseAddr"], context));
     let request = json!({
         "RemoteAddrs": [manager],
-        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(LISTEN),
+        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(DEFAULT_LISTEN_ADDR),
         "AdvertiseAddr": advertise.unwrap_or_default(),
-        "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
+        "DataPathAddr": address_if_held(&old["DataPathAddr"], context).unwrap_or_default(),
         "Availability": availability,
     });
     planned.push(Operation::Join(Join { request }));
@@ -116,7 +116,7 @@ pub(super) async fn plan_init(
     let info = context.get("/info").await?;
     let old = recorded_settings(&info, context);
     let request = json!({
-        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(LISTEN),
+        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(DEFAULT_LISTEN_ADDR),
         "AdvertiseAddr": advertise,
         "Spec": {},
     });
@@ -124,9 +124,9 @@ pub(super) async fn plan_init(
     Ok(())
 }
 
-/// The first manager that answers and belongs to the swarm of the token.
+/// The first manager that answers with the root CA of the token. If there is none, the error is about the last one tried.
 async fn find_manager_for_token(
-    digest: &str,
+    token_digest: &str,
     info: &Value,
     context: &FixContext<'_>,
 ) -> Result<SocketAddr> {
@@ -143,7 +143,7 @@ async fn find_manager_for_token(
         };
         why = match context.system.greet(addr, HANDSHAKE_TIMEOUT).await {
             TlsHandshake::Tls(answer) => match answer.root_ca {
-                RootCa::Returned { digest: theirs, .. } if theirs == digest => return Ok(addr),
+                RootCa::Returned { digest, .. } if digest == token_digest => return Ok(addr),
                 RootCa::Returned { .. } => {
                     format!("the join token is not for the swarm of the manager at {addr}")
                 }

@@ -3,6 +3,8 @@
 use serde_json::Value;
 use std::ops::Range;
 
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// A member of an object, with the byte ranges of its key and value.
 struct Member {
     name: String,
@@ -16,7 +18,7 @@ pub(super) fn set_or_remove(text: &str, pointer: &str, to: Option<&str>) -> Resu
     let Some((last, path)) = names.split_last() else {
         return Err("the JSON pointer names no key".into());
     };
-    let body = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let body = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
     let bom_length = text.len() - body.len();
     let expected = expected_value(body, path, last, to)?;
 
@@ -36,6 +38,7 @@ pub(super) fn set_or_remove(text: &str, pointer: &str, to: Option<&str>) -> Resu
         ));
     }
 
+    // Descend from the root to the object that holds the last key.
     let mut offset = text.len() - body.trim_start().len();
     for name in path {
         offset = find_member(text, offset, name)?

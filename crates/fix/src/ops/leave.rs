@@ -1,6 +1,6 @@
 //! Leaving a swarm.
 
-use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, TASKS, local_state};
+use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, TASK_DATABASE, local_state};
 use super::state_copy::{live_state_copy, plan_backup, restore};
 use super::{Change, Operation, Planned, engine};
 use crate::api::swarm_state;
@@ -37,6 +37,7 @@ pub(super) async fn plan_leave(
 ) -> Result<()> {
     let info = context.get("/info").await?;
     let state = swarm_state(&info);
+    // A manager's state is copied while dockerd is stopped. A worker has no raft log, so its dockerd can keep running.
     if context.system.is_directory(&state.join("raft")) {
         plan_backup(planned, &info, None, context)?;
     } else {
@@ -94,7 +95,7 @@ impl Leave {
             CERTIFICATE,
             "certificates/swarm-node.key",
             "certificates/swarm-root-ca.crt",
-            TASKS,
+            TASK_DATABASE,
         ] {
             let path = self.state.join(file);
             if context.system.size(&path).is_some() {

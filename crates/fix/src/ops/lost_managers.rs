@@ -20,7 +20,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How many errors in a row, without a neighbour entry, show that a router is in between.
 const ROUTER_ERRORS: u32 = 3;
 /// How many workers are tried at a time.
-const AT_ONCE: usize = 256;
+const CONCURRENT_HANDSHAKES: usize = 256;
 
 /// A reason to believe that the host of another manager may be running.
 #[derive(Debug)]
@@ -99,9 +99,9 @@ fn ensure_lost(
         )));
     }
 
-    if matches!(sign, SignOfLife::HostAnswers | SignOfLife::OtherSwarm)
-        && context.departed.contains(&addr.ip())
-    {
+    let is_no_longer_our_manager = matches!(sign, SignOfLife::HostAnswers | SignOfLife::OtherSwarm);
+    let was_seen_to_leave = context.departed.contains(&addr.ip());
+    if is_no_longer_our_manager && was_seen_to_leave {
         return Ok(format!(
             "The manager at {name} has left: its engine is not in this swarm, and its manager port does not answer for it."
         ));
@@ -119,6 +119,10 @@ fn ensure_lost(
 }
 
 /// Probes a manager until its state is clear. `None` if its host is down.
+///
+/// Each round connects to the manager port. An accepted or a refused connection shows that the host runs. After any other
+/// result, the kernel's neighbour (ARP) entry decides: the host is down if the entry has failed twice in a row, and runs if
+/// the entry was confirmed since the first round.
 async fn find_sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
     let began = context.system.uptime();
     let elapsed = || context.system.uptime().saturating_sub(began);
@@ -165,6 +169,7 @@ async fn find_sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option
                 return None;
             }
         } else if neighbour.confirmed < elapsed() {
+            // `confirmed` is the age of the last answer, so the host has answered during our probes.
             return Some(SignOfLife::NeighbourReachable);
         } else if elapsed() >= REPROBE_TIME {
             return Some(SignOfLife::NeighbourNotYetFailed);
@@ -199,7 +204,9 @@ pub(super) async fn ensure_none_promoted(
         let greeting = context.system.greet(*addr, CONNECT_TIMEOUT).await;
         (addr.ip(), greeting)
     };
-    let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
+    let mut greetings = stream::iter(workers)
+        .map(greet)
+        .buffered(CONCURRENT_HANDSHAKES);
 
     while let Some((ip, greeting)) = greetings.next().await {
         // The address may belong to another swarm by now, which its certificate shows.

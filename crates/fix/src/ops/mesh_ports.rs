@@ -106,6 +106,7 @@ impl MeshPorts {
     }
 
     fn with_mesh_ports(&self, present: &[Value]) -> Vec<Value> {
+        // If the other ports are unchanged, the recorded list also restores the order.
         if present == host_mode_ports(&self.ports) {
             return self.ports.clone();
         }
@@ -206,13 +207,16 @@ impl Change for MeshPorts {
     }
 
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
-        match self.inverse().update_ports(context).await {
-            // Wait for the old tasks to release the network. The rollback goes on even if the new ones fail.
-            Ok(true) => drop(wait_for_rollout(&self.id, context).await),
-            Ok(false) => {}
+        let has_changed = match self.inverse().update_ports(context).await {
+            Ok(has_changed) => has_changed,
             Err(error) if self.publish => return Err(error),
-            // No later operation gives the ports back.
+            // The ports could not be given back, and no later operation tries again, so tell the user how to do it.
             Err(error) => return Err(self.ports_lost_error(&error)),
+        };
+
+        if has_changed {
+            // Wait for the old tasks to release the network. The rollback goes on even if the new ones fail.
+            let _ = wait_for_rollout(&self.id, context).await;
         }
         Ok(())
     }

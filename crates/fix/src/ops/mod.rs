@@ -45,11 +45,11 @@ mod unversioned;
 
 pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
-pub(super) use membership::TASKS;
+pub(super) use membership::TASK_DATABASE;
 pub(super) use new_cluster::settle as settle_new_cluster;
 pub use planned::Planned;
-pub(super) use revival::Revival;
-pub(super) use state_copy::COPY;
+pub(super) use revival::RestorePlanner;
+pub(super) use state_copy::STATE_COPY_DIR;
 pub(super) use unversioned::Unversioned;
 
 use crate::context::FixContext;

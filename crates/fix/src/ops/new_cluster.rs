@@ -23,7 +23,7 @@ use swarm_options::Level;
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the new cluster may take to have a leader.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
-const LOCKED: &str = "autolock is on in this swarm, and a new cluster takes no unlock key: Docker refuses to load the \
+const AUTOLOCK_REFUSAL: &str = "autolock is on in this swarm, and a new cluster takes no unlock key: Docker refuses to load the \
                       encrypted state and leaves the engine in no swarm until it is restarted and unlocked; restore \
                       managers instead, or run `swarm-doctor backup` and then `swarm-doctor restore`, which takes the key";
 
@@ -38,6 +38,7 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
             "this node is not a running manager".into(),
         ));
     }
+    // The node list can be read only while the swarm has a leader.
     if context.get("/nodes").await.is_ok() {
         return Err(FixError::Refused(
             "the swarm has a leader: --force-new-cluster is refused".into(),
@@ -47,7 +48,7 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
     let lost_managers = ensure_no_live_manager(&info, context).await?;
     planned.notes.extend(lost_managers);
     if is_autolocked(&info, context) {
-        return Err(FixError::Refused(LOCKED.into()));
+        return Err(FixError::Refused(AUTOLOCK_REFUSAL.into()));
     }
 
     planned.notes.push(format!(
@@ -85,20 +86,20 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
     }
 
     // Without its swarm component, the engine reports no node ID. So this node is recognised by its address.
-    let is_own = |addr: &String| {
+    let is_this_host = |addr: &String| {
         addr.parse::<SocketAddr>()
             .is_ok_and(|addr| context.system.holds(addr.ip()))
     };
     if let Some(other) = known_managers(&info, context)
         .iter()
-        .find(|addr| !is_own(addr))
+        .find(|addr| !is_this_host(addr))
     {
         return Err(FixError::Refused(format!(
             "another manager is known at {other}: join its swarm instead"
         )));
     }
     if is_autolocked(&info, context) {
-        return Err(FixError::Refused(LOCKED.into()));
+        return Err(FixError::Refused(AUTOLOCK_REFUSAL.into()));
     }
 
     let request = init_request(&info, context)?;
@@ -109,6 +110,7 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
 }
 
 /// Refuses while another manager may return with the old cluster: two clusters would run the same services.
+/// Also refuses if another manager has a newer raft log. Returns a note on each lost manager.
 async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<Vec<String>> {
     let known = known_managers(info, context);
     let addresses = known.iter().filter_map(|addr| addr.parse().ok()).collect();
@@ -162,7 +164,7 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
 }
 
 impl NewCluster {
-    async fn request(&self, body: &Value, context: &FixContext<'_>) -> Result<()> {
+    async fn send_init(&self, body: &Value, context: &FixContext<'_>) -> Result<()> {
         match context.change(Method::POST, "/swarm/init", body).await {
             // The request can fail or time out after the manager has started.
             Err(_) if self.is_applied(context).await? => Ok(()),
@@ -210,14 +212,14 @@ impl Change for NewCluster {
         }
 
         context.ensure_not_interrupted().await?;
-        if self.request(&body, context).await.is_err() {
+        if self.send_init(&body, context).await.is_err() {
             // The engine gives up if its tasks take over 15 s to stop. After a restart it has none (moby `noderunner.go`).
             engine::restart(context).await?;
             // The tasks are down by now, so a refusal has to count as a failure.
             ensure_no_live_manager(&info, context)
                 .await
                 .map_err(|error| FixError::Failed(error.to_string()))?;
-            self.request(&body, context).await?;
+            self.send_init(&body, context).await?;
         }
         settle(context).await
     }
@@ -256,7 +258,11 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
     // A restored manager with autolock starts locked.
     let unlock = Unlock {};
     if context.key.is_some() && !unlock.is_applied(context).await.map_err(failed)? {
-        unlock.apply(Path::new(""), context).await.map_err(failed)?;
+        let unused_receipt_dir = Path::new("");
+        unlock
+            .apply(unused_receipt_dir, context)
+            .await
+            .map_err(failed)?;
     }
 
     wait_for_leader(context).await.map_err(failed)?;

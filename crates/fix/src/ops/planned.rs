@@ -18,7 +18,7 @@ pub struct Planned {
     pub(crate) operations: Vec<Operation>,
     /// Notes that the user has to read before agreeing.
     pub(crate) notes: Vec<String>,
-    /// The pins that no operation has made yet.
+    /// The pins that no operation has made yet. A pin is a constraint that keeps a task on the node that has its data.
     pub(super) pins: Vec<Pin>,
     /// Impacts for the forecast that belong to no single operation.
     pub(crate) further_impacts: Vec<Impact>,
@@ -52,6 +52,7 @@ impl Planned {
     pub(crate) async fn put_other_pins_first(&mut self, context: &FixContext<'_>) -> Result<()> {
         let later = std::mem::take(&mut self.operations);
         for pin in self.pins.clone() {
+            // An edit without changes adds only the pin.
             service::plan(self, &pin.service, &[], context).await?;
         }
         self.operations.extend(later);
@@ -89,10 +90,10 @@ impl Planned {
         Ok(())
     }
 
-    /// The changed lines of files and configs, with `around` lines of context.
-    pub(crate) fn diff(&self, around: usize) -> Vec<String> {
+    /// The changed lines of files and configs, with `context_lines` unchanged lines around them.
+    pub(crate) fn diff(&self, context_lines: usize) -> Vec<String> {
         self.files()
-            .flat_map(|edit| edit.diff(around))
+            .flat_map(|edit| edit.diff(context_lines))
             .chain(self.other_diffs.clone())
             .collect()
     }
@@ -192,7 +193,10 @@ impl Planned {
             Step::Leave { force, .. } => leave::plan_leave(self, *force, context).await,
             Step::Join {
                 advertise, manager, ..
-            } => join::plan_join(self, advertise.as_deref(), *manager, "active", context).await,
+            } => {
+                let availability = "active";
+                join::plan_join(self, advertise.as_deref(), *manager, availability, context).await
+            }
             Step::Init { advertise, .. } => join::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
             Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,

@@ -17,33 +17,41 @@ use swarm_facts::{Fact, Host};
 pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Result<String> {
     let state = swarm_state(info);
     let id = info["Swarm"]["NodeID"].as_str().unwrap_or_default();
-    let own = context.system.raft_log(&state)?;
-    let own = own
+    let local_end = context.system.raft_log(&state)?;
+    let local_end = local_end
         .ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
     let swarm = read_cluster_id(&state, context)?;
 
     let mut seen = vec![id.to_owned()];
-    for member in members(&context.compare).map_err(|error| FixError::Refused(error.to_string()))? {
-        for host in &member.snapshot.hosts {
-            let (certificate, theirs) = read_manager_bundle(host, &swarm)?;
-            ensure_not_newer(&format!("the manager {}", host.name), theirs, own)?;
+    let bundles =
+        members(&context.compare).map_err(|error| FixError::Refused(error.to_string()))?;
+    for bundle in bundles {
+        for host in &bundle.snapshot.hosts {
+            let (certificate, other_end) = read_manager_bundle(host, &swarm)?;
+            ensure_not_newer(&format!("the manager {}", host.name), other_end, local_end)?;
             seen.push(certificate.common_name.clone());
         }
     }
     if let Some(log) = context.system.engine_log().await {
-        for theirs in vote_requests(&log, id) {
-            ensure_not_newer("a manager that asked this one for its vote", theirs, own)?;
+        for other_end in vote_requests(&log, id) {
+            ensure_not_newer(
+                "a manager that asked this one for its vote",
+                other_end,
+                local_end,
+            )?;
         }
     }
 
-    let hidden = describe_unseen_managers(info, &seen);
-    Ok(format!("The raft log here ends with {own}.{hidden}"))
+    let unseen_note = describe_unseen_managers(info, &seen);
+    Ok(format!(
+        "The raft log here ends with {local_end}.{unseen_note}"
+    ))
 }
 
-fn ensure_not_newer(which: &str, theirs: RaftLog, own: RaftLog) -> Result<()> {
-    if theirs > own {
+fn ensure_not_newer(manager: &str, other_end: RaftLog, local_end: RaftLog) -> Result<()> {
+    if other_end > local_end {
         return Err(FixError::Refused(format!(
-            "{which} has a newer raft log: it ends with {theirs}, the one here with {own}; re-create the cluster there"
+            "{manager} has a newer raft log: it ends with {other_end}, the one here with {local_end}; re-create the cluster there"
         )));
     }
     Ok(())

@@ -129,7 +129,7 @@ impl Planned {
         }
     }
 
-    /// Adds the edit of a stack file that makes these changes last.
+    /// Plans the edit of a stack file that makes these changes last. Nothing is written yet.
     ///
     /// # Errors
     /// If the file has to be left alone.

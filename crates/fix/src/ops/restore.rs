@@ -1,7 +1,7 @@
 //! Copying the swarm state of a manager for a backup, and putting a backup in its place.
 
 use super::restored_swarm::RestoredSwarm;
-use super::state_copy::{COPY, plan_backup};
+use super::state_copy::{STATE_COPY_DIR, plan_backup};
 use super::{Change, Planned, Reversal, engine, new_cluster};
 use crate::api::text;
 use crate::context::FixContext;
@@ -82,10 +82,12 @@ impl Change for StateInstall {
     async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         engine::stop(context)?;
         // If the host had no swarm state, there is no copy, so an empty one is installed.
-        context.system.create_directory(&receipt_dir.join(COPY))?;
         context
             .system
-            .install_tree(&receipt_dir.join(COPY), &self.place)
+            .create_directory(&receipt_dir.join(STATE_COPY_DIR))?;
+        context
+            .system
+            .install_tree(&receipt_dir.join(STATE_COPY_DIR), &self.place)
     }
 }
 
@@ -119,7 +121,7 @@ impl Change for Revive {
 
     async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(expected) = &self.expected {
-            expected.ensure_engine_uses_place(context).await?;
+            expected.ensure_same_state_folder(context).await?;
         }
 
         // The request can fail or time out after the manager has started. Then the comparison with the backup decides.

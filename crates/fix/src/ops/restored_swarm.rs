@@ -38,7 +38,7 @@ impl RestoredSwarm {
     }
 
     /// Refuses an engine that uses another folder: it would create an empty swarm, or split the one that it is in.
-    pub(super) async fn ensure_engine_uses_place(&self, context: &FixContext<'_>) -> Result<()> {
+    pub(super) async fn ensure_same_state_folder(&self, context: &FixContext<'_>) -> Result<()> {
         let used = swarm_state(&context.get("/info").await?);
         if used == self.place {
             return Ok(());
@@ -52,7 +52,7 @@ impl RestoredSwarm {
 
     /// Fails unless the running swarm is the one of the backup.
     pub(super) async fn verify(&self, context: &FixContext<'_>) -> Result<()> {
-        self.ensure_engine_uses_place(context).await?;
+        self.ensure_same_state_folder(context).await?;
         self.compare_swarm(&context.get("/swarm").await?)?;
         for (kind, saved) in &self.objects {
             let listed = context.get(&format!("/{}s", kind.noun())).await?;
@@ -71,9 +71,10 @@ impl RestoredSwarm {
         }
 
         let root_ca = Some(sha256::of(text(&swarm["TLSInfo"]["TrustRoot"]).as_bytes()));
-        let is_other = root_ca != self.root_ca && root_ca != self.next_root_ca;
+        let has_other_root_ca = root_ca != self.root_ca && root_ca != self.next_root_ca;
         let began_rotation = swarm["RootRotationInProgress"] == true && self.next_root_ca.is_none();
-        if self.root_ca.is_some() && (is_other || began_rotation) {
+        let is_root_ca_known = self.root_ca.is_some();
+        if is_root_ca_known && (has_other_root_ca || began_rotation) {
             return Err(FixError::Failed(
                 "the new swarm did not keep the root CA of the backup".into(),
             ));

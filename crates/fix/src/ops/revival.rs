@@ -19,7 +19,7 @@ use std::{fs, io};
 
 const MANAGER_PORT: u16 = 2377;
 /// The file in which a node remembers the managers.
-const MANAGERS: &str = "state.json";
+const MANAGERS_FILE: &str = "state.json";
 
 /// The address of each manager, by its node ID.
 type Managers = BTreeMap<String, SocketAddr>;
@@ -27,7 +27,7 @@ type Managers = BTreeMap<String, SocketAddr>;
 /// The managers of a backup. The raft log takes precedence over `state.json`.
 fn saved_managers(state: &Path, saved: &SavedManager, context: &FixContext<'_>) -> Managers {
     let mut managers = Managers::new();
-    for manager in items(&read_json_file(&state.join(MANAGERS), context)) {
+    for manager in items(&read_json_file(&state.join(MANAGERS_FILE), context)) {
         if let Ok(addr) = text(&manager["addr"]).parse() {
             managers.insert(text(&manager["node_id"]).to_owned(), addr);
         }
@@ -47,12 +47,14 @@ struct ManagerAddress {
 }
 
 /// Takes `--advertise-addr`, or else an address of the saved manager that this host has.
+///
+/// `settings` is the saved docker-state.json, and `in_raft` the manager's address in the saved raft log.
 fn choose_address(
     settings: &Value,
     in_raft: Option<SocketAddr>,
     context: &FixContext<'_>,
 ) -> Result<ManagerAddress> {
-    let held = |key: &str| address_if_held(&settings[key], context);
+    let setting_if_held = |key: &str| address_if_held(&settings[key], context);
     let port = text(&settings["ListenAddr"])
         .parse()
         .map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
@@ -60,7 +62,7 @@ fn choose_address(
     if let Some(named) = context
         .advertise
         .as_deref()
-        .or_else(|| held("AdvertiseAddr"))
+        .or_else(|| setting_if_held("AdvertiseAddr"))
     {
         let advertise = resolve_advertise_addr(named, port, context)?;
         return Ok(ManagerAddress {
@@ -71,7 +73,7 @@ fn choose_address(
 
     let held_raft_address = in_raft.filter(|addr| context.system.holds(addr.ip()));
     // Behind NAT the host has only the local address, and raft keeps the public one.
-    let local = held("LocalAddr")
+    let local = setting_if_held("LocalAddr")
         .and_then(address_of)
         .map(|ip| SocketAddr::new(ip, port));
     let Some(advertise) = held_raft_address.or(local) else {
@@ -115,7 +117,7 @@ fn init_request(
 }
 
 /// An unpacked backup that is to become the only manager.
-pub(crate) struct Revival {
+pub(crate) struct RestorePlanner {
     from: PathBuf,
     saved: SavedManager,
     managers: Managers,
@@ -125,7 +127,7 @@ pub(crate) struct Revival {
     moves_to: Option<SocketAddr>,
 }
 
-impl Revival {
+impl RestorePlanner {
     pub(crate) fn new(
         from: PathBuf,
         saved: SavedManager,
@@ -158,6 +160,7 @@ impl Revival {
     pub(crate) async fn plan(&self, info: &Value, context: &FixContext<'_>) -> Result<Planned> {
         let is_worker = info["Swarm"]["LocalNodeState"] == "active"
             && info["Swarm"]["ControlAvailable"] != true;
+        // The node list can be read only on a manager whose swarm has a leader.
         if is_worker || context.get("/nodes").await.is_ok() {
             let why = "this host is a member of a swarm; restore on another host, or leave that swarm first";
             return Err(FixError::Refused(why.into()));
@@ -180,6 +183,7 @@ impl Revival {
         }));
         engine::plan_start_after_stop(&mut planned, context)?;
 
+        // The other nodes still find the manager if it takes the address of another former manager.
         let moved = self
             .moves_to
             .is_some_and(|addr| self.managers.values().all(|known| *known != addr));
@@ -224,7 +228,7 @@ impl Revival {
         self.saved.log.write(&self.from)?;
 
         let only_manager = json!([{"node_id": self.saved.log.owner.node_id, "addr": self.request["AdvertiseAddr"]}]);
-        fs::write(self.from.join(MANAGERS), only_manager.to_string())?;
+        fs::write(self.from.join(MANAGERS_FILE), only_manager.to_string())?;
         fs::write(self.from.join(node_key::PATH), key_file)?;
 
         // Without this file the engine dials no manager, whatever interrupts the restore.

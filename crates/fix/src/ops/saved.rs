@@ -40,6 +40,7 @@ impl Saved {
     /// Writes the content beside the journal.
     pub(super) fn store(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let (Some(bytes), None) = (&self.bytes, &self.file) {
+            // Each backup adds a file to the receipt, so the number of files makes the name unique.
             let name = format!("backup-{}", context.system.list(receipt_dir)?.len());
             context.system.create(&receipt_dir.join(&name), bytes)?;
             self.file = Some(name);

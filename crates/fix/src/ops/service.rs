@@ -93,6 +93,7 @@ pub(super) async fn plan_rollback(
     plan_spec(planned, &service, previous, context).await
 }
 
+/// Plans the edit that gives `service` the specification `after`, plus the pin that the plan has for it, if any.
 async fn plan_spec(
     planned: &mut Planned,
     service: &Value,
@@ -132,7 +133,8 @@ async fn plan_spec(
         Owner::find(&before, &services, &networks),
         &networks,
     );
-    if before.is_job() || previous.is_some_and(|previous| previous != after) {
+    let overwrites_previous_spec = previous.is_some_and(|previous| previous != after);
+    if before.is_job() || overwrites_previous_spec {
         planned.notes.push(side_effects(
             &diff.service,
             before.is_job(),
@@ -162,10 +164,10 @@ fn add_pin(
     }
 
     let pin = ServiceChange::Constraint(constraint);
-    let mut way_back = before.clone();
-    way_back.apply(&pin)?;
+    let mut old_with_pin = before.clone();
+    old_with_pin.apply(&pin)?;
     after.apply(&pin)?;
-    Ok((way_back != *after).then(|| Saved::new(Some(way_back.to_bytes()))))
+    Ok((old_with_pin != *after).then(|| Saved::new(Some(old_with_pin.to_bytes()))))
 }
 
 impl ServiceEdit {
@@ -262,14 +264,14 @@ impl ServiceEdit {
         let body = ServiceSpec::from_bytes(&body)?;
         // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
         let is_rolling_back = self.is_rollback && *to == self.after;
-        let options = if !is_rolling_back {
+        let extra_query = if !is_rolling_back {
             ""
         } else if ServiceSpec::previous(&service).as_ref() == Some(&body) {
             "&rollback=previous"
         } else {
             "&registryAuthFrom=previous-spec"
         };
-        update_with(options, &service, &body, context).await?;
+        update_with(extra_query, &service, &body, context).await?;
         Ok(true)
     }
 }
@@ -296,15 +298,16 @@ pub(super) async fn update(
     update_with("", service, spec, context).await
 }
 
+/// Like [`update`], with further query parameters, each of which begins with `&`.
 async fn update_with(
-    options: &str,
+    extra_query: &str,
     service: &Value,
     spec: &ServiceSpec,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let id = path_segment(text(&service["ID"]))?;
     let version = &service["Version"]["Index"];
-    let path = format!("/services/{id}/update?version={version}{options}");
+    let path = format!("/services/{id}/update?version={version}{extra_query}");
     let mut answer = context.change(Method::POST, &path, spec.as_json()).await;
 
     // The engine's error may quote the specification.
@@ -319,6 +322,7 @@ async fn update_with(
 }
 
 /// Describes the side effects of any update: it overwrites `PreviousSpec`, and runs a job again.
+/// `rollback_would` completes the sentence "`docker service rollback` would ...", as in "revert this fix".
 pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
     let job = if is_job {
         format!("{name} is a job, and each update runs it again. ")
@@ -426,6 +430,7 @@ impl Change for ServiceEdit {
     }
 
     async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        // Revert in two steps, so that the tasks restart while the pin still holds them on their node.
         if let Some(pinned) = &self.pinned {
             if self.is_applied(context).await? {
                 self.replace_spec(&self.after, pinned, receipt_dir, context)

@@ -1,6 +1,6 @@
 //! Copying the swarm state beside a receipt, and restoring it from there in a rollback.
 
-use super::membership::{CERTIFICATE, DOCKER_STATE, TASKS, local_state};
+use super::membership::{CERTIFICATE, DOCKER_STATE, TASK_DATABASE, local_state};
 use super::{Change, Operation, Planned, Reversal, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use swarm_options::Level;
 
 /// The name of the copy of the swarm state beside the journal.
-pub(crate) const COPY: &str = "swarm";
+pub(crate) const STATE_COPY_DIR: &str = "swarm";
 
 /// The name of a copy of the swarm state that a rollback replaces.
 const REPLACED: &str = "replaced-swarm";
@@ -49,7 +49,7 @@ pub(super) fn state_copy(info: &Value) -> Operation {
 pub(super) fn live_state_copy(info: &Value) -> Operation {
     Operation::StateCopy(StateCopy {
         from: swarm_state(info),
-        except: Some(TASKS.into()),
+        except: Some(TASK_DATABASE.into()),
     })
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn restore(
     receipt_dir: &Path,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let copy = receipt_dir.join(COPY);
+    let copy = receipt_dir.join(STATE_COPY_DIR);
     if is_same_member(place, &copy, context).await? {
         return Ok(());
     }
@@ -110,9 +110,11 @@ impl Change for StateCopy {
     }
 
     async fn apply(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
-        context
-            .system
-            .copy_tree(&self.from, &receipt_dir.join(COPY), self.except.as_deref())
+        context.system.copy_tree(
+            &self.from,
+            &receipt_dir.join(STATE_COPY_DIR),
+            self.except.as_deref(),
+        )
     }
 
     async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {

@@ -40,6 +40,7 @@ pub(super) fn plan(
     let edit = |text: &str| Ok(with_parameter(text, key, to));
     file::edit(planned, Path::new(SYSCTL_FILE), context, edit)?;
 
+    // A different value in sysctl.conf would win at boot. If that file cannot be edited, the fix lasts only until then.
     if is_overridden_at_boot(key, to, context)?
         && file::edit(planned, Path::new(LAST_FILE), context, edit).is_err()
     {

@@ -27,6 +27,8 @@ pub(crate) struct Unversioned {
 }
 
 /// How an operation is reverted. Backups are named by their file beside the journal.
+///
+/// The names of the variants and fields are those in the old journals, so they cannot change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 enum Undo {
@@ -42,18 +44,24 @@ enum Undo {
         before: String,
     },
     Module(ModuleLoad),
-    /// A firewall program runs if `needed` succeeds, or unless `unneeded` does.
+    /// Runs the firewall command `argv`.
     Run {
         argv: Vec<String>,
+        /// A command that succeeds if the change is still in effect.
         needed: Option<Vec<String>>,
+        /// A command that succeeds if the change is already reverted.
         unneeded: Option<Vec<String>>,
+        /// The rule files to restore afterwards.
         kept: Option<RuleFiles>,
     },
+    /// Inserts a deleted rule again.
     NftPut(NftRule),
+    /// Deletes an inserted rule.
     NftTake(NftRule),
-    /// dockerd was stopped or restarted.
+    /// Starts dockerd, which was stopped or restarted.
     Running,
     Address(AddressAdd),
+    /// Promotes a demoted manager again.
     Promotion(Demote),
     /// The copy of the swarm state is restored.
     State {
@@ -71,6 +79,7 @@ enum Undo {
     },
     /// The ingress network is removed.
     Ingress,
+    /// Creates the removed ingress network again.
     IngressAsBefore {
         network: Value,
     },
@@ -80,11 +89,13 @@ enum Undo {
     Final {},
 }
 
-/// The files of a firewall program with their backups, the command that lists its rules, and what that printed.
+/// The files of a firewall program, each with the name of its backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct RuleFiles {
     files: Vec<(PathBuf, Option<String>)>,
+    /// The command that lists the rules.
     asked: Vec<String>,
+    /// The output of that command before the change.
     answer: String,
 }
 

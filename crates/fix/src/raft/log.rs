@@ -44,7 +44,7 @@ impl Log {
         let segments = numbered_files(state, SEGMENTS, ".wal")?;
         let first = segments
             .iter()
-            .rposition(|(_, index)| *index <= log.start().index);
+            .rposition(|(_, index)| *index <= log.snapshot_end().index);
         let first = first.ok_or_else(|| damaged("the beginning of the raft log is missing"))?;
         let mut crc = 0;
         for (path, _) in &segments[first..] {
@@ -53,6 +53,7 @@ impl Log {
         }
 
         let has_owner = log.owner.raft_id != 0;
+        // Entries are numbered from 1, and even a new log has at least one.
         let reaches_commit = log.end().index >= log.commit().max(1);
         if !has_owner || !reaches_commit {
             return Err(damaged("committed entries are missing from the raft log"));
@@ -62,15 +63,17 @@ impl Log {
 
     /// The last entry.
     pub(crate) fn end(&self) -> RaftLog {
-        self.entries.last().map_or(self.start(), |entry| RaftLog {
-            term: entry.term,
-            index: entry.index,
-        })
+        self.entries
+            .last()
+            .map_or(self.snapshot_end(), |entry| RaftLog {
+                term: entry.term,
+                index: entry.index,
+            })
     }
 
     /// The last entry that the files mark as committed. `--force-new-cluster` drops the later ones.
     pub(crate) fn commit(&self) -> u64 {
-        self.hard_state.commit.max(self.start().index)
+        self.hard_state.commit.max(self.snapshot_end().index)
     }
 
     /// Marks all entries as committed, as this manager would after winning an election. The engine writes that mark only with
@@ -128,7 +131,7 @@ impl Log {
             data,
         };
 
-        let RaftLog { term, index } = self.start();
+        let RaftLog { term, index } = self.snapshot_end();
         let path = state.join(format!("{SNAPSHOTS}/{term:016x}-{index:016x}.snap"));
         fs::create_dir_all(state.join(SNAPSHOTS))?;
         fs::write(path, file.encode_to_vec())
@@ -136,7 +139,8 @@ impl Log {
 
     /// Writes all entries into a single segment.
     fn write_segment(&self, state: &Path) -> io::Result<()> {
-        let RaftLog { term, index } = self.start();
+        let RaftLog { term, index } = self.snapshot_end();
+        // The name of a segment is its sequence number and its first index.
         let path = state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0));
         let mut out = BufWriter::new(File::create(path)?);
         let mut crc = 0;
@@ -156,7 +160,7 @@ impl Log {
     }
 
     /// The last entry that the snapshot includes.
-    fn start(&self) -> RaftLog {
+    fn snapshot_end(&self) -> RaftLog {
         match &self.snapshot {
             Some(Snapshot { position, .. }) => RaftLog {
                 term: position.term,
@@ -220,7 +224,7 @@ impl Log {
         self.entries.truncate(kept);
 
         // The snapshot already includes this entry.
-        if entry.index <= self.start().index {
+        if entry.index <= self.snapshot_end().index {
             return Ok(());
         }
         if entry.index - 1 != self.end().index {

@@ -29,6 +29,7 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
         let is_torn = written.next_multiple_of(SECTOR) < end;
         let record = match Record::decode(body) {
             Ok(record) => record,
+            // A torn record ends the log. Zeros in its data would still decode, so here the tear has to be in its head.
             Err(_) if is_torn && written <= offset + FRAME + RECORD_HEAD => break,
             Err(_) => return Err(broken("cannot be decoded")),
         };

@@ -153,6 +153,7 @@ pub(crate) fn is_always_restarted(task_id: &str, database: &[u8]) -> bool {
 
 /// Skips field 2 of a task, and decodes field 3.
 fn spec_after_id(record: &[u8]) -> Option<TaskSpec> {
+    // In protocol buffers, these bytes introduce the length-delimited fields 2 and 3.
     const META_KEY: u8 = 0x12;
     const SPEC_KEY: u8 = 0x1a;
 

@@ -4,7 +4,7 @@ use super::{Session, Swarm, Tally};
 use crate::ended::Ended;
 use crate::plan::{Plan, note_open_steps};
 use crate::problem::Problem;
-use crate::unsettled::OutOfSight;
+use crate::unsettled::UnseenTasks;
 use swarm_model::{Finding, Severity};
 use swarm_options::Level;
 use swarm_terminal::exit::ExitCode;
@@ -13,19 +13,19 @@ impl Session<'_> {
     pub(crate) fn summarize(
         &self,
         mut swarm: Swarm,
-        out_of_sight: &OutOfSight,
+        unseen_tasks: &UnseenTasks,
         mut tally: Tally,
     ) -> Ended {
         tally.judge_again(&swarm);
         let mut lines = tally.verdicts(&swarm.diagnosis);
 
-        let mut left = self.describe_left(&swarm, &tally);
-        left.extend(out_of_sight.note(&tally.earlier, &mut swarm.diagnosis));
+        let mut remaining_problems = self.describe_remaining_problems(&swarm, &tally);
+        remaining_problems.extend(unseen_tasks.note(&tally.earlier, &mut swarm.diagnosis));
 
         let plans: Vec<Plan> = tally.applied.iter().map(|fix| fix.plan.clone()).collect();
         let unfinished = note_open_steps(&plans, &mut swarm.diagnosis);
-        let totals = tally.totals_line(left.len(), unfinished);
-        lines.extend(left);
+        let totals = tally.totals_line(remaining_problems.len(), unfinished);
+        lines.extend(remaining_problems);
         lines.push(totals);
 
         // A fix that failed or was refused must not look like a finding that was left alone.
@@ -38,9 +38,9 @@ impl Session<'_> {
         }
     }
 
-    fn describe_left(&self, swarm: &Swarm, tally: &Tally) -> Vec<String> {
+    fn describe_remaining_problems(&self, swarm: &Swarm, tally: &Tally) -> Vec<String> {
         let mut lines = Vec::new();
-        for expiry in &tally.cut_off {
+        for expiry in &tally.interrupted_expiries {
             lines.push(format!("Left: {}.", expiry.advice));
         }
 

@@ -18,6 +18,7 @@ impl Swarm {
     /// # Errors
     /// If the swarm has a leader, or this node is not a manager.
     pub(crate) fn ask_for_new_cluster(&mut self) -> Result<()> {
+        // The node list can be read only while the swarm has a leader.
         if self.snapshot.nodes.peek().is_some() {
             return Err(refused("the swarm has a leader"));
         }
@@ -74,10 +75,8 @@ impl Swarm {
     pub(crate) fn with_hostnames(&self, managers: &[String]) -> Vec<String> {
         let mut names = managers.to_vec();
         for node in CheckContext::new(&self.snapshot).roster().nodes() {
-            if node
-                .present
-                .is_some_and(|addr| managers.contains(&addr.to_string()))
-            {
+            let current_addr = node.present;
+            if current_addr.is_some_and(|addr| managers.contains(&addr.to_string())) {
                 names.push(node.name.to_string());
             }
         }
@@ -93,8 +92,8 @@ impl Swarm {
     pub(crate) fn departed(&self) -> Vec<IpAddr> {
         let swarm = self.own_host().and_then(Host::swarm_id);
         let roster = CheckContext::new(&self.snapshot).roster();
-        let present = roster.nodes().iter().filter_map(|node| node.present);
-        present
+        let current_addresses = roster.nodes().iter().filter_map(|node| node.present);
+        current_addresses
             .filter(|addr| roster.outsider_at(*addr, swarm).is_some())
             .collect()
     }

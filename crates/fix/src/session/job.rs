@@ -1,6 +1,7 @@
-//! A job is the work of one node under one receipt. The node is either this host or reached over ssh.
+//! A job is the part of a fix that one node applies and records in one receipt (its journal for a rollback).
+//! The node is either this host or reached over ssh.
 
-use super::{Place, Session, Stage};
+use super::{Mode, ReachableNode, Session};
 use crate::context::FixContext;
 use crate::decision::Clearance;
 use crate::error::Result;
@@ -31,7 +32,7 @@ pub(crate) struct Job {
 }
 
 impl Job {
-    pub(crate) fn new((node, reach): Place, work: Work) -> Self {
+    pub(crate) fn new((node, reach): ReachableNode, work: Work) -> Self {
         Self {
             node,
             reach,
@@ -43,8 +44,9 @@ impl Job {
         }
     }
 
-    pub(crate) fn is_at(&self, (node, reach): &Place) -> bool {
-        self.node == *node && matches!(self.reach, Reach::Here) == matches!(reach, Reach::Here)
+    pub(crate) fn is_at(&self, (node, reach): &ReachableNode) -> bool {
+        let is_local = |reach: &Reach| matches!(reach, Reach::Here);
+        self.node == *node && is_local(&self.reach) == is_local(reach)
     }
 
     pub(crate) async fn prepare(
@@ -69,7 +71,7 @@ impl Job {
         session: &Session<'_>,
         context: &FixContext<'_>,
     ) -> Result<()> {
-        if let Stage::Recorded(replay) = session.stage {
+        if let Mode::Recorded(replay) = session.mode {
             for operation in &self.planned.operations {
                 run::announce(operation, session.console);
             }
@@ -80,7 +82,7 @@ impl Job {
         self.receipt = Some(match &self.reach {
             Reach::Here => {
                 let cleared = clearance.admit(std::mem::take(&mut self.planned))?;
-                session.worker(context)?.apply(&cleared, heading).await?
+                session.executor(context)?.apply(&cleared, heading).await?
             }
             Reach::Ssh(login) => {
                 session.console.say(
@@ -113,7 +115,7 @@ impl Job {
         match &self.reach {
             Reach::Here => {
                 session
-                    .worker(context)?
+                    .executor(context)?
                     .sequence()
                     .close(id, verified)
                     .await

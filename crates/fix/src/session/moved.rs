@@ -1,4 +1,9 @@
 //! Moves the only manager to another address, and lets its workers join again. A later run resumes an unfinished move.
+//!
+//! 1. `move_swarm` applies the safeguards, which pin services to the nodes with their data. It then backs the swarm up, and
+//!    restores it at the new address.
+//! 2. `finish_move` lets each worker leave and join again over ssh, and stops at the first failure.
+//! 3. `judge_move` checks that nothing was lost on the way.
 
 use super::{Job, Session, Swarm};
 use crate::api::{items, text};
@@ -35,7 +40,7 @@ struct Rejoined {
     /// One comparison for each worker that has joined.
     comparisons: Vec<Comparison>,
     /// One line for each worker that has not.
-    left: Vec<String>,
+    still_to_join: Vec<String>,
     has_failed: bool,
 }
 
@@ -188,7 +193,7 @@ impl Session<'_> {
     }
 
     fn time_of_last_move(&self, context: &FixContext<'_>) -> Result<Option<Timestamp>> {
-        let records = journal::records(self.worker(context)?.receipts, context.system)?;
+        let records = journal::records(self.executor(context)?.receipts, context.system)?;
         Ok(records
             .into_iter()
             .filter_map(|(_, record)| record.ok())
@@ -222,25 +227,27 @@ impl Session<'_> {
                 let result = Box::pin(self.rejoin(worker, check, &swarm, context)).await;
                 self.note_rejoin(worker, result, &mut rejoined);
             } else {
-                rejoined.left.push(describe_left_worker(worker));
+                rejoined.still_to_join.push(describe_left_worker(worker));
             }
         }
 
         self.judge_move(comparison, rejoined, &swarm, context).await
     }
 
+    /// Whether to log in to the workers. If there is no user or nothing to ask, `--all-nodes` decides.
     async fn may_log_in(&self, workers: &[Node], context: &FixContext<'_>) -> Result<bool> {
         if self.permission.yes || workers.is_empty() {
             return Ok(self.run.fleet.all_nodes);
         }
 
         let question = "Log in to the workers over ssh, and let them join the manager";
+        let name_to_type = None;
         ask_yes_or_no(
             self.console,
             &self.interrupts,
             question,
             &context.here,
-            None,
+            name_to_type,
         )
         .await
     }
@@ -255,19 +262,19 @@ impl Session<'_> {
                     &format!("Failed on {name}: {why}. No further node is changed."),
                 );
                 rejoined.has_failed = true;
-                rejoined.left.push(describe_left_worker(worker));
+                rejoined.still_to_join.push(describe_left_worker(worker));
             }
         }
     }
 
     async fn judge_move(
         &self,
-        mut of_manager: Comparison,
+        mut manager_comparison: Comparison,
         mut rejoined: Rejoined,
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Expected<Ended> {
-        let diagnosis = if rejoined.left.is_empty() {
+        let diagnosis = if rejoined.still_to_join.is_empty() {
             self.examine_after_start(context).await?.diagnosis
         } else {
             self.examine().await?.diagnosis
@@ -275,18 +282,22 @@ impl Session<'_> {
 
         // These jobs are empty. They only say which nodes to ask for their containers.
         let nodes: Vec<Job> = swarm
-            .places
+            .reachable_nodes
             .iter()
             .map(|place| Job::new(place.clone(), Work::default()))
             .collect();
-        let mut vanished = self.find_vanished(&mut of_manager, &nodes, context).await?;
+        let mut unexpected_loss = self
+            .find_unexpected_loss(&mut manager_comparison, &nodes, context)
+            .await?;
         for comparison in &mut rejoined.comparisons {
-            vanished = vanished.or(self.find_vanished(comparison, &nodes, context).await?);
+            unexpected_loss = unexpected_loss.or(self
+                .find_unexpected_loss(comparison, &nodes, context)
+                .await?);
         }
 
-        let exit = (rejoined.has_failed || vanished.is_some()).then_some(ExitCode::Refused);
-        let mut lines = vec![verdict(vanished, &rejoined, &diagnosis)];
-        lines.extend(rejoined.left);
+        let exit = (rejoined.has_failed || unexpected_loss.is_some()).then_some(ExitCode::Refused);
+        let mut lines = vec![verdict(unexpected_loss, &rejoined, &diagnosis)];
+        lines.extend(rejoined.still_to_join);
         Ok(Ended {
             exit,
             diagnosis: Some(diagnosis),
@@ -309,11 +320,11 @@ fn describe_left_worker(worker: &Node) -> String {
     )
 }
 
-fn verdict(vanished: Option<String>, rejoined: &Rejoined, diagnosis: &Diagnosis) -> String {
-    if let Some(what) = vanished {
-        return format!("Failed: the swarm has moved, but {what}.");
+fn verdict(unexpected_loss: Option<String>, rejoined: &Rejoined, diagnosis: &Diagnosis) -> String {
+    if let Some(loss) = unexpected_loss {
+        return format!("Failed: the swarm has moved, but {loss}.");
     }
-    if !rejoined.left.is_empty() {
+    if !rejoined.still_to_join.is_empty() {
         return "The swarm has moved.".into();
     }
 

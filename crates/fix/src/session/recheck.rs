@@ -1,12 +1,12 @@
 //! Examines the swarm before and after a fix, and waits until its effects show.
 
-use super::{Job, SETTLE_TIMEOUT, Session, Stage, Swarm, Tally};
+use super::{Job, Mode, SETTLE_TIMEOUT, Session, Swarm, Tally};
 use crate::comparison::Comparison;
 use crate::context::FixContext;
 use crate::error::{Expected, FixError, Result};
 use crate::goal::{Goal, STARTING_GRACE, Verification};
 use crate::problem::Problem;
-use crate::unsettled::vanished;
+use crate::unsettled::findings_now_gone;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
@@ -28,7 +28,7 @@ const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(4);
 impl Session<'_> {
     pub(crate) async fn examine(&self) -> Expected<Swarm> {
         self.interrupts
-            .unless_caught(Box::pin(self.examine_by(self.policy)))
+            .unless_interrupted(Box::pin(self.examine_by(self.policy)))
             .await?
     }
 
@@ -41,15 +41,15 @@ impl Session<'_> {
     }
 
     async fn examine_this_node(&self, policy: &Policy) -> Expected<Swarm> {
-        let (snapshot, diagnosis) = match self.stage {
-            Stage::Live => swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?,
-            Stage::Recorded(replay) => replay.examine(policy),
+        let (snapshot, diagnosis) = match self.mode {
+            Mode::Live => swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?,
+            Mode::Recorded(replay) => replay.examine(policy),
         };
         let here = snapshot.hosts.first().map(|host| host.name.clone());
         Ok(Swarm {
             snapshot,
             diagnosis,
-            places: vec![(here.unwrap_or_default(), Reach::Here)],
+            reachable_nodes: vec![(here.unwrap_or_default(), Reach::Here)],
         })
     }
 
@@ -59,12 +59,12 @@ impl Session<'_> {
             ..self.run.clone()
         };
         let mut gathered = swarm_examine::gather(&run).await?;
-        let places = std::mem::take(&mut gathered.reach);
+        let reachable_nodes = std::mem::take(&mut gathered.reach);
         let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
         Ok(Swarm {
             snapshot,
             diagnosis,
-            places,
+            reachable_nodes,
         })
     }
 
@@ -72,11 +72,11 @@ impl Session<'_> {
     pub(crate) async fn examine_after_start(&self, context: &FixContext<'_>) -> Expected<Swarm> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         // Only the final examination sends requests to the sites.
-        let quiet = self.policy.clone().with_sites(false);
+        let without_site_requests = self.policy.clone().with_sites(false);
         loop {
             let swarm = self
                 .interrupts
-                .unless_caught(Box::pin(self.examine_by(&quiet)))
+                .unless_interrupted(Box::pin(self.examine_by(&without_site_requests)))
                 .await??;
             if swarm.diagnosis.is_settled() || context.system.uptime() >= deadline {
                 return if self.policy.sites {
@@ -107,12 +107,13 @@ impl Session<'_> {
         loop {
             let after = self
                 .interrupts
-                .unless_caught(Box::pin(self.examine_by(policy)))
+                .unless_interrupted(Box::pin(self.examine_by(policy)))
                 .await?;
             let after = after.map_err(|error| FixError::Failed(error.to_string()))?;
 
             let (verification, grace) = goal.judge(&after.diagnosis, &after.snapshot);
             let now = context.system.uptime();
+            // `grace` is the extra time in which the verdict may improve. Without it, the verdict is final at once.
             if grace.is_none_or(|grace| now >= deadline + grace) {
                 return Ok(verification);
             }
@@ -131,7 +132,7 @@ impl Session<'_> {
     }
 
     /// Describes something that these jobs have stopped and that does not come back in time.
-    pub(crate) async fn find_vanished(
+    pub(crate) async fn find_unexpected_loss(
         &self,
         comparison: &mut Comparison,
         jobs: &[Job],
@@ -139,9 +140,9 @@ impl Session<'_> {
     ) -> Result<Option<String>> {
         let deadline = context.system.uptime() + RETURN_TIMEOUT;
         loop {
-            let vanished = comparison.vanished(&self.survey(context).await?);
-            if vanished.is_none() || context.system.uptime() >= deadline {
-                return Ok(vanished);
+            let unexpected_loss = comparison.describe_unexpected_loss(&self.survey(context).await?);
+            if unexpected_loss.is_none() || context.system.uptime() >= deadline {
+                return Ok(unexpected_loss);
             }
 
             // A container that came back and then finished its work has not vanished.
@@ -188,10 +189,10 @@ fn root_problems(swarm: &Swarm) -> BTreeSet<Problem> {
 /// After a restart of dockerd, a service's problem may be gone only because its new tasks have not failed yet.
 fn may_problem_return(tally: &Tally, swarm: &Swarm, now: Duration) -> bool {
     let are_tasks_young = tally
-        .engine_cycled
+        .engine_restarted_at
         .is_some_and(|since| now < since + WARM_UP_TIME);
     are_tasks_young
-        && vanished(&tally.earlier, &swarm.diagnosis)
+        && findings_now_gone(&tally.earlier, &swarm.diagnosis)
             .iter()
             .any(|old| matches!(old.subject, Subject::Service(_)))
 }

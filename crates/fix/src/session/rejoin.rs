@@ -1,4 +1,7 @@
-//! Lets one worker leave and join again, and hands its labels and pins over to its new entry.
+//! Lets one worker leave and join again after its manager has moved to another address.
+//!
+//! The worker gets a new entry in the node list. Safeguards, which are extra jobs that prevent a forecast loss, hand its labels
+//! and the constraints that name its ID over to that entry.
 
 use super::{Job, Session, Swarm};
 use crate::api::{items, text};

@@ -1,4 +1,7 @@
-//! Forecasts the jobs of a fix, and adds the steps that prevent its losses.
+//! Forecasts the jobs of a fix, and adds safeguards: steps that prevent the forecast losses.
+//!
+//! A safeguard is the unlock key for a manager that restarts, a pin (a constraint that keeps a task on the node with its data),
+//! or another repair, such as a node label.
 
 use super::{Job, Session, Swarm};
 use crate::comparison::Comparison;
@@ -34,13 +37,13 @@ impl Session<'_> {
         if !self.run.fleet.all_nodes {
             return Ok(self
                 .interrupts
-                .unless_caught(context.system.survey())
+                .unless_interrupted(context.system.survey())
                 .await?);
         }
 
         let gathered = self
             .interrupts
-            .unless_caught(Box::pin(swarm_examine::gather(&self.run)))
+            .unless_interrupted(Box::pin(swarm_examine::gather(&self.run)))
             .await?;
         let members = gathered
             .map_err(|error| FixError::Failed(error.to_string()))?
@@ -53,15 +56,14 @@ impl Session<'_> {
             .collect();
 
         // Take the lists of the swarm from the first snapshot that has the nodes, and preferably the tasks too.
-        let of_manager = snapshots.into_iter().min_by_key(|snapshot| {
-            (
-                snapshot.nodes.peek().is_none(),
-                snapshot.tasks.peek().is_none(),
-            )
+        let most_complete = snapshots.into_iter().min_by_key(|snapshot| {
+            let lacks_nodes = snapshot.nodes.peek().is_none();
+            let lacks_tasks = snapshot.tasks.peek().is_none();
+            (lacks_nodes, lacks_tasks)
         });
         Ok(Snapshot {
             hosts,
-            ..of_manager.unwrap_or_else(|| Snapshot::empty(context.system.now()))
+            ..most_complete.unwrap_or_else(|| Snapshot::empty(context.system.now()))
         })
     }
 

@@ -1,6 +1,6 @@
 //! Asks for the unlock key and the join token.
 
-use super::{Session, Stage};
+use super::{Mode, Session};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::plan::Plan;
@@ -39,7 +39,7 @@ impl Session<'_> {
             }
             let key = self
                 .interrupts
-                .unless_caught(self.read_secret("Unlock key:", self.fixing.key_stdin))
+                .unless_interrupted(self.read_secret("Unlock key:", self.fixing.key_stdin))
                 .await?;
             self.unlock_key
                 .get_or_init(|| key.filter(|key| !key.0.trim().is_empty()));
@@ -61,7 +61,7 @@ impl Session<'_> {
 
     /// Reads a secret from the terminal or standard input. It never comes from the command line, which other users can read.
     async fn read_secret(&self, question: &str, from_stdin: bool) -> Option<Secret> {
-        if let Stage::Recorded(replay) = self.stage {
+        if let Mode::Recorded(replay) = self.mode {
             self.console.say(
                 MessageKind::Plain,
                 &format!("{question} (from the recording)"),

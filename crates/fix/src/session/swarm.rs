@@ -12,35 +12,38 @@ use swarm_options::Level;
 const UNEXPLAINED_ERRORS: &str = "engine/unexplained-errors";
 
 /// A node, and how commands get there.
-pub(crate) type Place = (NodeName, Reach);
+pub(crate) type ReachableNode = (NodeName, Reach);
 
 pub(crate) struct Swarm {
     pub(crate) snapshot: Snapshot,
     pub(crate) diagnosis: Diagnosis,
-    pub(crate) places: Vec<Place>,
+    pub(crate) reachable_nodes: Vec<ReachableNode>,
 }
 
 impl Swarm {
     /// The name of this host. `None` if it is not a node of the swarm.
     pub(crate) fn here(&self) -> Option<&NodeName> {
-        self.places
+        self.reachable_nodes
             .iter()
             .find(|(_, reach)| matches!(reach, Reach::Here))
             .map(|(name, _)| name)
     }
 
     pub(crate) fn uses_ssh(&self) -> bool {
-        self.places
+        self.reachable_nodes
             .iter()
             .any(|(_, reach)| matches!(reach, Reach::Ssh(_)))
     }
 
     /// The node on which a step for this target is applied. Among several managers, this host is preferred.
-    pub(crate) fn find(&self, target: &Target) -> Option<&Place> {
-        self.places
+    pub(crate) fn find(&self, target: &Target) -> Option<&ReachableNode> {
+        self.reachable_nodes
             .iter()
             .filter(|(name, _)| self.matches_target(name, target) && self.is_unique(name))
-            .min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
+            .min_by_key(|(name, reach)| {
+                let is_remote = !matches!(reach, Reach::Here);
+                (is_remote, name)
+            })
     }
 
     fn matches_target(&self, name: &NodeName, target: &Target) -> bool {
@@ -48,14 +51,19 @@ impl Swarm {
             return true;
         }
 
-        let mut nodes = self.diagnosis.map.spots.iter();
+        let map_nodes = &self.diagnosis.map.spots;
         *target == Target::AnyManager
-            && nodes.any(|node| node.label == name.as_str() && is_ready_manager(node))
+            && map_nodes
+                .iter()
+                .any(|node| node.label == name.as_str() && is_ready_manager(node))
     }
 
     /// A hostname that two hosts share identifies neither of them.
     fn is_unique(&self, name: &NodeName) -> bool {
-        let namesakes = self.places.iter().filter(|(other, _)| other == name);
+        let namesakes = self
+            .reachable_nodes
+            .iter()
+            .filter(|(other, _)| other == name);
         namesakes.count() == 1
     }
 
@@ -64,7 +72,9 @@ impl Swarm {
         for step in finding.remedy.iter().flat_map(|remedy| &remedy.steps) {
             if let Some((node, _)) = self.find(step.target()) {
                 let plan = Plan::of(finding, node).within(level);
-                if !plan.here.is_empty() || plan.too_weak.is_some() {
+                // A plan that was withheld for weak evidence is returned too, because it carries the reason.
+                let has_automatic_steps = !plan.here.is_empty();
+                if has_automatic_steps || plan.too_weak.is_some() {
                     return plan;
                 }
             }
@@ -75,7 +85,7 @@ impl Swarm {
     }
 
     /// A node that can change services, even if it takes no tasks itself.
-    pub(crate) fn manager(&self) -> Option<&Place> {
+    pub(crate) fn manager(&self) -> Option<&ReachableNode> {
         let examined = Target::manager(swarm_model::CheckContext::new(&self.snapshot).manager());
         self.find(&Target::AnyManager)
             .or_else(|| self.find(&examined))
@@ -116,5 +126,6 @@ impl Swarm {
 }
 
 fn is_ready_manager(map_node: &MapNode) -> bool {
-    map_node.role <= Role::Manager && map_node.state.as_deref() == Some(NodeState::Ready.as_str())
+    let is_manager = matches!(map_node.role, Role::Leader | Role::Manager);
+    is_manager && map_node.state.as_deref() == Some(NodeState::Ready.as_str())
 }

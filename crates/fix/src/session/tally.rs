@@ -20,9 +20,9 @@ pub(crate) struct Tally {
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier: Vec<Finding>,
     /// The expiries of interrupted fixes whose stack file was not edited.
-    pub(crate) cut_off: Vec<Expiry>,
+    pub(crate) interrupted_expiries: Vec<Expiry>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
-    pub(crate) engine_cycled: Option<Duration>,
+    pub(crate) engine_restarted_at: Option<Duration>,
 }
 
 /// A fix that stays in effect.
@@ -61,10 +61,13 @@ impl Tally {
 
     /// Judges each fix by the last examination: a later fix may have completed it, or its problem may be back.
     pub(crate) fn judge_again(&mut self, swarm: &super::Swarm) {
-        let last = &swarm.diagnosis;
+        let final_diagnosis = &swarm.diagnosis;
+        // A shared fix still needs steps on other nodes, so it cannot be judged yet.
         for fix in self.applied.iter_mut().filter(|fix| !fix.plan.is_shared()) {
-            if fix.verification != Verification::Fixed || fix.goal.problem.find(last).is_some() {
-                (fix.verification, _) = fix.goal.judge(last, &swarm.snapshot);
+            if fix.verification != Verification::Fixed
+                || fix.goal.problem.find(final_diagnosis).is_some()
+            {
+                (fix.verification, _) = fix.goal.judge(final_diagnosis, &swarm.snapshot);
             }
         }
     }
@@ -76,10 +79,10 @@ impl Tally {
     }
 
     /// The verdict on each fix, with how to undo it.
-    pub(crate) fn verdicts(&self, last: &Diagnosis) -> Vec<String> {
+    pub(crate) fn verdicts(&self, final_diagnosis: &Diagnosis) -> Vec<String> {
         let mut lines = Vec::new();
         for fix in &self.applied {
-            lines.push(fix.verdict(last));
+            lines.push(fix.verdict(final_diagnosis));
             lines.extend_from_slice(&fix.remarks);
         }
         for (_, why) in &self.failures {
@@ -105,19 +108,20 @@ impl Tally {
             .filter(|fix| fix.verification == Verification::Fixed)
             .collect();
         let temporary = fixed.iter().filter(|fix| !fix.expiries.is_empty()).count();
-        let unconfirmed = self.applied.len() + self.failures.len() - fixed.len() - self.failed();
+        let attempted = self.applied.len() + self.failures.len();
+        let unconfirmed = attempted - fixed.len() - self.failed();
 
         let mut line = format!("Fixed {}", fixed.len());
         if temporary > 0 {
             line += &format!(" ({temporary} only for now)");
         }
-        for (number, what) in [
+        for (number, label) in [
             (unconfirmed, "not confirmed"),
             (self.failed(), "failed"),
             (self.refused.len(), "refused"),
         ] {
             if number > 0 {
-                line += &format!(", {number} {what}");
+                line += &format!(", {number} {label}");
             }
         }
 
@@ -142,7 +146,7 @@ impl Applied {
         )
     }
 
-    fn verdict(&self, last: &Diagnosis) -> String {
+    fn verdict(&self, final_diagnosis: &Diagnosis) -> String {
         let problem = &self.goal.problem;
         match &self.verification {
             Verification::Fixed => {
@@ -151,8 +155,8 @@ impl Applied {
                     .unwrap_or_default();
                 let state = self
                     .goal
-                    .proof(last)
-                    .or_else(|| healthy_text(&problem.check, last))
+                    .proof(final_diagnosis)
+                    .or_else(|| healthy_text(&problem.check, final_diagnosis))
                     .unwrap_or_else(|| format!("{problem} is gone"));
                 format!("Fixed{until}: {state}.")
             }

@@ -6,6 +6,9 @@ use serde_json::{Value, json};
 use swarm_model::ServiceChange;
 use swarm_model::remedy::shell_line;
 
+const NANO_CPUS_PER_CPU: u64 = 1_000_000_000;
+const NANOSECONDS_PER_MINUTE: u64 = 60_000_000_000;
+
 /// Copies a list of the specification. The engine leaves empty lists out, so a missing one counts as empty.
 fn to_list(value: &Value) -> Vec<Value> {
     value.as_array().cloned().unwrap_or_default()
@@ -24,15 +27,15 @@ fn add_item(to: &mut Value, item: Value) {
 fn remove_items(
     from: &mut Value,
     key: &str,
-    is_meant: impl Fn(&str) -> bool,
-    what: &str,
+    should_remove: impl Fn(&str) -> bool,
+    description: &str,
 ) -> Result<()> {
     let mut items = to_list(&from[key]);
     let count_before = items.len();
-    items.retain(|item| !is_meant(text(item)));
+    items.retain(|item| !should_remove(text(item)));
     if items.len() == count_before {
         return Err(FixError::Refused(format!(
-            "the service does not have {what}"
+            "the service does not have {description}"
         )));
     }
 
@@ -92,7 +95,7 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
         }
         ServiceChange::CpuLimit(0) => remove_key(&mut task["Resources"]["Limits"], "NanoCPUs"),
         ServiceChange::CpuLimit(cpus) => {
-            task["Resources"]["Limits"]["NanoCPUs"] = (u64::from(*cpus) * 1_000_000_000).into()
+            task["Resources"]["Limits"]["NanoCPUs"] = (u64::from(*cpus) * NANO_CPUS_PER_CPU).into()
         }
         ServiceChange::ProcessLimit(count) => task["Resources"]["Limits"]["Pids"] = (*count).into(),
         ServiceChange::FileLimit(count) => {
@@ -103,7 +106,7 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
         }
         ServiceChange::HealthStartPeriod(minutes) => {
             task["ContainerSpec"]["Healthcheck"]["StartPeriod"] =
-                (u64::from(*minutes) * 60_000_000_000).into()
+                (u64::from(*minutes) * NANOSECONDS_PER_MINUTE).into()
         }
         ServiceChange::Image(image) => task["ContainerSpec"]["Image"] = image.as_str().into(),
         ServiceChange::Arguments(line) => task["ContainerSpec"]["Args"] = split_command(line)?,

@@ -51,7 +51,7 @@ type FlatSpec = BTreeMap<(Form, Vec<String>), Value>;
 type Convert = fn(&Value) -> Value;
 
 /// JSON pointers into a specification, each with its key in a stack file.
-const PLACES: &[(&str, &str, Convert)] = &[
+const STACK_FILE_KEYS: &[(&str, &str, Convert)] = &[
     ("/TaskTemplate/ContainerSpec/Image", "image", Value::clone),
     (
         "/TaskTemplate/ContainerSpec/Hostname",
@@ -169,17 +169,17 @@ impl ServiceDiff {
         let changed: BTreeSet<_> = old
             .keys()
             .chain(new.keys())
-            .filter(|place| old.get(place) != new.get(place))
+            .filter(|flat_key| old.get(flat_key) != new.get(flat_key))
             .collect();
 
         let mut settings = Vec::new();
-        for place in changed {
-            let (form, key) = place.clone();
+        for flat_key in changed {
+            let (form, key) = flat_key.clone();
             // The digest of an image is worth showing only if the tag stays the same.
             let [old, new] = if key == ["image"] && images[0] != images[1] {
                 images.clone().map(Value::from)
             } else {
-                [&old, &new].map(|spec| spec.get(place).cloned().unwrap_or_default())
+                [&old, &new].map(|spec| spec.get(flat_key).cloned().unwrap_or_default())
             };
             let setting = Setting {
                 key,
@@ -224,7 +224,9 @@ impl Setting {
             };
             if masked != whole {
                 *value = masked.into();
-                self.form = self.form.max(Form::Secret);
+                if self.form == Form::StackFile {
+                    self.form = Form::Secret;
+                }
             }
         }
         self
@@ -267,13 +269,14 @@ fn format_value(value: &Value) -> String {
     }
 }
 
+/// Flattens a specification into single values. For example, `Env: ["PORT=80"]` becomes `["environment", "PORT"]` with `"80"`.
 fn flatten(mut spec: Value, networks: &Value) -> FlatSpec {
     for pointer in DERIVED {
         take(&mut spec, pointer);
     }
 
     let mut flat = FlatSpec::new();
-    for (pointer, key, convert) in PLACES {
+    for (pointer, key, convert) in STACK_FILE_KEYS {
         if let Some(value) = take(&mut spec, pointer) {
             let key: Vec<&str> = key.split('.').collect();
             add_leaves(&mut flat, Form::StackFile, &key, convert(&value));

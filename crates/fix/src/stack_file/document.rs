@@ -45,6 +45,7 @@ impl Document {
         let text = self.apply_splice(self.find_splice(path, new)?);
         let edited = Self::parse(text).map_err(|_| Obstacle::Layout)?;
         if edited.root.value != wanted {
+            // The edit has changed other values too. If the file has anchors (`&name`), one of them is the likely reason.
             return Err(if self.text.contains('&') {
                 Obstacle::Anchor
             } else {
@@ -68,30 +69,35 @@ impl Document {
         .concat()
     }
 
+    /// Chooses the edit of the text: it removes an entry, replaces a value, or adds the missing part of the path.
     fn find_splice(&self, path: &[String], new: &Value) -> Result<Splice, Obstacle> {
         // Follow the path as far as the document has it.
         let mut node = &self.root;
-        let mut rest = path;
-        while let [key, below @ ..] = rest
+        let mut remaining_path = path;
+        while let [key, below @ ..] = remaining_path
             && let Some(child) = node.child(key)
         {
             if below.is_empty() && new.is_null() {
-                return Ok(self.removal(node, node.position(key).unwrap_or_default()));
+                return Ok(self.splice_to_remove(node, node.position(key).unwrap_or_default()));
             }
             node = child;
-            rest = below;
+            remaining_path = below;
         }
 
-        match (node.kind, rest) {
+        match (node.kind, remaining_path) {
             (NodeKind::Alias, [_, ..]) => Err(Obstacle::Anchor),
-            (_, []) | (NodeKind::Scalar, _) => Ok(self.replacement(node, &nest_under(rest, new))),
-            (NodeKind::List { .. }, _) => Ok(self.addition(node, json!([new]))),
-            (NodeKind::Map { .. }, _) => Ok(self.addition(node, nest_under(rest, new))),
+            (_, []) | (NodeKind::Scalar, _) => {
+                Ok(self.splice_to_replace(node, &nest_under(remaining_path, new)))
+            }
+            (NodeKind::List { .. }, _) => Ok(self.splice_to_add(node, json!([new]))),
+            (NodeKind::Map { .. }, _) => {
+                Ok(self.splice_to_add(node, nest_under(remaining_path, new)))
+            }
         }
     }
 
-    fn replacement(&self, node: &Node, new: &Value) -> Splice {
-        let Range { start, end } = node.place;
+    fn splice_to_replace(&self, node: &Node, new: &Value) -> Splice {
+        let Range { start, end } = node.span;
         let written = format_inline(new);
         match node.kind {
             // A dash may be in the same column as its key, but a bracket may not. So the new value goes on the key's line, or is indented.
@@ -113,9 +119,9 @@ impl Document {
     }
 
     /// Adds the only entry of `new` to a list or mapping.
-    fn addition(&self, parent: &Node, new: Value) -> Splice {
+    fn splice_to_add(&self, parent: &Node, new: Value) -> Splice {
         if !parent.is_in_brackets() {
-            let end = self.line_end(parent.place.end);
+            let end = self.line_end(parent.span.end);
             let indent = self.indent(parent);
             let lines = format_block(&new)
                 .iter()
@@ -127,27 +133,29 @@ impl Document {
         let with_brackets = format_inline(&new);
         let entry = &with_brackets[1..with_brackets.len() - 1];
         match parent.children.last() {
-            Some(last) => (last.place.end..last.place.end, format!(", {entry}")),
+            Some(last) => (last.span.end..last.span.end, format!(", {entry}")),
             None => {
-                let inside = parent.place.start + 1;
+                let inside = parent.span.start + 1;
                 (inside..inside, entry.to_owned())
             }
         }
     }
 
-    fn removal(&self, parent: &Node, index: usize) -> Splice {
+    fn splice_to_remove(&self, parent: &Node, index: usize) -> Splice {
         let ranges: Vec<_> = parent
             .entries()
             .iter()
-            .map(|entry| entry[0].place.start..entry[entry.len() - 1].place.end)
+            .map(|entry| entry[0].span.start..entry[entry.len() - 1].span.end)
             .collect();
+
+        // Without its last entry a block would read as null, so write `[]` or `{}`.
         if ranges.len() == 1 {
             let empty = if parent.value.is_array() {
                 json!([])
             } else {
                 json!({})
             };
-            return self.replacement(parent, &empty);
+            return self.splice_to_replace(parent, &empty);
         }
 
         // The entry takes its line break or one of its commas with it.
@@ -164,7 +172,7 @@ impl Document {
 
     /// The indentation of the keys or dashes of a block.
     fn indent(&self, block: &Node) -> String {
-        let first = block.children.first().unwrap_or(block).place.start;
+        let first = block.children.first().unwrap_or(block).span.start;
         let before = &self.text[self.line_start(first)..first];
         let dash = if block.value.is_array() {
             before.rfind('-')
@@ -247,6 +255,7 @@ pub(super) fn as_parsed(value: &Value) -> Value {
     }
 }
 
+/// Whether the value refers to a shell variable, such as `${TAG}`. `$$` is only an escaped dollar sign.
 pub(super) fn has_variable(value: &Value) -> bool {
     value.to_string().replace("$$", "").contains('$')
 }

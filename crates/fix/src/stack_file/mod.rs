@@ -219,6 +219,7 @@ fn set_value(
             document.set(&child_path(path, index), word)?;
         }
     }
+    // Setting `Null` removes a word. Going backwards keeps the remaining indexes valid.
     for index in (new.len()..old.len()).rev() {
         document.set(&child_path(path, index), &Value::Null)?;
     }
@@ -251,7 +252,11 @@ fn set_pair(
     let Some(list) = pairs.as_array() else {
         return document.set(&child_path(path, name), &setting.new);
     };
-    let pair = Value::from(setting.new.as_str().map(|value| format!("{name}={value}")));
+    let pair = match setting.new.as_str() {
+        Some(value) => Value::from(format!("{name}={value}")),
+        // Setting `Null` removes the entry.
+        None => Value::Null,
+    };
     if entries.is_empty() {
         return document.set(&child_path(path, list.len()), &pair);
     }
@@ -281,9 +286,12 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
     // A new item takes the place of a removed one, and so keeps its comment. Further items are appended.
     let added = difference(new, old).filter(|item| !written.contains(&as_parsed(item)));
     let mut freed = (0..written.len()).filter(|index| removed.contains(&written[*index]));
-    for (item, index) in added.zip(freed.by_ref().chain(written.len()..)) {
+    let free_indexes = freed.by_ref().chain(written.len()..);
+    for (item, index) in added.zip(free_indexes) {
         document.set(&child_path(path, index), item)?;
     }
+
+    // Delete the removed items that no new one has replaced.
     for index in freed.rev() {
         document.set(&child_path(path, index), &Value::Null)?;
     }

@@ -45,6 +45,7 @@ fn find_or_declare_network(document: &mut Document, name: &str, stack: &str) -> 
         .and_then(Value::as_object)
         .cloned()
         .unwrap_or_default();
+    // Every stack has the network `default`, even if the file does not declare it.
     declared.entry("default").or_insert(Value::Null);
 
     for (key, network) in &declared {
@@ -52,6 +53,7 @@ fn find_or_declare_network(document: &mut Document, name: &str, stack: &str) -> 
             return Ok(key.clone());
         }
     }
+    // A declaration with a shell variable may be the network that we look for.
     if declared.values().any(has_variable) {
         return Err(Obstacle::Variable);
     }

@@ -39,6 +39,7 @@ impl Origin {
             .filter_map(|name| name?.to_str())
             .find(|name| stacks.contains_key(name));
 
+        // The name of the file or its folder decides, unless the content matches only other stacks.
         match (named, &matching[..]) {
             (Some(stack), _) if matching.is_empty() || matching.contains(&stack) => {
                 Self::Known(stack.to_owned())
@@ -78,12 +79,12 @@ fn matches_service(written: &Value, running: &Service) -> bool {
         || base_name(text(image)) == base_name(&running.image);
 
     has_image
-        && has_variables(running, &written["environment"])
+        && has_environment(running, &written["environment"])
         && has_ports(running, &written["ports"])
 }
 
 /// `variables` is a mapping, or a list of `NAME=value`.
-fn has_variables(running: &Service, variables: &Value) -> bool {
+fn has_environment(running: &Service, variables: &Value) -> bool {
     let names: Vec<&str> = match variables.as_object() {
         Some(mapping) => mapping.keys().map(String::as_str).collect(),
         None => items(variables)

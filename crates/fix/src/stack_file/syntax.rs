@@ -13,7 +13,8 @@ const MAX_DEPTH: usize = 32;
 const NO_ANCHOR: usize = 0;
 
 pub(super) struct Node {
-    pub(super) place: Range<usize>,
+    /// The byte range of the value in the text.
+    pub(super) span: Range<usize>,
     pub(super) kind: NodeKind,
     /// The items of a list, or the alternating keys and values of a mapping.
     pub(super) children: Vec<Node>,
@@ -144,7 +145,7 @@ impl TreeBuilder<'_> {
     /// The offset after the last key and its colon, which is where a missing value belongs.
     fn after_last_key(&self) -> Option<usize> {
         let (parent, _) = self.open.last()?;
-        let end = parent.children.last()?.place.end;
+        let end = parent.children.last()?.span.end;
         Some(if self.text[end..].starts_with(':') {
             end + 1
         } else {
@@ -181,10 +182,10 @@ impl TreeBuilder<'_> {
         let Some((mut node, anchor)) = self.open.pop() else {
             return;
         };
-        node.place.end = if node.is_in_brackets() {
+        node.span.end = if node.is_in_brackets() {
             offset + 1
         } else {
-            node.children.last().map_or(offset, |last| last.place.end)
+            node.children.last().map_or(offset, |last| last.span.end)
         };
         node.value = node.value_of_children();
         self.attach(node, anchor);
@@ -228,7 +229,7 @@ fn quoted_length(text: &str) -> usize {
 impl Node {
     fn new(span: Range<usize>, kind: NodeKind, value: Value) -> Self {
         Self {
-            place: span.start..span.end.max(span.start),
+            span: span.start..span.end.max(span.start),
             kind,
             children: Vec::new(),
             value,

@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Without this file, an engine starts outside any swarm and leaves the other files alone.
-const MEMBERSHIP: &str = "docker-state.json";
+const MEMBERSHIP_FILE: &str = "docker-state.json";
 /// The folder of fsck at the top of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
 /// How often the copy of a file is tried. A running manager without a leader writes to its log at each election.
@@ -33,9 +33,9 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
 
     create_private_directory(&partial).map_err(failed)?;
     for path in &files {
-        let place = partial.join(path.strip_prefix(from).unwrap_or(path));
-        create_private_directory(place.parent().unwrap_or(to)).map_err(failed)?;
-        copy_and_verify_file(path, &place).map_err(failed)?;
+        let destination = partial.join(path.strip_prefix(from).unwrap_or(path));
+        create_private_directory(destination.parent().unwrap_or(to)).map_err(failed)?;
+        copy_and_verify_file(path, &destination).map_err(failed)?;
     }
 
     sync_tree(&partial)
@@ -54,32 +54,32 @@ pub(super) fn ensure_room_for(from: &Path, folder: &Path) -> Result<()> {
 
 /// Replaces the contents of a swarm state with those of a copy. The directory itself stays, because it may be a mount point.
 /// After an interruption the engine starts in no swarm, and a second call finishes.
-pub(super) fn install(copy: &Path, place: &Path) -> Result<()> {
+pub(super) fn install(copy: &Path, destination: &Path) -> Result<()> {
     let new = list_files(copy).map_err(FixError::io("read", copy))?;
-    let old = create_private_directory(place)
-        .and_then(|()| list_files(place))
-        .map_err(FixError::io("read", place))?;
+    let old = create_private_directory(destination)
+        .and_then(|()| list_files(destination))
+        .map_err(FixError::io("read", destination))?;
     ensure_room(
         copy,
         total_size(&new).saturating_sub(total_size(&old)),
-        place,
+        destination,
     )?;
-    replace_contents(copy, &new, place).map_err(FixError::io("replace", place))
+    replace_contents(copy, &new, destination).map_err(FixError::io("replace", destination))
 }
 
 /// The membership file is removed first and put in place last, so that the engine never starts from half a state.
-fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<()> {
-    let membership = place.join(MEMBERSHIP);
+fn replace_contents(copy: &Path, files: &[PathBuf], destination: &Path) -> io::Result<()> {
+    let membership = destination.join(MEMBERSHIP_FILE);
     let pending = membership.with_extension("partial");
     if membership.exists() {
         fs::remove_file(&membership)?;
-        File::open(place)?.sync_all()?;
+        File::open(destination)?.sync_all()?;
     }
-    remove_contents(place)?;
+    remove_contents(destination)?;
 
     for path in files {
-        let target = place.join(path.strip_prefix(copy).map_err(io::Error::other)?);
-        create_private_directory(target.parent().unwrap_or(place))?;
+        let target = destination.join(path.strip_prefix(copy).map_err(io::Error::other)?);
+        create_private_directory(target.parent().unwrap_or(destination))?;
         // The copy may have a pending file from an interrupted installation, which is skipped.
         if target == membership {
             copy_and_verify_file(path, &pending)?;
@@ -88,12 +88,12 @@ fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<
         }
     }
 
-    sync_tree(place)?;
+    sync_tree(destination)?;
     if pending.exists() {
         fs::rename(pending, membership)?;
     }
-    File::open(place)?.sync_all()?;
-    File::open(place.join(".."))?.sync_all()
+    File::open(destination)?.sync_all()?;
+    File::open(destination.join(".."))?.sync_all()
 }
 
 fn remove_contents(directory: &Path) -> io::Result<()> {

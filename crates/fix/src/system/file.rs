@@ -24,38 +24,38 @@ const MAX_XATTR_SIZE: usize = 64 << 10;
 
 /// Reads a file that may be changed. Returns `None` if there is no such file.
 pub(super) fn content(path: &Path) -> Result<Option<Vec<u8>>> {
-    let Some(place) = Place::open(path)? else {
+    let Some(location) = FileLocation::open(path)? else {
         return Ok(None);
     };
-    Ok(place.read()?.map(|found| found.content))
+    Ok(location.read()?.map(|found| found.content))
 }
 
 /// Replaces a file if it still has the content `before`. A reader sees the old or the new content.
 pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()> {
-    let Some(place) = Place::open(path)? else {
+    let Some(location) = FileLocation::open(path)? else {
         return match (before, after) {
             (None, None) => Ok(()),
             (None, Some(_)) => Err(failed("write", path)(Errno::NOENT)),
             (Some(_), _) => Err(changed(path)),
         };
     };
-    let old = place.read_unchanged(before)?;
+    let old = location.read_unchanged(before)?;
 
     // An interrupted change may have left its partial file behind.
     let partial = partial(path);
-    place.remove(&partial)?;
+    location.remove(&partial)?;
 
     match after {
         None if old.is_none() => return Ok(()),
-        None => place.remove(path)?,
+        None => location.remove(path)?,
         Some(after) => {
-            let replaced = place.write_and_move(&partial, after, old.as_ref());
+            let replaced = location.write_and_move(&partial, after, old.as_ref());
             // A failed clean-up must not hide the result of the replacement.
-            let _ = place.remove(&partial);
+            let _ = location.remove(&partial);
             replaced?;
         }
     }
-    place.sync_folder()
+    location.sync_folder()
 }
 
 /// An open file that may be changed.
@@ -66,12 +66,12 @@ struct Opened {
 }
 
 /// The path of a file, with its folder held open.
-struct Place<'a> {
+struct FileLocation<'a> {
     path: &'a Path,
     folder: OwnedFd,
 }
 
-impl<'a> Place<'a> {
+impl<'a> FileLocation<'a> {
     /// Returns `None` if the folder does not exist.
     fn open(path: &'a Path) -> Result<Option<Self>> {
         let parent = path.parent().unwrap_or(Path::new("/"));
@@ -137,6 +137,7 @@ impl<'a> Place<'a> {
         self.create(partial, content, old)
             .map_err(FixError::io("write", partial))?;
 
+        // Another program may have changed the file while the new one was written, so compare it again.
         let current = self.read_unchanged(old.map(|old| old.content.as_slice()))?;
         let folder = &self.folder;
         let from = file_name(partial);
@@ -310,7 +311,9 @@ fn partial(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use super::{Errno, Place, XattrFlags, content, fsetxattr, has_attribute, partial, replace};
+    use super::{
+        Errno, FileLocation, XattrFlags, content, fsetxattr, has_attribute, partial, replace,
+    };
     use crate::error::FixError;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
@@ -353,11 +356,13 @@ mod tests {
         fs::create_dir(root.join("conf")).unwrap();
         fs::create_dir(root.join("other")).unwrap();
         let path = root.join("conf/nifi.properties");
-        let place = Place::open(&path).unwrap().unwrap();
+        let location = FileLocation::open(&path).unwrap().unwrap();
 
         fs::rename(root.join("conf"), root.join("moved")).unwrap();
         std::os::unix::fs::symlink("other", root.join("conf")).unwrap();
-        place.write_and_move(&partial(&path), b"new", None).unwrap();
+        location
+            .write_and_move(&partial(&path), b"new", None)
+            .unwrap();
 
         assert!(root.join("moved/nifi.properties").exists());
         assert!(!root.join("other/nifi.properties").exists());

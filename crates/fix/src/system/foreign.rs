@@ -74,6 +74,7 @@ fn paths_to_compare(pid: u32) -> Vec<String> {
     let config_file = flag("config-file");
 
     // An engine with its own mounts, such as the snap, does not see some of the host's folders. So only its flags count.
+    // PID 1 has the mounts of the host.
     let host_mounts = namespace("1", "mnt");
     let is_confined = config_file.is_some()
         && namespace("self", "mnt") == host_mounts

@@ -181,6 +181,7 @@ impl System for Replay {
             .iter()
             .filter(|entry| is_below(Path::new(&entry.origin)))
             .filter_map(|entry| bundle.artifacts.get(&entry.artifact))
+            // An artifact of `null` has no content.
             .any(|bytes| bytes.trim_ascii() != b"null")
     }
 
@@ -235,6 +236,7 @@ impl System for Replay {
         refuse_change()
     }
 
+    /// The recording has no use counts, so a loaded module counts as used once.
     fn module_users(&self, name: &str) -> Option<u64> {
         self.host().modules.peek()?.is_active(name).then_some(1)
     }
