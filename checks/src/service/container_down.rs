@@ -61,6 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
+    // A removed container leaves no trace. But if Dokploy's web panel runs here, its proxy must exist too.
     if let Some(panel) = dokploy_panel
         && !has_dokploy_proxy(host, ctx)
         && !includes_web_port(&taken_ports)
@@ -159,8 +160,8 @@ fn report_stopped(
     let is_proxy = Proxy::in_image(&container.image).is_some() && includes_web_port(ports);
     let is_routed = has_route(container, host);
     let is_meant_to_run = container.restarts || is_routed;
-    let is_needed = is_proxy || (container.has_failed() && is_meant_to_run);
-    if !is_needed {
+    let is_worth_reporting = is_proxy || (container.has_failed() && is_meant_to_run);
+    if !is_worth_reporting {
         return;
     }
 
@@ -186,6 +187,7 @@ fn report_stopped(
         } else {
             Severity::Warning
         });
+        // The container publishes no port, so it cannot be the cause of another finding about a closed port.
         finding.role = Role::NONE;
     }
     finding.remedy(if container.has_failed() {

@@ -44,8 +44,9 @@ const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 /// Why a container did not start.
 struct Failure {
     /// Completes the sentence "node2 cannot start web: ...".
-    state: String,
+    reason: String,
     step: Step,
+    /// The matching entry in the catalogue of known errors.
     known: Option<ErrorMatch>,
 }
 
@@ -66,7 +67,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for repeated in count_recent_failures(log, now, host, ctx) {
         if is_still_failing(&repeated, log, now, host) {
             // A newer container would show that the failure is over, so the list of containers is required.
-            if host.ping.peek().is_some() {
+            let engine_answers = host.ping.peek().is_some();
+            if engine_answers {
                 host.containers.listed()?;
             }
             report(repeated, log, host, out);
@@ -87,7 +89,7 @@ fn count_recent_failures<'a>(
     });
     let without_image = tasks_without_image(recent_lines.clone());
 
-    let mut by_state = BTreeMap::new();
+    let mut by_reason = BTreeMap::new();
     for line in recent_lines {
         // A failed pull does no harm if the node already has the image.
         if line.message == "pulling image failed"
@@ -96,8 +98,8 @@ fn count_recent_failures<'a>(
             continue;
         }
         if let Some(failure) = parse_start_failure(line, host, ctx) {
-            let repeated = by_state
-                .entry(failure.state.clone())
+            let repeated = by_reason
+                .entry(failure.reason.clone())
                 .or_insert(RepeatedFailure {
                     failure,
                     count: 0,
@@ -107,7 +109,7 @@ fn count_recent_failures<'a>(
             repeated.last = line;
         }
     }
-    by_state.into_values().collect()
+    by_reason.into_values().collect()
 }
 
 fn is_still_failing(
@@ -117,8 +119,9 @@ fn is_still_failing(
     host: &Host,
 ) -> bool {
     let last = repeated.last;
-    let is_over =
-        (last.is_task_failure() && got_to_its_image(log, last)) || has_started_since(last, host);
+    // The engine pulls after it has set up mounts and networks, so a later task that lacks its image has passed those steps.
+    let later_task_got_further = last.is_task_failure() && got_to_its_image(log, last);
+    let is_over = later_task_got_further || has_started_since(last, host);
     let is_frequent = !log.shows_less(repeated.count, MIN_FAILURES);
     let is_recent = last
         .at
@@ -127,26 +130,30 @@ fn is_still_failing(
 }
 
 fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &mut Findings<'_>) {
-    let Failure { state, step, known } = repeated.failure;
+    let Failure {
+        reason,
+        step,
+        known,
+    } = repeated.failure;
     let last = repeated.last;
     let service = match service_name_or_id(last, host) {
         id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
         name => name,
     };
 
-    // Only a manager knows the image.
-    let ask = step
+    // If the step offers no command, refer the user to a manager: only a manager knows the image.
+    let ask_manager = step
         .commands()
         .is_empty()
         .then(|| step!("shared/ask-manager", Target::AnyManager));
 
-    let is_quoted = known
+    let reason_quotes_error = known
         .as_ref()
         .is_some_and(|known| known.claim("error").is_some());
-    let why = if is_quoted {
-        format!(": {state}")
+    let why = if reason_quotes_error {
+        format!(": {reason}")
     } else {
-        because(&state)
+        because(&reason)
     };
     let summary = format!("{} cannot start {service}{why}", host.name);
 
@@ -159,7 +166,7 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
     finding.known_error(&known).remedy(
         remedy!("service/let-start", host, service)
             .then([step])
-            .then(ask),
+            .then(ask_manager),
     );
 }
 
@@ -217,20 +224,21 @@ fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Opti
             };
             let step = Step::manual(node(), Effect::Varies, text, None);
             Some(Failure {
-                state: format!("its image cannot be pulled: {why}"),
+                reason: format!("its image cannot be pulled: {why}"),
                 step,
                 known,
             })
         }
-        "fatal task error" if !is_end_of_program(error) => {
+        "fatal task error" if !is_unrelated_to_start(error) => {
             let known = ctx.errors.find(ErrorSource::TaskStart, error)?;
+            // This node does not have the service's spec, so the step is worded with a placeholder for the image.
             let service = Service {
                 name: service_name_or_id(line, host),
                 image: "IMAGE".into(),
                 ..Service::default()
             };
             Some(Failure {
-                state: known.cause(),
+                reason: known.cause(),
                 step: start_step(&known, &service, node()),
                 known: Some(known),
             })
@@ -239,8 +247,9 @@ fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Opti
     }
 }
 
-/// Whether the container had started, was removed by the engine, or lacks its image. An earlier line explains a missing image.
-fn is_end_of_program(error: &str) -> bool {
+/// Whether a task's error is not about the start: the container had started, was removed by the engine, or lacks its image.
+/// A missing image is counted through the earlier line about the pull.
+fn is_unrelated_to_start(error: &str) -> bool {
     let ends = [
         Kind::ProgramEnded,
         Kind::Unhealthy,

@@ -1,4 +1,4 @@
-use super::tasks::exit::{Exit, find_container_of_tasks};
+use super::tasks::exit::{Exit, find_container_of_tasks, nothing_explains_kill};
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
@@ -49,14 +49,20 @@ const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_secs(90);
 const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 /// The exit code after SIGKILL.
 const KILLED: i64 = 137;
+/// The exit code after SIGILL.
+const ILLEGAL_INSTRUCTION: i64 = 132;
 
+/// Looks at each slot (one replica and its earlier tasks) of each service. A slot loops if its last two or three tasks crashed
+/// and the current one has not outlived them. The reason comes from the program's output, its health check or its exit code.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
-    for (service, vital) in services.iter().zip(ctx.service_vitals()) {
-        if let Some(gap) = vital.gap()
+    for (service, availability) in services.iter().zip(ctx.service_vitals()) {
+        // Soon after a crash, it may be too early to say whether the service stays up.
+        if let Some(gap) = availability.gap()
             && ctx.state_of(service).phase == Phase::AfterCrash
         {
             out.inconclusive(service, gap);
@@ -80,6 +86,7 @@ struct CrashLoop<'a> {
     is_stopped_by_health_check: bool,
     health: Option<HealthOutput>,
     health_cause: Option<Cause>,
+    /// The container's last output, and the cause that it points to.
     exit: Exit<'a>,
 }
 
@@ -193,9 +200,10 @@ impl<'a> CrashLoop<'a> {
         }
     }
 
+    /// For example: "web crashes on node1 because ... (exit code 1, 4 times in 30 s)".
     fn summary(&self, ctx: &CheckContext<'_>) -> String {
-        let what = self.headline();
-        let how = self.describe_ending();
+        let headline = self.headline();
+        let ending = self.describe_ending();
         let (why, quote) = match self.reason() {
             Some(reason) => (because(&reason), String::new()),
             None => (
@@ -204,6 +212,11 @@ impl<'a> CrashLoop<'a> {
             ),
         };
 
+        let count = self.describe_frequency(ctx);
+        format!("{headline}{why} ({ending} {count}){quote}")
+    }
+
+    fn describe_frequency(&self, ctx: &CheckContext<'_>) -> String {
         let mut count = times(self.exits.len());
         if let [last, .., first] = self.exits[..] {
             count += &format!(
@@ -214,7 +227,7 @@ impl<'a> CrashLoop<'a> {
         if self.looping_slots > 1 {
             count += &format!(" in each of {} slots", self.looping_slots);
         }
-        format!("{what}{why} ({how} {count}){quote}")
+        count
     }
 
     fn fails_health_check(&self) -> bool {
@@ -364,8 +377,11 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
     // Two tasks that fail their health check prove as much as one task that fails it twice.
     let several_are_unhealthy = last.iter().filter(|task| failed_health_check(task)).count() > 1;
-    several_are_unhealthy
-        || (is_restarting && Exit::new(service, &last, |_| false, ctx).will_repeat())
+    if several_are_unhealthy {
+        return true;
+    }
+
+    is_restarting && Exit::new(service, &last, nothing_explains_kill, ctx).will_repeat()
 }
 
 /// The exits in a row that make a loop, the newest first.
@@ -381,6 +397,7 @@ fn find_looping_exits<'a>(
         .filter(|task| !never_started(task))
         .take_while(|task| is_crash(service, task, ctx))
         .collect();
+    // Tasks that the node refuses to start are the subject of other checks.
     if !slot.refused(ctx).is_empty() {
         return None;
     }
@@ -458,7 +475,9 @@ fn explain_exit_code(task: &Task) -> Option<&'static str> {
     match task.exit_code? {
         126 => Some("its command cannot be executed"),
         127 => Some("its command, or one in its start script, is not in the image"),
-        132 => Some("its program uses instructions that the CPU of the node does not have"),
+        ILLEGAL_INSTRUCTION => {
+            Some("its program uses instructions that the CPU of the node does not have")
+        }
         _ => None,
     }
 }
@@ -493,13 +512,13 @@ fn general_remedy(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let name = &service.name;
-    let stop = remedy!("service/stop-crashing", Target::AnyManager, service = name);
+    let stop_crashing = remedy!("service/stop-crashing", Target::AnyManager, service = name);
     if failed_health_check(task) {
         let wait = step!("service/give-start-period", Target::AnyManager, name);
         if is_node_examined {
-            return stop.then([wait]);
+            return stop_crashing.then([wait]);
         }
-        return stop.then([
+        return stop_crashing.then([
             step!("service/see-health-output", Target::AnyManager),
             wait.instead(),
         ]);
@@ -516,7 +535,7 @@ fn general_remedy(
                 ))],
             )
         }
-        Some(132) => step!("service/change-cpu-type", Target::AnyManager, name),
+        Some(ILLEGAL_INSTRUCTION) => step!("service/change-cpu-type", Target::AnyManager, name),
         Some(0) if is_interactive(service) => {
             step!("service/give-terminal", Target::AnyManager, name)
         }
@@ -533,8 +552,8 @@ fn general_remedy(
                 step!("service/read-last-lines", Target::AnyManager, name),
                 step!("service/see-its-node", Target::AnyManager),
             ];
-            return stop.then(steps);
+            return stop_crashing.then(steps);
         }
     };
-    stop.then([step])
+    stop_crashing.then([step])
 }

@@ -8,9 +8,11 @@ use swarm_model::engine_history::engine_starts;
 use swarm_model::freshness;
 use swarm_model::phrase::because;
 use swarm_model::tasks::exit_output::{
-    exit_output, explain_last_lines, find_exited_container, last_lines,
+    Explained, exit_output, explain_last_lines, find_exited_container, last_lines,
 };
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// The containers of a service exit again and again on a node.
@@ -68,6 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>> {
+    // Tasks that ended with the engine did not crash, so skip their reports. Without a start in the log, all lines count.
     let count_from = engine_starts(log)
         .pop()
         .filter(|start| start.as_member)
@@ -79,7 +82,7 @@ fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>
             .at
             .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
         if is_in_window
-            && line.at > count_from
+            && count_from.is_none_or(|from| line.at > Some(from))
             && let Some(service_id) = line.fields.get("service.id")
         {
             let exits = by_service.entry(service_id.as_str()).or_insert(Exits {
@@ -105,7 +108,7 @@ fn report(
     let container = find_exited_container(ctx, |exited| exited.service.as_str() == id);
     let service = find_service_name(id, host, container.map(|(_, exited)| exited.name.as_str()));
 
-    // The last lines of a killed program do not say why it ended.
+    // The last lines of a killed program do not say why it ended. 137 is the exit code after SIGKILL.
     let is_killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
     let crashed = if is_killed { None } else { container };
     let cause = crashed
@@ -139,19 +142,24 @@ fn report(
         finding.with(line);
     }
 
-    let ask = step!("shared/ask-manager", Target::AnyManager);
-    finding.remedy(match cause {
+    finding.remedy(choose_remedy(cause, &service, id, host));
+}
+
+fn choose_remedy(cause: Option<Explained<'_>>, service: &str, id: &str, host: &Host) -> Remedy {
+    let ask_manager = step!("shared/ask-manager", Target::AnyManager);
+    match cause {
         Some(cause) => {
-            let step = cause.error.with("service", &service).step(host);
-            let ask = step.commands().is_empty().then_some(ask);
+            let step = cause.error.with("service", service).step(host);
+            // The cause rests on the program's own claim. If its step offers no command, refer the user to a manager.
+            let ask_manager = step.commands().is_empty().then_some(ask_manager);
             remedy!("service/stop-crashing", host, service)
                 .then([step])
                 .on_claim()
-                .then(ask)
+                .then(ask_manager)
         }
         None => remedy!("service/stop-crashing", host, service)
-            .then([step!("service/read-container", host, id), ask]),
-    });
+            .then([step!("service/read-container", host, id), ask_manager]),
+    }
 }
 
 /// Whether the engine reports the end of a program, or that a health check ended it.

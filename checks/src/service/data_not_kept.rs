@@ -37,7 +37,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 fn report_anonymous_volumes(clients: &Sourced<Vec<Client>>, host: &Host, out: &mut Findings<'_>) {
-    for client in clients.iter().filter(|client| !client.service.is_empty()) {
+    // `clients` are the examined containers. Those without a service are not tasks.
+    let tasks = clients.iter().filter(|client| !client.service.is_empty());
+    for client in tasks {
         let Some(AnonymousVolume {
             path,
             source,

@@ -43,6 +43,7 @@ check! {
     for each Cluster: run
 }
 
+/// Traces each failing connection to its first broken hop. Connections that fail for one reason share a finding.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     super::gaps::ensure_manager_lists_were_read(ctx)?;
@@ -50,7 +51,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         report_unread_facts(host, out);
     }
 
-    let mut finding_indexes = BTreeMap::new();
+    let mut finding_indexes: BTreeMap<_, usize> = BTreeMap::new();
     for connection in ctx.connection_vitals() {
         if let (Some(gap), Part::Route(to) | Part::Dependency(to)) =
             (connection.vital.gap(), &connection.vital.part)
@@ -58,6 +59,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             out.inconclusive(Subject::workload(&to.server), gap);
         }
 
+        // Only a connection with a severity and a broken hop is a problem.
         let Some(severity) = connection.severity else {
             continue;
         };
@@ -67,18 +69,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(fault) = &trace.fault else { continue };
 
         let (client, target) = grouping_key(trace, fault);
-        let index = *finding_indexes
-            .entry((client, target))
-            .or_insert(out.found.len());
-        let is_new = index == out.found.len();
-        if is_new {
+        let key = (client, target);
+        if let Some(&index) = finding_indexes.get(&key) {
+            let is_shared_by_clients = client != trace.client_service.name;
+            if is_shared_by_clients {
+                out.found[index]
+                    .also_affects(Subject::Service(trace.client_service.name.to_owned()));
+            }
+        } else {
+            finding_indexes.insert(key, out.found.len());
             let finding = report_path_failure(trace, fault, ctx, out).severity(severity);
             add_details(finding, trace, ctx);
-        } else if client != trace.client_service.name {
-            out.found[index].also_affects(Subject::Service(trace.client_service.name.to_owned()));
         }
 
-        let finding = &mut out.found[index];
+        let finding = &mut out.found[finding_indexes[&key]];
         finding.severity = finding.severity.max(severity);
         finding.connections.push(trace.ends());
         if trace.is_forwarding() {
@@ -120,6 +124,7 @@ fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (
             Some(server),
         ) => (ANY_CLIENT, server.name),
         (_, Some(server)) => (client.name, server.name),
+        // A name that does not exist is reported once for each stack.
         (PathFailure::NoSuchName(None), None) => {
             let stack = client.service.and_then(Service::stack);
             (stack.unwrap_or(ANY_CLIENT), &trace.dependency.host)

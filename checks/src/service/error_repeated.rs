@@ -40,13 +40,18 @@ check! {
 /// A service and the task whose output represents it.
 type LoggingTask<'a, 'c> = (&'c ClientService<'a>, &'a Client);
 
+/// A line of a task's output that matches the catalogue of known errors.
 struct KnownError<'a, 'c> {
+    /// The service or plain container that wrote the line. Every examined workload is called a client, even a server.
     client_service: &'c ClientService<'a>,
+    /// The container that wrote the line.
     client: &'a Client,
     cause: Explained<'a>,
     is_repeated: bool,
 }
 
+/// Reports known errors first. A server's error also explains the errors of its clients. Then reports the services that are
+/// left and repeat an unknown error, except databases, which also log the mistakes of their clients.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     let tasks = tasks_with_errors(&client_services);
@@ -153,15 +158,12 @@ impl<'a, 'c> KnownError<'a, 'c> {
             ..
         } = self;
         let name = client_service.name;
-        let failing_clients: Vec<_> = repeating
-            .iter()
-            .copied()
-            .filter(|(other, _)| !cause.error.is(Kind::Lasting) && reaches_server(other, name, ctx))
-            .collect();
+        let failing_clients = self.find_failing_clients(repeating, ctx);
         let Some((state, shown)) = self.describe_harm(&failing_clients) else {
             return Vec::new();
         };
 
+        // The cause is what the error means. The reason is the setting behind it, if one can be found.
         let reason = client_service
             .service
             .and_then(|service| find_reason(cause, service, ctx));
@@ -193,13 +195,15 @@ impl<'a, 'c> KnownError<'a, 'c> {
         }
         self.adjust_severity(finding, has_reason);
 
-        let needs_lead = self.is_repeated && !has_reason;
-        if needs_lead
+        // Without a reason, look for a hint: first at the server that the error came from, then at the settings that it quotes.
+        let needs_hint = self.is_repeated && !has_reason;
+        if needs_hint
             && !is_about_own_resources(cause)
             && let Some(relayed) = Relayed::find(cause.line, client_service, ctx)
         {
-            follow_to_server(finding, &relayed, client_service, ctx);
-            if relayed.echo.is_some() {
+            blame_server(finding, &relayed, client_service, ctx);
+            let server_logs_same_error = relayed.echo.is_some();
+            if server_logs_same_error {
                 finding.severity(Severity::Error);
             }
         }
@@ -213,11 +217,29 @@ impl<'a, 'c> KnownError<'a, 'c> {
             explained.push(other.name);
         }
 
-        if needs_lead {
+        if needs_hint {
             finding.depth = Depth::Meaning;
             super::serving::name_quoted_setting(finding, client_service, ctx);
         }
         explained
+    }
+
+    /// The services that connect to this one and repeat an error too.
+    fn find_failing_clients(
+        &self,
+        repeating: &[LoggingTask<'a, 'c>],
+        ctx: &CheckContext<'a>,
+    ) -> Vec<LoggingTask<'a, 'c>> {
+        if self.cause.error.is(Kind::Lasting) {
+            return Vec::new();
+        }
+
+        let server = self.client_service.name;
+        repeating
+            .iter()
+            .copied()
+            .filter(|(other, _)| reaches_server(other, server, ctx))
+            .collect()
     }
 
     /// Returns the state for the summary and the text of the evidence, or `None` if the error seems harmless.
@@ -253,7 +275,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
 }
 
 /// Adds the server from which the error comes, unless the client has changed since the server did.
-fn follow_to_server<'a>(
+fn blame_server<'a>(
     finding: &mut Finding,
     relayed: &Relayed<'a>,
     client_service: &ClientService<'a>,
@@ -316,21 +338,10 @@ fn report_unknown_error<'a>(
         relayed.is_newer_than(client_service) && relayed.lead(read_log.clone(), ctx).is_reason
     });
 
-    if !has_reason && let Some((server, failure)) = missed_at_start(client_service, ctx) {
-        let summary = format!(
-            "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
-        );
-        let evidence = client_service.evidence(format!("at its start: {}", failure.line));
-        out.report(subject, summary, evidence)
-            .with(client_service.evidence(quote_repeated_lines(client)))
-            .severity(Severity::Error)
-            .confidence(Confidence::Medium)
-            .remedy(remedy!(
-                "service/restart-client",
-                Target::AnyManager,
-                service = name,
-                server
-            ));
+    if !has_reason
+        && let Some((server, failure)) = find_database_missed_at_start(client_service, ctx)
+    {
+        report_early_start(client_service, client, server, failure, out);
         return;
     }
 
@@ -346,7 +357,7 @@ fn report_unknown_error<'a>(
     finding.severity(Severity::Info).remedy(read_log);
 
     if let Some(relayed) = relayed {
-        follow_to_server(finding, &relayed, client_service, ctx);
+        blame_server(finding, &relayed, client_service, ctx);
         if has_reason {
             let severity = if relayed.lacks_data {
                 Severity::Error
@@ -358,8 +369,32 @@ fn report_unknown_error<'a>(
     }
 }
 
+fn report_early_start(
+    client_service: &ClientService<'_>,
+    client: &Client,
+    server: &str,
+    failure: &Failure,
+    out: &mut Findings<'_>,
+) {
+    let name = client_service.name;
+    let summary = format!(
+        "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
+    );
+    let evidence = client_service.evidence(format!("at its start: {}", failure.line));
+    out.report(Subject::Service(name.to_owned()), summary, evidence)
+        .with(client_service.evidence(quote_repeated_lines(client)))
+        .severity(Severity::Error)
+        .confidence(Confidence::Medium)
+        .remedy(remedy!(
+            "service/restart-client",
+            Target::AnyManager,
+            service = name,
+            server
+        ));
+}
+
 /// Finds a database that the task could not reach at startup. A program that retries logs more failures, and does not count.
-fn missed_at_start<'a, 'c>(
+fn find_database_missed_at_start<'a, 'c>(
     client_service: &'c ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
@@ -378,12 +413,11 @@ fn missed_at_start<'a, 'c>(
             .as_ref()
             .filter(|failure| failure.earlier < 2)?;
         let trace = Trace::of(client_service, dependency, ctx);
-        let server = trace.server.filter(|server| {
-            trace.fault.is_none()
-                && server
-                    .service
-                    .is_some_and(|service| is_stateful(&service.image))
-        })?;
+        let server = trace.server?;
+        let is_reachable_database = trace.fault.is_none() && is_stateful(&server.service?.image);
+        if !is_reachable_database {
+            return None;
+        }
 
         // A server that was deployed well after the client has interrupted it, and not delayed its start.
         let deployed = ctx
@@ -425,6 +459,7 @@ fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
 
     match container.netns.get() {
         Ok(netns) => sockets(&netns.listeners).next().is_some(),
+        // The sockets are unknown, so go by the image.
         Err(_) => true,
     }
 }

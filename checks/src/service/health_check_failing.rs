@@ -38,16 +38,24 @@ check! {
 }
 
 /// A health check that failed, in a container that runs or was stopped for it.
-struct Failing<'a> {
+struct FailingCheck<'a> {
     name: &'a str,
     service: Option<&'a Service>,
     /// `CMD` or `CMD-SHELL`, and the command.
     test: &'a [String],
     output: &'a str,
-    /// How many times in a row it failed after the start period; `None` once the engine stopped the container.
-    streak: Option<u32>,
+    stage: Stage,
     listeners: Option<&'a [Listener]>,
     evidence: Vec<Evidence>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Stage {
+    /// `streak` counts the failures in a row after the start period.
+    Running {
+        streak: u32,
+    },
+    StoppedByEngine,
 }
 
 /// Why a health check fails, and what to do about it.
@@ -95,7 +103,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn add_running_failures<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
-    failures: &mut Vec<Failing<'a>>,
+    failures: &mut Vec<FailingCheck<'a>>,
 ) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|container| container.pid != 0) {
@@ -107,12 +115,14 @@ fn add_running_failures<'a>(
         };
 
         let netns = container.netns.get()?;
-        failures.push(Failing {
+        failures.push(FailingCheck {
             name: &container.service_name,
             service: ctx.service(&container.service),
             test: &health.test,
             output,
-            streak: Some(health.streak),
+            stage: Stage::Running {
+                streak: health.streak,
+            },
             listeners: Some(&netns.listeners),
             evidence: vec![
                 Evidence::value(
@@ -140,7 +150,7 @@ fn add_running_failures<'a>(
 fn add_stopped_failures<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
-    failures: &mut Vec<Failing<'a>>,
+    failures: &mut Vec<FailingCheck<'a>>,
 ) -> CheckResult {
     let apps = host.apps.get()?;
     for exited in apps
@@ -163,12 +173,12 @@ fn add_stopped_failures<'a>(
                 most_relevant_line(&exited.health)
             );
             let evidence = vec![Evidence::value(apps, shown)];
-            failures.push(Failing {
+            failures.push(FailingCheck {
                 name: &service.name,
                 service: Some(service),
                 test: &service.health_test,
                 output: &exited.health,
-                streak: None,
+                stage: Stage::StoppedByEngine,
                 listeners: None,
                 evidence,
             });
@@ -196,7 +206,7 @@ fn most_relevant_line(output: &str) -> &str {
 }
 
 /// The loopback host, as it is written, and the port to which the health check connects.
-fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
+fn local_target<'a>(failing: &FailingCheck<'a>) -> Option<(&'a str, u16)> {
     let texts = failing
         .test
         .iter()
@@ -214,13 +224,13 @@ fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
         .find_map(|(host, port)| is_local(host).then_some((host, port?)))
 }
 
-impl Failing<'_> {
+impl FailingCheck<'_> {
     fn was_stopped(&self) -> bool {
-        self.streak.is_none()
+        self.stage == Stage::StoppedByEngine
     }
 
     fn failed_after_start_period(&self) -> bool {
-        self.streak > Some(0)
+        matches!(self.stage, Stage::Running { streak } if streak > 0)
     }
 
     fn count_killed_tasks(&self, ctx: &CheckContext<'_>) -> usize {
@@ -240,10 +250,14 @@ impl Failing<'_> {
                 .is_some_and(|service| !ctx.tasks_of(service).any(is_running))
     }
 
+    /// Tries the container's sockets first, then known messages in the output, and finally just quotes the output.
     /// Returns `None` if the failure may be temporary, or if another check reports it.
     fn explain(&self, ctx: &CheckContext<'_>) -> Option<Explanation> {
         let killed_tasks = self.count_killed_tasks(ctx);
-        let keeps_failing = self.streak.is_none_or(|streak| streak >= 2);
+        let keeps_failing = match self.stage {
+            Stage::Running { streak } => streak >= 2,
+            Stage::StoppedByEngine => true,
+        };
         let is_repeated = keeps_failing || killed_tasks > 0;
         if let Some(explanation) = self.compare_with_sockets(is_repeated, ctx) {
             return Some(explanation);
@@ -320,6 +334,7 @@ impl Failing<'_> {
                 };
                 replace_in_health_check(self, written, &format!("127.0.0.1:{open_port}"))
             }
+            // The program may still open the port.
             _ => return None,
         };
         Some(Explanation {
@@ -361,7 +376,7 @@ impl Failing<'_> {
 }
 
 fn report(
-    failing: &Failing<'_>,
+    failing: &FailingCheck<'_>,
     explanation: Explanation,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -384,6 +399,7 @@ fn report(
     finding.remedy(remedy);
 
     if kind != ExplanationKind::Mistake {
+        // The cause is unknown, so the finding is only a symptom, which another finding may explain.
         finding.role = Role {
             shows: &[Condition::Healthy],
             ..Role::NONE
@@ -397,7 +413,7 @@ fn report(
     }
 }
 
-fn replace_in_health_check(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
+fn replace_in_health_check(failing: &FailingCheck<'_>, old: &str, new: &str) -> Remedy {
     let command = health_command_line(failing.test);
     let change = command
         .contains(old)

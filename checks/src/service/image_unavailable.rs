@@ -45,6 +45,7 @@ const DEFAULT_ADVICE: &str =
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
+    // Without the list of nodes, the result is unknown rather than healthy.
     ctx.snapshot.nodes.get()?;
 
     for service in services.iter() {
@@ -72,6 +73,7 @@ struct PullFailure<'a> {
 
 impl<'a> PullFailure<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
+        // Prefer tasks that lack the image now. If there are none, swarm may have moved them away from the nodes that lack it.
         let mut refused = tasks_without_image(service, ctx);
         let is_taken_over = refused.is_empty();
         if is_taken_over {
@@ -205,12 +207,17 @@ impl<'a> PullFailure<'a> {
     /// Pushes the image to a registry in the swarm, or else copies it from the node that has probably built it.
     fn distribute_image(&self, ctx: &CheckContext<'_>) -> Option<Remedy> {
         let image = without_digest(self.image);
-        let holder = self.nodes_with_image.first();
+        let node_with_image = self.nodes_with_image.first();
         if let Some(port) = swarm_registry_port(ctx.snapshot.services.items()) {
-            return Some(push_to_swarm_registry(image, port, self.service, holder));
+            return Some(push_to_swarm_registry(
+                image,
+                port,
+                self.service,
+                node_with_image,
+            ));
         }
-        if let Some(holder) = holder {
-            return Some(copy_over_ssh(image, holder, &self.nodes, ctx));
+        if let Some(node_with_image) = node_with_image {
+            return Some(copy_over_ssh(image, node_with_image, &self.nodes, ctx));
         }
 
         let manager = ctx.manager()?;
@@ -232,6 +239,7 @@ impl<'a> PullFailure<'a> {
         } else {
             remedy!("service/pull-image", node, image, service_name, text)
         };
+        // Offer another image too, whose name the user has to supply.
         remedy.asked_way = Some(Box::new(step!(
             "service/use-other-image",
             Target::AnyManager,
@@ -306,12 +314,15 @@ fn is_node_unused_since(rejected: &Task, service: &Service, ctx: &CheckContext<'
 /// Finds the catalogue entry that best explains the errors.
 fn explain_pull_errors(image: &str, errors: &[&str], ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     let Some(known) = ctx.errors.find_among(ErrorSource::Pull, errors) else {
+        // No error is known, but a registry on localhost is a likely cause in itself.
         let row = ErrorSource::Pull
             .rows()
             .iter()
             .find(|row| row.when == Some(When::LocalRegistry))?;
         return uses_localhost_registry(image).then(|| ErrorMatch::of(row, ""));
     };
+
+    // The same error has a more specific explanation for some image names.
     Some(
         known
             .when(When::OfficialName, !image.contains('/'))
@@ -336,10 +347,10 @@ fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, Stri
     for host in &ctx.snapshot.hosts {
         // If the log cannot be read, the tasks' own errors still count.
         let Ok(log) = host.log.get() else { continue };
-        let of_task = |id: &String| refused.iter().any(|task| id == task.id.as_str());
+        let is_refused_task = |id: &String| refused.iter().any(|task| id == task.id.as_str());
         let pull = log.lines.iter().rev().find(|line| {
             line.message == "pulling image failed"
-                && line.fields.get("task.id").is_some_and(of_task)
+                && line.fields.get("task.id").is_some_and(is_refused_task)
         });
 
         if let Some(line) = pull {
@@ -368,25 +379,26 @@ fn swarm_registry_port(services: &[Service]) -> Option<u16> {
     let registries = services
         .iter()
         .filter(|service| swarm_facts::service::base_name(&service.image) == "registry");
-    let mut ports = registries.flat_map(|service| {
-        service
-            .ports
-            .iter()
-            .filter(|port| port.ingress || service.replicas.is_none())
-    });
-    ports.next().map(|port| port.published)
+    for registry in registries {
+        // A port in host mode is open on every node only if the service is global.
+        let is_global = registry.replicas.is_none();
+        if let Some(port) = registry.ports.iter().find(|port| port.ingress || is_global) {
+            return Some(port.published);
+        }
+    }
+    None
 }
 
 fn push_to_swarm_registry(
     image: &str,
     port: u16,
     service: &Service,
-    holder: Option<&NodeName>,
+    node_with_image: Option<&NodeName>,
 ) -> Remedy {
     let new = format!("127.0.0.1:{port}/{image}");
     remedy!(
         "service/push-image",
-        Target::manager(holder.cloned()),
+        Target::manager(node_with_image.cloned()),
         image,
         port,
         new,

@@ -67,6 +67,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .on_nodes([host.name.clone()])
                 .remedy(raise_limit(name, gauge));
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
+                // A CPU limit may be intended and an OOM kill may be old, so neither counts as the cause of another finding.
                 finding.severity(Severity::Info);
                 finding.role = Role::NONE;
             } else if usage.is_overloaded || does_damage(name, &gauge.resource, host, ctx) {
@@ -77,6 +78,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// A gauge is the use of one resource against its limit. For memory a past hit counts too, because it killed a process.
 fn is_worth_reporting(gauge: &Gauge) -> bool {
     gauge.is_reached() || (gauge.resource == Resource::Memory && gauge.was_reached())
 }

@@ -45,7 +45,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let is_ongoing = line
             .at
             .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
-        if log.shows_less(count, MIN_FAILURES) || !is_ongoing {
+        let is_rare = log.shows_less(count, MIN_FAILURES);
+        if is_rare || !is_ongoing {
             continue;
         }
 

@@ -34,6 +34,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // The list has an entry for each examined container. Keep one for each swarm service that has not opened its port.
     let mut client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     client_services
         .retain(|client_service| !client_service.is_plain() && client_service.fails_to_listen(ctx));
@@ -59,6 +60,7 @@ fn report_halted_program<'a>(
     out: &mut Findings<'_>,
 ) {
     let ClientService { name, service, .. } = *client_service;
+    // The cause is what the error means. The reason is the setting behind it, if one can be found.
     let cause = explain_last_lines(&client.errors, Writer::Running, ctx.errors);
     let known_reason = cause
         .as_ref()
@@ -106,6 +108,7 @@ fn report_halted_program<'a>(
         finding.needs_service(server);
     }
     if known_reason.is_none() {
+        // Record that the setting is still unknown, so that the search for it goes on.
         finding.depth = if cause.is_some() {
             Depth::Meaning
         } else {

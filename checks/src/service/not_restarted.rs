@@ -38,6 +38,7 @@ const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the list of tasks, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
 
@@ -55,12 +56,18 @@ fn may_lack_tasks(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if service.job || !service.has_restart_limit() {
         return false;
     }
+
+    // Swarm no longer wants a task in a slot that it has given up. A global service has no count to compare with.
     let may_have_empty_slot = service
         .replicas
         .is_none_or(|wanted| (wanted_slots(service, ctx).len() as u64) < wanted);
     may_have_empty_slot
         && ctx.age_of(service.updated) > UPDATE_GRACE
-        && purpose(service, ctx) != Purpose::Repeat
+        && !runs_on_schedule(service, ctx)
+}
+
+fn runs_on_schedule(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    purpose(service, ctx) == Purpose::Repeat
 }
 
 fn find_unreplaced_task<'a>(
@@ -78,7 +85,8 @@ fn find_unreplaced_task<'a>(
 
 /// The task of a global service is wanted only while the service has to run on its node.
 fn is_still_wanted(task: &Task, service: &Service, nodes: &[Node]) -> bool {
-    service.replicas.is_some()
+    let is_replicated = service.replicas.is_some();
+    is_replicated
         || nodes
             .iter()
             .any(|node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id))

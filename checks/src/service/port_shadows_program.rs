@@ -51,9 +51,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         else {
             continue;
         };
+        // The finding has to name the program.
         let Owner::Process { pid, name } = &listener.owner else {
             continue;
         };
+        // The protocol of the published port may be a guess, while that of the socket is known.
         let port = &PortInMesh {
             protocol: listener.protocol,
             ..*port
@@ -90,7 +92,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_hidden_by(port: &PortInMesh<'_>, listener: &Listener) -> bool {
-    // If the engine has no socket for the port, it has lost the port to this program, so their protocols are the same.
+    // The protocol of a published port is read from the engine's own socket, and is only assumed if there is no such socket.
+    // In that case the engine has lost the port to this program, so their protocols are the same.
     let has_same_protocol =
         listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
     listener.port == port.published && has_same_protocol && is_public_program(listener)
@@ -132,6 +135,7 @@ fn report_from_log(
             taken.insert(port, line);
         }
     }
+    // A silent log does not prove that the ports are free, so the result stays unknown.
     if !ports.iter().any(|port| taken.contains_key(&port.published)) {
         return Err(gap);
     }

@@ -46,6 +46,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // The first host is the one that has probed the ports.
     let Some(manager) = ctx.snapshot.hosts.first() else {
         return Ok(());
     };
@@ -55,11 +56,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
     let probes = manager.port_probes.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
     // The ports of a service usually fail for the same reason, so report each service once.
     let mut reported = BTreeSet::new();
+    // `vital` is the verdict on one port: working, broken, or unknown for the reason that `gap()` gives.
     for TriedPort { vital, failure } in ctx.port_vitals() {
         if let Some(failure) = failure
             && (is_closed_target_port(failure) || !reported.insert(&failure.service))
@@ -167,7 +170,7 @@ fn report(
 
     finding.severity(severity_of(failure, health));
 
-    // This finding stands for all ports of the service.
+    // This finding stands for all ports of the service, so it casts doubt on each of them.
     finding.doubts.extend(
         service
             .ports
@@ -181,6 +184,7 @@ fn report(
         finding.rests_on(Condition::Peer);
     }
     if !port.ingress {
+        // A port in host mode does not use the routing mesh, so a fault of the mesh cannot be the cause.
         finding.role = Role::showing(&[Condition::Entrance]);
     }
     finding
@@ -242,7 +246,8 @@ fn add_reason(
 
     let remedy = match reason {
         ListenerMismatch::Elsewhere(_) => {
-            listen_everywhere(name, Some(service), "", port.target, ctx)
+            let unknown_program = "";
+            listen_everywhere(name, Some(service), unknown_program, port.target, ctx)
         }
         ListenerMismatch::Silent => remedy!(
             "paths/read-server-output",

@@ -1,4 +1,4 @@
-use super::tasks::exit::Exit;
+use super::tasks::exit::{Exit, nothing_explains_kill};
 use super::tasks::unallocated::Unallocated;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{NodeName, TaskState};
@@ -39,16 +39,19 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // While the swarm is still settling, missing tasks may come back by themselves.
     if let Some(gap) = Settling::new(ctx).unfinished(ctx) {
         out.inconclusive(Subject::Cluster, gap);
     }
     let services = ctx.snapshot.services.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
-    for (service, vital) in services.iter().zip(ctx.service_vitals()) {
+    for (service, availability) in services.iter().zip(ctx.service_vitals()) {
         let state = ctx.state_of(service);
-        if let Some(gap) = vital.gap()
+        // It is too early to judge a service that is still starting.
+        if let Some(gap) = availability.gap()
             && state.phase == Phase::Starting
         {
             out.inconclusive(service, gap);
@@ -96,7 +99,7 @@ fn report<'a>(
         ended,
         unallocated,
     };
-    let exit = Exit::new(service, ended.as_slice(), |_| false, ctx);
+    let exit = Exit::new(service, ended.as_slice(), nothing_explains_kill, ctx);
 
     let subject = Subject::Service(service.name.clone());
     let evidence = Evidence::value(tasks, describe_task(task, ctx));

@@ -40,8 +40,10 @@ check! {
 }
 
 /// One URL, with all that is needed to report on it.
-struct Case<'a, 'c> {
+struct UrlCheck<'a, 'c> {
+    /// The answers to the request: at the public address, at the published port (the "front"), and at each backend.
     visit: &'c Visit<'a>,
+    /// The examined services and plain containers.
     client_services: &'c [ClientService<'a>],
     ctx: &'c CheckContext<'a>,
 }
@@ -59,9 +61,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .not_asked("no request was sent; add --sites or configure urls"));
     }
 
-    let client_services = client_services(ctx, |_, _| ());
+    let ignore_unread_facts = |_, _| ();
+    let client_services = client_services(ctx, ignore_unread_facts);
     for visit in &visits {
-        let case = Case {
+        let case = UrlCheck {
             visit,
             client_services: &client_services,
             ctx,
@@ -86,7 +89,7 @@ fn report_unsent(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     }
 }
 
-impl<'a, 'c> Case<'a, 'c> {
+impl<'a, 'c> UrlCheck<'a, 'c> {
     fn report_answer(&self, out: &mut Findings<'_>) {
         let visit = self.visit;
         if let Some(detour) = self.find_detour() {
@@ -110,6 +113,7 @@ impl<'a, 'c> Case<'a, 'c> {
             Outcome::Failed if visit.sent.request.is_default_site => {
                 self.report_default_site(Severity::Error, out)
             }
+            // The request did not get past the published port, so the two reports below do not apply.
             Outcome::Failed => return entrance::report_failure(self, out),
             Outcome::Served if visit.sent.request.front.is_slow() => {
                 backends::report_delay(self, out)
@@ -331,7 +335,7 @@ impl<'a, 'c> Case<'a, 'c> {
     }
 }
 
-/// Completes a finding with a lead. One that is only a hint leaves the confidence low.
+/// Adds a possible cause to a finding. The confidence is low if that is only a hint, and not a confirmed reason.
 fn complete_with_lead(finding: &mut Finding, lead: Hypothesis) {
     let confidence = if lead.is_reason {
         Confidence::Medium

@@ -56,34 +56,42 @@ struct BadRoute<'a, 'c> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let loggers = client_services.iter().filter(|workload| {
+        let is_swarm_service = !workload.is_plain();
+        is_swarm_service || workload.is_proxy()
+    });
+
+    // Several routes may lead to one culprit, which gets only one finding.
     let mut reported = BTreeSet::new();
-    for logger in client_services
-        .iter()
-        .filter(|client_service| !client_service.is_plain() || client_service.is_proxy())
-    {
-        let Some((client, _)) = logger.log_source else {
+    for logger in loggers {
+        let Some((container, _)) = logger.log_source else {
             continue;
         };
-        for requests in &client.requests {
-            let is_failing_now = requests.streak >= 2 && ctx.age_of(requests.at) <= MAX_REQUEST_AGE;
-            if !is_failing_now {
-                continue;
-            }
-            let Some(route) = follow_to_culprit(requests, logger, &client_services, ctx) else {
-                continue;
-            };
-
-            let needs_finding = are_mostly_bad(&route)
-                && !route
-                    .servers
-                    .iter()
-                    .any(|server| is_being_deployed(server, requests, ctx));
-            if needs_finding && reported.insert(route.culprit.name) {
+        for requests in &container.requests {
+            if are_failing_now(requests, ctx)
+                && let Some(route) = follow_to_culprit(requests, logger, &client_services, ctx)
+                && needs_finding(&route, ctx)
+                && reported.insert(route.culprit.name)
+            {
                 report(&route, ctx, out);
             }
         }
     }
     Ok(())
+}
+
+/// Whether at least the last two requests on a route were bad, and are recent.
+fn are_failing_now(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
+    requests.streak >= 2 && ctx.age_of(requests.at) <= MAX_REQUEST_AGE
+}
+
+/// Failures are to be expected while one of the servers is being deployed.
+fn needs_finding(route: &BadRoute<'_, '_>, ctx: &CheckContext<'_>) -> bool {
+    are_mostly_bad(route)
+        && !route
+            .servers
+            .iter()
+            .any(|server| is_being_deployed(server, route.requests, ctx))
 }
 
 /// Whether the requests end in an error. Otherwise they are only slow.
@@ -225,6 +233,7 @@ fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
     route.len() > 1 && client.repeated.iter().any(|error| error.contains(route))
 }
 
+/// Whether an update is in progress, or one of the server's tasks had only just started at the time of the last request.
 fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContext<'_>) -> bool {
     if server
         .service

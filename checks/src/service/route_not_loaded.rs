@@ -62,9 +62,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             out.inconclusive(subject, gap);
         }
     });
+    // Keep one container of each workload that has a route table.
     let mut names = BTreeSet::new();
     proxies.retain(|proxy| proxy.routing().is_some() && names.insert(proxy.name));
 
+    // A route counts as served unless it is known not to be loaded. Any proxy may serve it.
     let routes = proxies
         .iter()
         .filter_map(ClientService::routing)
@@ -138,6 +140,7 @@ fn assess_absence<'a>(
         .services_called(name)
         .find(|service| service.name == name);
     let age = ctx.age_of(route.changed);
+    // A route from labels (it has an owner) appears at the proxy's next poll, once its service has a task.
     let awaits_poll = route.owner.is_some() && route.errors.is_empty() && route.obstacle.is_none();
 
     let is_overdue = match service {
@@ -158,6 +161,7 @@ fn assess_absence<'a>(
     }
 }
 
+/// Reports three groups: routes that Traefik drops silently (they have an obstacle), routes in unread files, and rejected routes.
 fn report_missing_routes<'a>(
     mut missing: Vec<&'a Route>,
     table: &'a RouteTable,

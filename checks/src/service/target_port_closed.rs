@@ -55,6 +55,8 @@ struct Delivery<'a> {
     port: &'a PublishedPort,
 }
 
+/// For each published port of each task, finds the address at which connections arrive, and compares it with the task's sockets.
+/// Then checks the plain containers on overlays.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
@@ -68,14 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .iter()
             .find(|attachment| Some(&attachment.network) == ingress.map(|network| &network.id));
         let mesh_addr = attachment.and_then(|attachment| attachment.addr);
-        let of_mesh = in_mesh
-            .iter()
-            .filter(|port| mesh_addr.is_some() && port.service == container.service_name)
-            .filter(|port| is_plausible(port, &in_mesh, container));
-        let ports: Vec<_> = of_mesh
-            .map(PortInMesh::specified)
-            .chain(container.ports.iter().cloned())
-            .collect();
+        let ports = ports_of_task(container, mesh_addr, &in_mesh);
 
         for port in &ports {
             let netns = match container.netns.get() {
@@ -126,7 +121,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// If one published number has two targets, a worker cannot see which is for TCP. The task's sockets decide that.
+/// The task's ports in host mode, after those of the routing mesh if it has an address there.
+fn ports_of_task(
+    container: &Container,
+    mesh_addr: Option<IpAddr>,
+    in_mesh: &[PortInMesh<'_>],
+) -> Vec<PublishedPort> {
+    let own_mesh_ports = in_mesh
+        .iter()
+        .filter(|port| mesh_addr.is_some() && port.service == container.service_name)
+        .filter(|port| is_plausible(port, in_mesh, container));
+    own_mesh_ports
+        .map(PortInMesh::specified)
+        .chain(container.ports.iter().cloned())
+        .collect()
+}
+
+/// If one number is published for TCP and UDP with two targets (`Certainty::Shared`), a worker cannot see which target is for
+/// which protocol. A pairing is ruled out if the task listens with that protocol on the other target.
 fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Container) -> bool {
     let sockets = container
         .netns
@@ -155,11 +167,11 @@ fn may_open_on_demand(
         return false;
     }
 
-    let is_next = |other: &PublishedPort| {
+    let is_adjacent = |other: &PublishedPort| {
         other.published.abs_diff(port.published) == 1 && other.target.abs_diff(port.target) == 1
     };
     let is_high_udp_port = port.protocol == Some(Protocol::Udp) && port.target >= 1024;
-    let is_in_range = all.iter().any(is_next);
+    let is_in_range = all.iter().any(is_adjacent);
     let serves_another_port = all.iter().any(|other| mismatch(other).is_none());
     (is_high_udp_port || is_in_range) && serves_another_port
 }
@@ -171,7 +183,7 @@ fn check_plain_container(
     clients: &Sourced<Vec<Client>>,
     out: &mut Findings<'_>,
 ) {
-    let own: BTreeSet<u16> = sockets(&client.listeners)
+    let open_ports: BTreeSet<u16> = sockets(&client.listeners)
         .filter(|socket| socket.addr.is_unspecified())
         .map(|socket| socket.port)
         .collect();
@@ -181,19 +193,23 @@ fn check_plain_container(
             .iter()
             .any(|listener| listener.port == *target)
     };
-    if own.is_empty() || client.published.is_empty() || client.published.values().any(is_served) {
+    if open_ports.is_empty()
+        || client.published.is_empty()
+        || client.published.values().any(is_served)
+    {
         return;
     }
 
     let name = &client.name;
-    let own = join_with_commas(own);
+    let open_ports = join_with_commas(open_ports);
     let ports = join_with_commas(
         client
             .published
             .iter()
             .map(|(from, to)| format!("{from}:{to}")),
     );
-    let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
+    let summary =
+        format!("the container {name} publishes {ports} but listens on {open_ports} instead");
     let evidence = Evidence::value(
         clients,
         format!(
@@ -210,24 +226,31 @@ fn check_plain_container(
     if client.routing.is_none() {
         finding.severity(Severity::Warning);
     }
-    finding.remedy(remedy!("paths/publish-own-ports", host, name, own));
+    finding.remedy(remedy!(
+        "paths/publish-own-ports",
+        host,
+        name,
+        own = open_ports
+    ));
 }
 
 /// The address to which a port in host mode leads. That is the one on docker_gwbridge, which is not listed as an attachment.
 /// Without one, it is the address on the bridge network.
 fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
-    let own = netns
+    let addresses: Vec<IpAddr> = netns
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .map(|address| address.addr);
-    let own = own.filter(|addr| addr.is_ipv4() && !addr.is_loopback());
-    own.min_by_key(|addr| {
+        .map(|address| address.addr)
+        .filter(|addr| addr.is_ipv4() && !addr.is_loopback())
+        .collect();
+    let unlisted = addresses.iter().find(|addr| {
         container
             .attachments
             .iter()
-            .any(|attachment| attachment.addr == Some(*addr))
-    })
+            .all(|attachment| attachment.addr != Some(**addr))
+    });
+    unlisted.or(addresses.first()).copied()
 }
 
 fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool {
@@ -236,10 +259,10 @@ fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool 
         .hosts
         .iter()
         .flat_map(|host| host.clients.items());
-    let mut own = clients
+    let mut dependencies = clients
         .filter(|client| client.name == container.name)
         .flat_map(|client| &client.dependencies);
-    own.any(|dependency| dependency.failure.is_some())
+    dependencies.any(|dependency| dependency.failure.is_some())
 }
 
 impl Delivery<'_> {
@@ -322,14 +345,14 @@ impl Delivery<'_> {
                 format!("listens on {} instead", join_with_commas(ports))
             }
             ListenerMismatch::Elsewhere(addrs) => {
-                let by = if self.port.ingress {
+                let forwarder = if self.port.ingress {
                     "the mesh"
                 } else {
                     "the node"
                 };
                 let addr = self.addr;
                 format!(
-                    "listens only on {} and {by} delivers to {addr}",
+                    "listens only on {} and {forwarder} delivers to {addr}",
                     join_with_commas(addrs)
                 )
             }

@@ -51,7 +51,8 @@ fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Check
         .filter(|service| service.replicas.is_some() && !service.job)
     {
         for old in ctx.tasks_of(service).filter(|task| is_unwanted(task)) {
-            let on_open_node = nodes
+            // A node that is down cannot report that its task has stopped, so only active nodes count.
+            let is_on_active_node = nodes
                 .iter()
                 .any(|node| old.node.as_ref() == Some(&node.id) && accepts_tasks(node));
             let Some(new) = ctx
@@ -60,7 +61,7 @@ fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Check
             else {
                 continue;
             };
-            if on_open_node {
+            if is_on_active_node {
                 report_replaced(service, old, new, tasks, ctx, out);
             }
         }
@@ -89,7 +90,7 @@ fn check_containers(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .iter()
             .filter(|container| is_orphan(container, ctx))
         {
-            report_unknown(
+            report_orphan(
                 host,
                 container,
                 ctx.task(&container.task),
@@ -103,7 +104,8 @@ fn check_containers(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_orphan(container: &Container, ctx: &CheckContext<'_>) -> bool {
-    if container.pid == 0 || container.task.as_str().is_empty() {
+    let is_running_task = container.pid != 0 && !container.task.as_str().is_empty();
+    if !is_running_task {
         return false;
     }
     match ctx.task(&container.task) {
@@ -119,7 +121,7 @@ fn has_ended(task: &Task) -> bool {
         && !failed_health_check(task)
 }
 
-/// Whether a task runs that the managers want to stop.
+/// Whether a replica runs although the managers want it to stop. Replicas have slots from 1 up.
 fn is_unwanted(task: &Task) -> bool {
     task.state == TaskState::Running && task.desired == TaskState::Shutdown && task.slot != 0
 }
@@ -181,7 +183,7 @@ fn node_name(task: &Task, ctx: &CheckContext<'_>) -> NodeName {
         .unwrap_or_else(|| "a node".into())
 }
 
-fn report_unknown(
+fn report_orphan(
     host: &Host,
     container: &Container,
     task: Option<&Task>,

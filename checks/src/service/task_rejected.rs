@@ -1,5 +1,5 @@
 use super::tasks::missing_folder::{MissingFolders, report_avoided_node};
-use super::tasks::port_holder::Holder;
+use super::tasks::port_holder::PortHolder;
 use super::tasks::start_error::start_step;
 use super::tasks::stuck_by_disk::add_stuck_task;
 use std::collections::BTreeMap;
@@ -57,6 +57,7 @@ struct NodeFault {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
+    // Without the list of nodes, the result is unknown rather than healthy.
     ctx.snapshot.nodes.get()?;
 
     let mut finding_indexes: BTreeMap<NodeFault, Vec<usize>> = BTreeMap::new();
@@ -64,20 +65,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         // The most frequent cause makes the summary, and the others become evidence.
         let by_cause = group_rejections_by_cause(service, tasks, ctx);
         let Some((cause, main)) = by_cause.iter().max_by_key(|(_, group)| group.tasks.len()) else {
+            // No task is rejected now, but swarm may have moved them away from a node that did reject them.
             report_avoided_node(service, tasks, ctx, out);
             continue;
         };
 
+        // Remember the findings about a fault of the nodes, to link those that share it.
         if main.failure.is(Kind::EachNode) {
             let fault = NodeFault {
                 cause: cause.clone(),
                 nodes: nodes_of(main.tasks.iter().copied(), ctx),
                 commands: start_step(&main.failure, service, Target::AnyManager).commands(),
             };
-            finding_indexes
-                .entry(fault)
-                .or_default()
-                .push(out.found.len());
+            let next_index = out.found.len();
+            finding_indexes.entry(fault).or_default().push(next_index);
         }
 
         let others = by_cause
@@ -102,6 +103,7 @@ fn group_rejections_by_cause<'a>(
     for slot in wanted_slots(service, ctx) {
         let refused = slot.refused(ctx);
         for &task in &refused {
+            // `service/image-unavailable` reports a missing image.
             if !lacks_image(task)
                 && !is_superseded(task, &refused)
                 && let Some(failure) = explain_rejection(task, service, tasks, ctx)
@@ -127,6 +129,7 @@ fn explain_rejection(
 
     // With a mount, a task on another node proves nothing, because its program may come from that mount.
     let runs_elsewhere = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
+    // `when` switches to a more specific entry of the catalogue if its condition holds.
     let failure = failure
         .when(When::RunsElsewhere, runs_elsewhere)
         .when(When::Snap, is_on_snap(task, ctx));
@@ -224,7 +227,7 @@ fn report<'a>(
     let nodes = nodes_of(refused.iter().copied(), ctx);
     let holder = failure
         .value("port")
-        .and_then(|port| Holder::find(port.parse().ok()?, &nodes, ctx));
+        .and_then(|port| PortHolder::find(port.parse().ok()?, &nodes, ctx));
 
     let summary = summarize(service, failure, &nodes, holder.as_ref());
     let finding = out.report(
@@ -242,6 +245,8 @@ fn report<'a>(
     } else {
         Depth::Meaning
     };
+
+    // If the error points to a fault of the node, such as a full disk, a finding about that fault may be the cause of this one.
     let node_faults = ctx
         .errors
         .matching(ErrorSource::TaskStart, &first.error)
@@ -270,14 +275,14 @@ fn summarize(
     service: &Service,
     failure: &ErrorMatch,
     nodes: &[NodeName],
-    holder: Option<&Holder<'_>>,
+    holder: Option<&PortHolder<'_>>,
 ) -> String {
     let place = if nodes.is_empty() {
         "the nodes".to_owned()
     } else {
         join_names(nodes)
     };
-    let state = holder.map_or_else(|| failure.cause(), Holder::state);
+    let state = holder.map_or_else(|| failure.cause(), PortHolder::state);
     let why = if only_quotes_error(failure) {
         format!(": {state}")
     } else {

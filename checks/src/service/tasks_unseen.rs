@@ -50,6 +50,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "prometheus" => {
                 check_static_targets(service, ctx, out);
                 super::gaps::record_unread_files_of_service(&service.name, ctx, out);
+                // The targets are in Prometheus's files, so the result is unknown if those could not be read.
                 for host in &ctx.snapshot.hosts {
                     if let Err(gap) = host.clients.get() {
                         out.inconclusive(Subject::Service(service.name.clone()), gap);
@@ -78,6 +79,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
 
+    // The check passes only if it is known where the tasks run.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
     Ok(())
@@ -111,11 +113,11 @@ fn check_backend<'a>(
     }
 
     let name = &service.name;
-    let by = &proxy.name;
+    let proxy_name = &proxy.name;
     let mut reasons = Vec::new();
     let mut changes = Vec::new();
     if service_nodes.is_disjoint(&proxy_nodes) {
-        let holder = ctx
+        let proxy_node = ctx
             .snapshot
             .nodes
             .items()
@@ -125,14 +127,18 @@ fn check_backend<'a>(
             "sees only the containers of {node}, and {name} runs on {}",
             join_names(&Vec::from_iter(&service_nodes))
         ));
-        changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
+        changes = constrain(
+            service,
+            format!("node.hostname=={node}"),
+            proxy_node.as_slice(),
+        );
     }
 
-    let is_shared = proxy
+    let shares_network = proxy
         .networks
         .iter()
         .any(|id| service.networks.contains(id));
-    if !is_shared
+    if !shares_network
         && let Some(network) = proxy.networks.first().map(|id| network_name(id, ctx))
         && network != "host"
     {
@@ -145,22 +151,33 @@ fn check_backend<'a>(
 
     let step = Step::update(
         name,
-        format!("give it the node and a network of {by}"),
+        format!("give it the node and a network of {proxy_name}"),
         changes,
     );
     let shown = Evidence::value(
         services,
         format!(
-            "{by}: {}, on {node}; {name} asks it for a route",
+            "{proxy_name}: {}, on {node}; {name} asks it for a route",
             proxy.image
         ),
     );
     out.report(
         Subject::Service(name.clone()),
-        format!("{by} has no route to {name}: it {}", reasons.join("; it ")),
+        format!(
+            "{proxy_name} has no route to {name}: it {}",
+            reasons.join("; it ")
+        ),
         shown,
     )
-    .remedy(remedy!("service/run-beside", Target::AnyManager, name, by).then([step]));
+    .remedy(
+        remedy!(
+            "service/run-beside",
+            Target::AnyManager,
+            name,
+            by = proxy_name
+        )
+        .then([step]),
+    );
 }
 
 /// Reports the static targets of a Prometheus behind which several tasks run.

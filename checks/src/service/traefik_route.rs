@@ -1,5 +1,5 @@
 use super::traefik::proxy::Traefik;
-use super::traefik::references::Defined;
+use super::traefik::references::Definitions;
 use super::traefik::remedy::remedy_for_flaw;
 use super::traefik::tasks::{check_labelled_port, check_runs_on_manager};
 use std::collections::BTreeMap;
@@ -55,6 +55,8 @@ struct Providers {
     reads_containers: bool,
 }
 
+/// Checks each Traefik itself, and then reports the first problem of each service: in its labels, its networks, the names that
+/// its routers refer to, or its port.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let traefiks = Traefik::all(ctx);
@@ -72,27 +74,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let network_names = names_are_known(ctx);
-    let defined = Defined::find(&traefiks, services);
+    let definitions = Definitions::find(&traefiks, services);
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
     {
-        let mut found = find_label_flaw(service, &providers, &traefiks, ctx);
-        if found.is_none() && network_names.is_ok() {
-            found = find_network_flaw(service, &providers, ctx);
+        let mut flaw = find_label_flaw(service, &providers, &traefiks, ctx);
+        if flaw.is_none() && network_names.is_ok() {
+            flaw = find_network_flaw(service, &providers, ctx);
         }
 
-        if let Some(found) = found {
-            report_flaw(service, &found, &traefiks, services, ctx, out);
+        if let Some(flaw) = flaw {
+            report_flaw(service, &flaw, &traefiks, services, ctx, out);
         } else if !providers.swarm.is_empty() {
-            let is_reported = defined
+            let is_reported = definitions
                 .as_ref()
-                .is_some_and(|defined| defined.report(service, services, out));
+                .is_some_and(|definitions| definitions.report(service, services, out));
             if !is_reported && let Err(gap) = check_labelled_port(service, ctx, out) {
                 out.inconclusive(Subject::Service(service.name.clone()), gap);
             }
         }
     }
+    // If the names of the networks are unknown, the networks were not checked, so the result is unknown too.
     network_names
 }
 
@@ -151,6 +154,7 @@ fn find_label_flaw<'a>(
         return flaw_without_swarm(labels, container_labels);
     }
 
+    // Container labels are a mistake only if no Traefik sees the containers.
     let are_containers_seen = providers.reads_containers
         && !traefiks
             .iter()
@@ -197,7 +201,7 @@ fn networks_of(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
 
 fn report_flaw<'a>(
     service: &'a Service,
-    found: &Flaw,
+    flaw: &Flaw,
     traefiks: &[Traefik<'_>],
     services: &Sourced<Vec<Service>>,
     ctx: &CheckContext<'a>,
@@ -211,14 +215,14 @@ fn report_flaw<'a>(
     );
     let finding = out.report(
         Subject::Service(name.clone()),
-        format!("{name} {}", found.text()),
+        format!("{name} {}", flaw.text()),
         Evidence::value(services, shown),
     );
 
-    if matches!(found, Flaw::NoNetwork(..) | Flaw::OnService) {
+    if matches!(flaw, Flaw::NoNetwork(..) | Flaw::OnService) {
         finding.confidence(Confidence::Medium);
     }
-    finding.remedy(remedy_for_flaw(service, found, traefiks, ctx));
+    finding.remedy(remedy_for_flaw(service, flaw, traefiks, ctx));
 }
 
 /// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
@@ -313,6 +317,7 @@ fn report_option(
         return;
     }
 
+    // With a configuration file Traefik ignores its command line, so no update of the service would help.
     let options = match file {
         Some(_) => None,
         None => options_to_use_socket(proxy, option),

@@ -39,11 +39,13 @@ const SCHEDULING_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
     for service in services.iter() {
-        if service.replicas.is_none() && !service.job {
+        let is_global = service.replicas.is_none() && !service.job;
+        if is_global {
             check_global_service(service, ctx, out)?;
         }
         check_pending_tasks(service, ctx, out)?;
@@ -71,7 +73,7 @@ fn check_pending_tasks<'a>(
     let nodes = ctx.snapshot.nodes.get()?;
     let mut diagnosis = scheduling_of(service, ctx).diagnose(first);
 
-    let what = if waiting.len() == slots.len() {
+    let affected = if waiting.len() == slots.len() {
         service.name.clone()
     } else {
         format!(
@@ -81,7 +83,10 @@ fn check_pending_tasks<'a>(
             service.name
         )
     };
-    let summary = format!("{what} cannot be scheduled because {}", diagnosis.reason);
+    let summary = format!(
+        "{affected} cannot be scheduled because {}",
+        diagnosis.reason
+    );
     let shown = format!(
         "task {}: pending for {} s: {}",
         first.id,
@@ -105,10 +110,10 @@ fn check_pending_tasks<'a>(
     for shown in std::mem::take(&mut diagnosis.nodes) {
         finding.with(Evidence::value(nodes, shown));
     }
-    let closed = nodes.iter().filter(|node| {
+    let unavailable = nodes.iter().filter(|node| {
         satisfies_constraints(&service.placement.constraints, node) && !accepts_tasks(node)
     });
-    finding.on_nodes(closed.map(|node| node.name.clone()));
+    finding.on_nodes(unavailable.map(|node| node.name.clone()));
 
     let remedy = diagnosis.remedy(service);
     if began_with_new_reservation(service, first, ctx) && has_way_back(service, ctx) {
@@ -135,7 +140,7 @@ fn scheduling_of<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Scheduling
         service,
         nodes,
         tasks: ctx.snapshot.tasks.items(),
-        others: ctx.snapshot.services.items(),
+        all_services: ctx.snapshot.services.items(),
         manager: Target::manager(ctx.manager()),
         data_node: find_data_node(service, nodes, ctx),
     }
@@ -186,7 +191,9 @@ fn check_global_service<'a>(
         summary,
         Evidence::value(services, shown),
     );
-    if matching.is_empty() || !is_swarm_drained {
+    // A global service may be meant to wait for its node. It is an error only if a drain of the whole swarm has stopped it.
+    let is_stopped_by_drain = is_swarm_drained && !matching.is_empty();
+    if !is_stopped_by_drain {
         finding.severity(Severity::Warning);
     }
     for shown in std::mem::take(&mut diagnosis.nodes) {

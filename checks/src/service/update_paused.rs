@@ -42,7 +42,7 @@ check! {
 
 struct FailedUpdate<'a> {
     service: &'a Service,
-    /// Otherwise it was rolled back.
+    /// True if the update is paused, and false if it was rolled back.
     is_paused: bool,
     failed_task: Option<&'a Task>,
 }
@@ -50,6 +50,7 @@ struct FailedUpdate<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
+    // Without the list of nodes, the result is unknown rather than healthy.
     ctx.snapshot.nodes.get()?;
 
     for service in services.iter() {
@@ -78,7 +79,7 @@ impl<'a> FailedUpdate<'a> {
         let is_paused = ctx.state_of(service).version == Version::Paused;
         let is_rolled_back = state.is_rollback() && !state.is_paused();
 
-        let failed_task = failed_since(service, tasks, started);
+        let failed_task = find_task_failed_since(service, tasks, started);
         // A restart of dockerd gives old failures a new time, so only its creation time ties a task to this update.
         let has_failed_recently = failed_task.is_some_and(|task| task.created >= started)
             && ctx.age_of(started) < freshness::DAMAGE;
@@ -98,7 +99,7 @@ impl<'a> FailedUpdate<'a> {
         out: &mut Findings<'_>,
     ) -> CheckResult {
         let tasks = ctx.snapshot.tasks.get()?;
-        // The container is known only if its node was examined.
+        // The container is known only if its node was examined. The last lines of a killed program do not say why it ended.
         let container = self
             .failed_task
             .filter(|task| !is_killed(task))
@@ -143,7 +144,7 @@ impl<'a> FailedUpdate<'a> {
         let old_tasks_run = ctx
             .tasks_of(service)
             .any(|task| task.state == TaskState::Running && task.template != service.template);
-        let what = match service.update_state() {
+        let outcome = match service.update_state() {
             UpdateState::Paused if old_tasks_run => {
                 "is paused, so old and new tasks run side by side"
             }
@@ -151,14 +152,14 @@ impl<'a> FailedUpdate<'a> {
             UpdateState::RollbackPaused => "failed, and its rollback is paused",
             _ => "failed and was rolled back",
         };
-        let state = cause
+        let meaning = cause
             .map(|cause| format!(": {}", cause.error.cause()))
             .unwrap_or_default();
         let why = self
             .failed_task
-            .map(|task| format!(" ({}{state})", task.error))
+            .map(|task| format!(" ({}{meaning})", task.error))
             .unwrap_or_default();
-        format!("the update of {} {what}{why}", service.name)
+        format!("the update of {} {outcome}{why}", service.name)
     }
 
     fn steps(
@@ -177,7 +178,8 @@ impl<'a> FailedUpdate<'a> {
 
         let change_order = self
             .failed_task
-            .and_then(|task| stop_first(self.service, task, tasks));
+            .and_then(|task| step_to_stop_first(self.service, task, tasks));
+        // The order is to blame if the data was locked, and worth a try if the cause is unknown.
         match (cause, change_order) {
             (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
             (None, Some(order)) => vec![finish, order],
@@ -188,6 +190,7 @@ impl<'a> FailedUpdate<'a> {
     fn step_to_finish(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> Step {
         let service = self.service;
         let name = &service.name;
+        // Each of the steps below begins with this advice.
         let first = cause
             .map(|cause| cause.error.clone().with("service", name).remedy())
             .filter(|advice| !advice.is_empty())
@@ -234,7 +237,7 @@ fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
 }
 
 /// Changes the update order, if the new task exited beside an old one with the same volume.
-fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> {
+fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> {
     // Anonymous volumes and those with a template in their name may differ between tasks.
     let volume = service.mounts.iter().find(|mount| {
         mount.kind == "volume" && !mount.source.is_empty() && !mount.source.contains("{{")
@@ -258,7 +261,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
 }
 
 /// The newest task of the service that failed after the update began. One that the update created comes first.
-fn failed_since<'a>(
+fn find_task_failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],
     began: Option<Timestamp>,
@@ -302,7 +305,7 @@ mod tests {
             };
             service.update_config.start_first = start_first;
             assert_eq!(
-                stop_first(&service, &failed, &[task(old, "", 1)]).is_some(),
+                step_to_stop_first(&service, &failed, &[task(old, "", 1)]).is_some(),
                 expected
             );
         }

@@ -30,6 +30,7 @@ const MAX_STANDSTILL: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
@@ -51,7 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 struct Stall {
-    quiet_secs: i64,
+    secs_without_change: i64,
     old_tasks: usize,
 }
 
@@ -62,7 +63,7 @@ fn find_stall<'a>(
 ) -> Option<Stall> {
     let delay = i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
     let limit = MAX_STANDSTILL.as_secs() + delay;
-    let quiet_secs = ctx
+    let secs_without_change = ctx
         .tasks_of(service)
         .map(|task| seconds_since(task.since, ctx))
         .min()
@@ -73,9 +74,10 @@ fn find_stall<'a>(
         .filter(|task| is_old(service, task))
         .count();
 
-    let is_stalled = quiet_secs >= limit && seconds_since(started, ctx) >= limit && old_tasks > 0;
+    let is_stalled =
+        secs_without_change >= limit && seconds_since(started, ctx) >= limit && old_tasks > 0;
     is_stalled.then_some(Stall {
-        quiet_secs,
+        secs_without_change,
         old_tasks,
     })
 }
@@ -109,7 +111,7 @@ fn report(
     let summary = format!(
         "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",
         service.name,
-        stall.quiet_secs / 60,
+        stall.secs_without_change / 60,
         stall.old_tasks
     );
 

@@ -88,6 +88,7 @@ fn most_serious<'a>(values: &'a [WrongValue<'a>], errors: &[&'a str]) -> Option<
                 error: Some(error),
             });
         }
+        // A value without a severity is reported only if the program complains about it.
         if let Some(severity) = value.severity() {
             candidates.push(Candidate {
                 value,

@@ -28,6 +28,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the tasks and the nodes, the result is unknown rather than healthy.
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
@@ -46,6 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// Returns the last task that ran on another node, and the task that runs now.
+/// Only a task with an exit code has really run, and so may have written data.
 fn find_move<'a>(slot: &Slot<'a>) -> Option<(&'a Task, &'a Task)> {
     let now = slot.running()?;
     let before = slot
@@ -84,7 +86,7 @@ fn report(
     let old = node_name(before, ctx);
     let new = node_name(now, ctx);
     let source = &volume.source;
-    let holder = before
+    let old_node = before
         .node
         .as_ref()
         .and_then(|id| ctx.node(id).ok().flatten());
@@ -111,7 +113,11 @@ fn report(
         .confidence(Confidence::Medium)
         .on_nodes([old.clone()]);
 
-    let changes = constrain(service, format!("node.hostname=={old}"), holder.as_slice());
+    let changes = constrain(
+        service,
+        format!("node.hostname=={old}"),
+        old_node.as_slice(),
+    );
     let step = Step::update(
         &service.name,
         "run the service on the node with the data, or copy the data to shared storage",

@@ -21,7 +21,8 @@ pub(super) fn name_last_change(
     ctx: &CheckContext<'_>,
 ) {
     let service = failure.service;
-    if failure.ended.is_none() {
+    let is_still_running = failure.ended.is_none();
+    if is_still_running {
         return;
     }
     if let Some(edit) = edited_file(&failure.client_service, ctx) {
@@ -41,7 +42,8 @@ pub(super) fn name_last_change(
         {
             *remedy = roll_back_or(remedy, service);
         }
-        // After several edits the setting is not known yet, but the error may still point to one.
+        // The depth says how far the failure is explained. A single edit identifies the setting. After several edits the
+        // search goes on, because the error may still point to one of them.
         finding.depth = if service.changed.len() > 1 {
             Depth::Meaning
         } else {

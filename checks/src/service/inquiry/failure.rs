@@ -15,6 +15,7 @@ const MAX_ERRORS: usize = 3;
 
 pub(super) struct Failure<'a> {
     pub(super) service: &'a Service,
+    /// The service's connections, and the container whose output was read.
     pub(super) client_service: ClientService<'a>,
     /// The last task that ended, unless the program keeps running.
     pub(super) ended: Option<&'a Task>,
@@ -25,18 +26,20 @@ pub(super) struct Failure<'a> {
 
 impl<'a> Failure<'a> {
     pub(super) fn find(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
-        let (service, vital) = ctx
+        let (service, availability) = ctx
             .known_services()
             .iter()
             .zip(ctx.service_vitals())
             .find(|(service, _)| service.name == name)?;
-        let ended = if vital.health == Health::Holds {
+        let is_available = availability.health == Health::Holds;
+        let ended = if is_available {
             None
         } else {
             ended_tasks(service, ctx).max_by_key(|task| task.since)
         };
 
         let client_service = match ended {
+            // An ended task has no running container, so use the output that the manager has fetched.
             Some(_) => ClientService::find(
                 |client| client.service == name && client.elsewhere.is_some(),
                 ctx,
@@ -62,12 +65,12 @@ impl<'a> Failure<'a> {
     }
 
     /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the way back.
-    pub(super) fn advise(&self, finding: &mut Finding, remedy: Remedy) {
-        let has_way_back = finding
+    pub(super) fn replace_remedy(&self, finding: &mut Finding, remedy: Remedy) {
+        let offers_rollback = finding
             .remedy
             .as_mut()
             .is_some_and(|old| rollback_in(old, self.service).is_some());
-        finding.remedy(if has_way_back {
+        finding.remedy(if offers_rollback {
             roll_back_or(&remedy, self.service)
         } else {
             remedy
@@ -77,16 +80,13 @@ impl<'a> Failure<'a> {
 
 /// Whether the remedy has a command that changes something, and is not just advice.
 pub(super) fn has_repair(finding: &Finding) -> bool {
-    finding.depth > Depth::Symptom
-        && finding
-            .remedy
-            .iter()
-            .flat_map(|remedy| &remedy.steps)
-            .any(|step| {
-                !step.is_alternative()
-                    && !matches!(step.effect(), Effect::Reads | Effect::Varies)
-                    && !step.commands().is_empty()
-            })
+    let has_known_cause = finding.depth > Depth::Symptom;
+    let mut steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
+    has_known_cause
+        && steps.any(|step| {
+            let changes_something = !matches!(step.effect(), Effect::Reads | Effect::Varies);
+            !step.is_alternative() && changes_something && !step.commands().is_empty()
+        })
 }
 
 /// The tasks of the present version that have ended without an order from swarm.
@@ -114,6 +114,7 @@ fn errors_of_running_task(client: &Client) -> Vec<&str> {
 
 /// Falls back on all of the last lines if the program failed and none of them looks like an error.
 fn errors_of_ended_task<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+    // The program wrote nothing about its end, so only the engine's error is of use.
     if never_started(task) || is_killed(task) {
         return vec![&task.error];
     }

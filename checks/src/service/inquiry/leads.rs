@@ -10,6 +10,7 @@ use swarm_model::tasks::usage::usage_of;
 const MAX_LEADS: usize = 3;
 
 /// Lists what is unusual about a workload and its servers, the best lead first. Leaves out anything that `headline` already says.
+/// `headline` is the summary of the finding about the workload, or empty if nothing has failed.
 pub fn find_leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
     let Some(workload) = find_workload(name, ctx) else {
         return Vec::new();

@@ -2,6 +2,9 @@
 //!
 //! It asks three questions. Does the error quote the value of a setting? How does the service differ from one that works? What
 //! changed last? An answer counts as the cause if a second fact confirms it. Otherwise it is shown as a lead.
+//!
+//! A finding's [`Depth`] says how much is known: only the symptom, the meaning of the error, or the setting that causes it.
+//! [`Vitals`] are the measured states of services, ports and connections.
 
 mod changes;
 mod failure;
@@ -69,7 +72,7 @@ fn name_quoted_setting(finding: &mut Finding, failure: &Failure<'_>) {
         finding.summary += &format!(" ({})", suspect.text);
     }
     if finding.depth == Depth::Symptom {
-        failure.advise(
+        failure.replace_remedy(
             finding,
             remedy!(
                 "paths/check-setting",
@@ -93,10 +96,10 @@ fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
         _ => false,
     };
 
-    let holding = vitals
+    let working = vitals
         .iter()
         .filter(|vital| vital.health == Health::Holds && involves_service(&vital.part));
-    holding
+    working
         .map(|vital| vital.part.success())
         .take(MAX_WORKING)
         .collect()

@@ -13,10 +13,15 @@ use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Step
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Override {
+    /// The setting of a service.
     key: Option<String>,
+    /// The option in daemon.json.
     engine_key: Option<String>,
+    /// Lowercase fragments of the errors that the setting can cause.
     errors: Vec<String>,
+    /// The arguments of `docker service update` that restore the default.
     reset: Option<String>,
+    /// Whether removing the setting weakens security.
     #[serde(default)]
     protects: bool,
     #[cfg_attr(not(test), expect(dead_code, reason = "only the test reads it"))]
@@ -34,7 +39,7 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| embedded(include_str!("override
 const MAX_COMMAND: usize = 40;
 
 impl Override {
-    fn leads_to(&self, error: &str) -> bool {
+    fn can_cause(&self, error: &str) -> bool {
         let error = error.to_ascii_lowercase();
         self.errors.iter().any(|words| error.contains(words))
     }
@@ -73,6 +78,7 @@ impl Override {
     }
 }
 
+/// Adds the override that explains one of the errors to the finding. If there is none, suspects the service's command.
 pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &CheckContext<'_>) {
     let host = ctx
         .snapshot
@@ -82,13 +88,13 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
     let mut fitting = TABLE
         .setting
         .iter()
-        .filter(|row| failure.errors.iter().any(|error| row.leads_to(error)));
+        .filter(|row| failure.errors.iter().any(|error| row.can_cause(error)));
     let found = fitting.find_map(|row| {
         row.find_in_service(failure.service)
             .or_else(|| row.find_in_daemon_json(host?))
     });
     let Some((clause, remedy)) = found else {
-        return name_command(finding, failure);
+        return blame_command(finding, failure);
     };
 
     finding.summary += &format!("; {clause}");
@@ -97,16 +103,17 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
         let remedy = if failure.ended.is_some() {
             remedy
         } else {
+            // The task still runs, so only its own output shows a failure, and the user has to agree to the change.
             remedy.on_claim()
         };
-        failure.advise(finding, remedy);
+        failure.replace_remedy(finding, remedy);
         finding.confidence(Confidence::Medium);
     }
     finding.depth = Depth::Setting;
 }
 
 /// Blames the service's own command or entrypoint if it ends without an error, or if the error is about it.
-fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
+fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
     let service = failure.service;
     let Some(task) = failure.ended else {
         return;
@@ -142,7 +149,7 @@ fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
             name = service.name,
             setting = format!("the {key}")
         );
-        failure.advise(finding, remedy);
+        failure.replace_remedy(finding, remedy);
     }
     finding.depth = Depth::Setting;
 }
@@ -157,7 +164,7 @@ pub(in crate::service) fn is_due_to_override(error: &str, service: &Service) -> 
         row.key
             .as_ref()
             .is_some_and(|key| service.overrides.contains_key(key))
-            && row.leads_to(error)
+            && row.can_cause(error)
     })
 }
 
@@ -187,7 +194,7 @@ mod tests {
     #[test]
     fn each_sample_selects_its_row() {
         for row in &super::TABLE.setting {
-            assert!(row.leads_to(&row.sample), "{}", row.sample);
+            assert!(row.can_cause(&row.sample), "{}", row.sample);
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::failure::ended_tasks;
 use crate::service::serving::servers_of;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, TaskState};
@@ -36,71 +37,71 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
         .into_iter()
         .find(|node| !failing.contains(node))?;
 
-    let mut bad_traits = traits_from_node_list(bad, ctx);
-    let mut good_traits = traits_from_node_list(&good, ctx);
+    let mut bad_properties = properties_from_node_list(bad, ctx);
+    let mut good_properties = properties_from_node_list(&good, ctx);
     if ctx.is_examined(bad) && ctx.is_examined(&good) {
-        bad_traits.extend(traits_from_host(bad, ctx));
-        good_traits.extend(traits_from_host(&good, ctx));
+        bad_properties.extend(properties_from_host(bad, ctx));
+        good_properties.extend(properties_from_host(&good, ctx));
     }
 
-    let mut found = describe_differences(&bad_traits, &good_traits);
+    let mut differences = describe_differences(&bad_properties, &good_properties);
+    // Each node has its own copy of a local mount, so the contents may differ too.
     let local = service
         .mounts
         .iter()
         .filter(|mount| mount.kind == "bind" || mount.is_local_volume());
-    found.extend(local.map(|mount| format!("its own copy of {}", mount.source)));
-    found.truncate(MAX_DIFFERENCES);
+    differences.extend(local.map(|mount| format!("its own copy of {}", mount.source)));
+    differences.truncate(MAX_DIFFERENCES);
 
-    (!found.is_empty()).then(|| {
+    (!differences.is_empty()).then(|| {
         format!(
             "{name} shows no failure on {good}, and {bad} has {}",
-            found.join("; ")
+            differences.join("; ")
         )
     })
 }
 
 /// The nodes on which a task has failed a request, logs errors, or has recently ended.
 fn failing_nodes<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<NodeName> {
-    let exchanges = sent_requests(ctx)
-        .into_iter()
-        .flat_map(|sent| &sent.request.backends)
-        .flat_map(|backend| &backend.tasks);
-    let failed_addresses = BTreeSet::from_iter(
-        exchanges
-            .filter(|exchange| !exchange.succeeded())
-            .map(|exchange| exchange.addr.ip()),
-    );
-
-    let clients = ctx
+    let failed_addresses = addresses_with_failed_requests(ctx);
+    let containers_with_errors: BTreeSet<_> = ctx
         .snapshot
         .hosts
         .iter()
-        .flat_map(|host| host.clients.items());
-    let containers_with_errors = BTreeSet::from_iter(
-        clients
-            .filter(|client| client.present_errors().next().is_some())
-            .map(|client| &client.container),
-    );
+        .flat_map(|host| host.clients.items())
+        .filter(|client| client.present_errors().next().is_some())
+        .map(|client| &client.container)
+        .collect();
 
-    let failing = ctx
-        .tasks_of(service)
-        .filter(|task| task.state == TaskState::Running)
-        .filter(|task| {
-            task.addresses
-                .iter()
-                .any(|addr| failed_addresses.contains(addr))
-                || task
-                    .container
-                    .as_ref()
-                    .is_some_and(|id| containers_with_errors.contains(id))
-        });
+    let failing = ctx.tasks_of(service).filter(|task| {
+        let fails_requests = task
+            .addresses
+            .iter()
+            .any(|addr| failed_addresses.contains(addr));
+        let logs_errors = task
+            .container
+            .as_ref()
+            .is_some_and(|id| containers_with_errors.contains(id));
+        task.state == TaskState::Running && (fails_requests || logs_errors)
+    });
     let ended =
         ended_tasks(service, ctx).filter(|task| ctx.age_of(task.since) <= freshness::RETRIED);
     nodes_of(failing.chain(ended), ctx)
 }
 
-fn traits_from_node_list(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
-    let mut traits = BTreeMap::new();
+/// The addresses of the tasks that failed one of the doctor's HTTP requests.
+fn addresses_with_failed_requests(ctx: &CheckContext<'_>) -> BTreeSet<IpAddr> {
+    sent_requests(ctx)
+        .into_iter()
+        .flat_map(|sent| &sent.request.backends)
+        .flat_map(|backend| &backend.tasks)
+        .filter(|exchange| !exchange.succeeded())
+        .map(|exchange| exchange.addr.ip())
+        .collect()
+}
+
+fn properties_from_node_list(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
+    let mut properties = BTreeMap::new();
     if let Some(node) = ctx
         .snapshot
         .nodes
@@ -108,23 +109,23 @@ fn traits_from_node_list(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<St
         .iter()
         .find(|node| node.name == *name)
     {
-        traits.insert(
+        properties.insert(
             "architecture".to_owned(),
             node.platform.architecture.clone(),
         );
-        traits.insert("engine".to_owned(), node.engine.clone());
+        properties.insert("engine".to_owned(), node.engine.clone());
     }
-    traits
+    properties
 }
 
-fn traits_from_host(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
-    let mut traits = BTreeMap::new();
+fn properties_from_host(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
+    let mut properties = BTreeMap::new();
     let Some(host) = ctx.snapshot.hosts.iter().find(|host| host.name == *name) else {
-        return traits;
+        return properties;
     };
 
     if let Some(os) = host.os.peek() {
-        traits.insert("kernel".to_owned(), os.kernel.clone());
+        properties.insert("kernel".to_owned(), os.kernel.clone());
     }
     if let Ok(Some(options)) = host.daemon_options() {
         for (key, value) in options {
@@ -135,11 +136,11 @@ fn traits_from_host(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String,
                 let text = value
                     .as_str()
                     .map_or_else(|| value.to_string(), str::to_owned);
-                traits.insert(key.clone(), text);
+                properties.insert(key.clone(), text);
             }
         }
     }
-    traits
+    properties
 }
 
 /// Writes each value as `key=value`, because a value that must be withheld is recognised by its key.
@@ -191,18 +192,18 @@ fn compare_with_working_client<'a>(
         .split_inclusive('_')
         .next()?
         .trim_end_matches("HOST");
-    let found = describe_differences(
+    let differences = describe_differences(
         &variables_with_prefix(service, prefix),
         &variables_with_prefix(peer, prefix),
     );
-    if found.is_empty() {
+    if differences.is_empty() {
         return None;
     }
     Some(format!(
         "{} uses {server} without errors, and {} has {}",
         peer.name,
         service.name,
-        found.join("; ")
+        differences.join("; ")
     ))
 }
 

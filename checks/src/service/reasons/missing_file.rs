@@ -18,6 +18,7 @@ struct ProvidedFile {
     fields: String,
 }
 
+/// `missing` is the path as the program reports it, and `writer` says whether the program has exited or still runs.
 pub(super) fn explain(missing: Claim<'_>, writer: Writer, service: &Service) -> Option<Reason> {
     let name = &service.name;
     let provide = remedy!(
@@ -64,19 +65,7 @@ fn align_paths(
     provided: &[ProvidedFile],
     service: &Service,
 ) -> Step {
-    let mut repointed = Vec::new();
-    for (variable, value) in service
-        .env
-        .iter()
-        .filter(|(_, value)| value.starts_with('/'))
-    {
-        if let Some(meant) = find_misplaced_file(value, provided) {
-            repointed.push(format!(
-                "--env-add {}",
-                shell_quote(&format!("{variable}={}", meant.path))
-            ));
-        }
-    }
+    let corrections = options_to_correct_variables(provided, service);
 
     // A certificate comes with its key, whose variable is redacted. So files with the same stem are handled together.
     let stem = Path::new(&file.path).file_stem();
@@ -88,9 +77,9 @@ fn align_paths(
         .env
         .values()
         .any(|value| value == missing.unconfirmed());
-    if is_path_from_variable && repointed.len() >= related.len() {
+    if is_path_from_variable && corrections.len() >= related.len() {
         let text = "write the paths that the files have, and update the stack file too";
-        return Step::update_by_hand(&service.name, text, repointed.join(" "));
+        return Step::update_by_hand(&service.name, text, corrections.join(" "));
     }
 
     // Move the file only to a path that the settings name, or within its folder. The program might serve any other to its clients.
@@ -105,6 +94,31 @@ fn align_paths(
         );
     };
 
+    let options = options_to_move(file, &related, wanted.as_str());
+    Step::update_by_hand(
+        &service.name,
+        "mount it at that path, and update the stack file too",
+        options.join(" "),
+    )
+    .using([wanted])
+}
+
+/// An `--env-add` for each variable that points to the wrong path for a provided file.
+fn options_to_correct_variables(provided: &[ProvidedFile], service: &Service) -> Vec<String> {
+    let mut options = Vec::new();
+    for (variable, value) in &service.env {
+        if value.starts_with('/')
+            && let Some(file) = find_misplaced_file(value, provided)
+        {
+            let setting = format!("{variable}={}", file.path);
+            options.push(format!("--env-add {}", shell_quote(&setting)));
+        }
+    }
+    options
+}
+
+/// The options that mount `file` at `wanted`, and the other related files beside it.
+fn options_to_move(file: &ProvidedFile, related: &[&ProvidedFile], wanted: &str) -> Vec<String> {
     let mut options = Vec::new();
     for ProvidedFile {
         path,
@@ -113,23 +127,15 @@ fn align_paths(
     } in related
     {
         let target = match Path::new(path).file_name() {
-            Some(name) if *path != file.path => Path::new(wanted.as_str())
-                .with_file_name(name)
-                .display()
-                .to_string(),
-            _ => wanted.as_str().to_owned(),
+            Some(name) if *path != file.path => {
+                Path::new(wanted).with_file_name(name).display().to_string()
+            }
+            _ => wanted.to_owned(),
         };
-        options.push(format!(
-            "{option} {}",
-            shell_quote(&format!("{fields},{}", csv_field("target", &target)))
-        ));
+        let value = format!("{fields},{}", csv_field("target", &target));
+        options.push(format!("{option} {}", shell_quote(&value)));
     }
-    Step::update_by_hand(
-        &service.name,
-        "mount it at that path, and update the stack file too",
-        options.join(" "),
-    )
-    .using([wanted])
+    options
 }
 
 /// If no file is at `path`, finds one with the same or a similar name.
@@ -173,6 +179,7 @@ fn provided_files(service: &Service) -> Vec<ProvidedFile> {
         files.push(file);
     }
     for mount in &service.mounts {
+        // The spec does not say whether a bind mount is a file, so go by the extension.
         if mount.kind == "bind" && Path::new(&mount.target).extension().is_some() {
             files.push(ProvidedFile::from_bind_mount(mount));
         }

@@ -18,7 +18,7 @@ pub(super) fn explain(
     if let Some(mut removed) = super::last_update::explain_removal(variable, service)
         && has_way_back(service, ctx)
     {
-        // The earlier value may have been wrong, and the history of the tasks is too short to show that.
+        // A rollback restores the earlier value, which may have been wrong too. So also offer to ask the user for a value.
         let ask = step!(
             "service/type-variable",
             Target::AnyManager,
@@ -38,13 +38,19 @@ pub(super) fn explain(
     let services = ctx.snapshot.services.get().ok()?;
 
     let name = &service.name;
-    let set = remedy!("service/set-variable", Target::AnyManager, variable, name);
+    let remedy = remedy!("service/set-variable", Target::AnyManager, variable, name);
     if let Some(misspelled) = find_misspelled_name(variable, service) {
-        let value = spec_value(service, false, &format!("s/^{misspelled}=//p"));
-        let step = set_variable("correct the name", Some(&value), None, cause, service);
+        let from_labels = false;
+        let lookup = spec_value(service, from_labels, &format!("s/^{misspelled}=//p"));
+        let step = set_variable(
+            "correct the name",
+            NewValue::FromShell(&lookup),
+            cause,
+            service,
+        );
         return Some(Reason {
             clause: format!("{required}, but the service calls it {misspelled}"),
-            remedy: set.then([step]),
+            remedy: remedy.then([step]),
         });
     }
 
@@ -52,10 +58,10 @@ pub(super) fn explain(
         let text = format!(
             "let the command of the service read it: sh -c 'export {variable}=\"$(cat FILE)\"; exec PROGRAM'"
         );
-        let step = set_variable(&text, None, None, cause, service);
+        let step = set_variable(&text, NewValue::Unknown, cause, service);
         return Some(Reason {
             clause: format!("{required}, but it does not read the file of {given}"),
-            remedy: set.then([step]),
+            remedy: remedy.then([step]),
         });
     }
 
@@ -69,11 +75,11 @@ pub(super) fn explain(
         );
         return Some(Reason {
             clause: format!("{required}, but only {} has it", other.name),
-            remedy: set.then([step]).on_claim(),
+            remedy: remedy.then([step]).on_claim(),
         });
     }
 
-    Some(ask_for_value(set, cause, service))
+    Some(ask_for_value(remedy, cause, service))
 }
 
 fn ask_for_value(remedy: Remedy, cause: &Explained<'_>, service: &Service) -> Reason {
@@ -83,7 +89,7 @@ fn ask_for_value(remedy: Remedy, cause: &Explained<'_>, service: &Service) -> Re
         name: variable.to_owned(),
     };
     let text = "replace VALUE with the right value; see the image's documentation";
-    let step = set_variable(text, Some("VALUE"), Some(question), cause, service);
+    let step = set_variable(text, NewValue::FromUser(question), cause, service);
     Reason {
         clause: format!("{variable} is not set"),
         remedy: remedy.then([step]),
@@ -137,14 +143,20 @@ fn find_in_same_stack<'a>(
         })
 }
 
+enum NewValue<'a> {
+    /// A shell expression that gives the value.
+    FromShell(&'a str),
+    FromUser(Repair),
+    Unknown,
+}
+
 /// The step has a command only if there is a value, and the program named the variable when it exited.
-fn set_variable(
-    text: &str,
-    value: Option<&str>,
-    question: Option<Repair>,
-    cause: &Explained<'_>,
-    service: &Service,
-) -> Step {
+fn set_variable(text: &str, value: NewValue<'_>, cause: &Explained<'_>, service: &Service) -> Step {
+    let (value, question) = match value {
+        NewValue::FromShell(expression) => (Some(expression), None),
+        NewValue::FromUser(question) => (Some("VALUE"), Some(question)),
+        NewValue::Unknown => (None, None),
+    };
     let confirmed = cause.claim().at_exit(cause.writer).zip(value);
     let option = confirmed
         .as_ref()

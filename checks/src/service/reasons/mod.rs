@@ -1,4 +1,7 @@
 //! Compares a program's error with the service specifications, to find why it happens in this swarm and which change ends it.
+//!
+//! The *cause* is what the error means, such as "a file is missing". The *reason* is the setting behind it, such as "a mount
+//! covers the file". A *claim* is a path or name that the program printed, and that nothing else has confirmed.
 
 mod denied_path;
 mod given_file;

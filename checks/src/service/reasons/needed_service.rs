@@ -25,10 +25,11 @@ pub(in crate::service) fn find_needed_service<'a>(
     client: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Needed<'a>> {
-    if !matches!(
+    let error_lacks_host = matches!(
         cause.error.row.kind,
         Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)
-    ) {
+    );
+    if !error_lacks_host {
         return resolve_host(cause.claim().unconfirmed(), client, ctx);
     }
 
@@ -43,11 +44,11 @@ fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Opt
     let tasks = ctx.snapshot.tasks.get().ok()?;
 
     let mut others = services.iter().filter(|service| service.id != client.id);
-    let called = match host.parse() {
+    let resolved = match host.parse() {
         Ok(addr) => others.find(|service| has_address(service, addr, tasks)),
         Err(_) => others.find(|service| has_name(service, host, client)),
     };
-    let service = called.or_else(|| {
+    let service = resolved.or_else(|| {
         services
             .iter()
             .find(|service| has_short_name(service, host, client))
@@ -63,7 +64,7 @@ fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Opt
         services,
         running: running().count(),
         since,
-        name_resolves: called.is_some(),
+        name_resolves: resolved.is_some(),
     })
 }
 

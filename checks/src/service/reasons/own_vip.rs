@@ -69,6 +69,7 @@ fn variables_with_own_name(service: &Service) -> Vec<OwnName<'_>> {
             .filter(|(variable, _)| variable.contains(word))
         {
             let host = value.split(':').next().unwrap_or_default();
+            // If the name is also the container's hostname, it resolves to the container's own address.
             if service.is_called(host) && !service.has_hostname(host) {
                 found.push(OwnName {
                     variable,

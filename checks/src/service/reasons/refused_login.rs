@@ -1,4 +1,8 @@
 //! Why a server refuses the password or the token of a service.
+//!
+//! [`explain`] looks for these reasons, in order: the client's secret ends with a line break; client and database have
+//! different passwords; the client does not send the shared secret; the database's data keeps an older password.
+//! `hidden.logins` lets us compare the passwords in variables without knowing them.
 
 use super::Reason;
 use swarm_facts::connection::Origin;
@@ -18,6 +22,7 @@ pub(super) fn find_database<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
+    // Other causes produce the same message, so the error need not come from a database.
     if cause.error.row.ambiguous {
         return None;
     }
@@ -133,6 +138,7 @@ pub(super) fn explain<'a>(
     }
 
     let (server, database) = server.zip(database)?;
+    // The client sends no real password, so a comparison would mislead.
     if sends_path_as_password(client) {
         return None;
     }
@@ -259,14 +265,20 @@ fn explain_different_passwords(client: &Service, database: &Service) -> Option<R
         .iter()
         .min_by_key(|(name, _)| name.contains("ROOT"))?;
 
-    let value = spec_value(database, false, &format!("s/^{database_variable}=//p"));
-    let is_plain = |name: &str| shell_quote(name) == name;
+    let from_labels = false;
+    let value = spec_value(
+        database,
+        from_labels,
+        &format!("s/^{database_variable}=//p"),
+    );
+    let is_shell_safe = |name: &str| shell_quote(name) == name;
     let command = format!(
         "docker service update --env-add \"{client_variable}={value}\" {}",
         shell_quote(&client.name)
     );
-    let can_be_copied =
-        is_password(client_variable) && is_plain(client_variable) && is_plain(database_variable);
+    let can_be_copied = is_password(client_variable)
+        && is_shell_safe(client_variable)
+        && is_shell_safe(database_variable);
     let command = can_be_copied.then_some(command);
     let remedy = remedy!(
         "service/share-database-password",
@@ -315,5 +327,6 @@ fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool
         .windows(2)
         .any(|pair| ["-U", "-u", "--user", "--username"].contains(&pair[0]) && pair[1] == account);
 
-    !account.contains("***") && (in_variable || in_command)
+    let is_redacted = account.contains("***");
+    !is_redacted && (in_variable || in_command)
 }

@@ -1,6 +1,9 @@
 //! Reports a request that reached the published port and then failed. The last workload that is seen to fail gets the finding.
+//!
+//! The doctor sends the request to the published port (the "front") and directly to each backend task, and compares the answers.
+//! A workload is a service or a plain container. A lead is a possible cause, with its remedy.
 
-use super::{Case, complete_with_lead, entrance};
+use super::{UrlCheck, complete_with_lead, entrance};
 use crate::service::lost_packet;
 use crate::service::serving::{self, Hypothesis, Symptom};
 use swarm_facts::TaskState;
@@ -22,7 +25,9 @@ enum Fault {
     MayBeRelayed,
 }
 
-pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
+/// Decides in this order: the workload behind the port was not examined; the proxy has no route; a backend fails too; a backend
+/// works, so the proxy is at fault. If none applies, only the HTTP status is left to go by.
+pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let request = case.visit.sent.request;
     let front = &request.front;
     let summary = format!(
@@ -76,7 +81,7 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
 
 /// No backend was asked, so only the status shows where the request failed.
 fn report_by_status<'a>(
-    case: &Case<'a, '_>,
+    case: &UrlCheck<'a, '_>,
     proxy: &ClientService<'a>,
     summary: String,
     out: &mut Findings<'_>,
@@ -92,7 +97,7 @@ fn report_by_status<'a>(
     if let Some(broken) =
         traces.find(|trace| is_gateway_error && trace.is_tried() && trace.is_forwarding())
     {
-        report_at(case, proxy.name, summary, Fault::Own, out).needs_service(broken.target());
+        blame_workload(case, proxy.name, summary, Fault::Own, out).needs_service(broken.target());
         return;
     }
 
@@ -102,19 +107,19 @@ fn report_by_status<'a>(
     };
     // A proxy passes on a 500 from its backend, and produces the other errors itself.
     if reply == Reply::Status(500) {
-        report_application(case, only_backend.unwrap_or(proxy).name, summary, out);
+        blame_last_failing_dependency(case, only_backend.unwrap_or(proxy).name, summary, out);
     } else if proxy.is_proxy() {
-        let finding = report_at(case, proxy.name, summary, Fault::Own, out);
+        let finding = blame_workload(case, proxy.name, summary, Fault::Own, out);
         if let Some(backend) = only_backend {
             finding.needs_service(backend.name);
         }
     } else {
-        report_application(case, proxy.name, summary, out);
+        blame_last_failing_dependency(case, proxy.name, summary, out);
     }
 }
 
 fn report_backend<'a>(
-    case: &Case<'a, '_>,
+    case: &UrlCheck<'a, '_>,
     proxy: &ClientService<'a>,
     failed: &FailedBackend<'a>,
     out: &mut Findings<'_>,
@@ -127,7 +132,7 @@ fn report_backend<'a>(
             case.request_to(proxy.name),
             describe_exchange(&request.front)
         );
-        return report_application(case, name, summary, out);
+        return blame_last_failing_dependency(case, name, summary, out);
     };
 
     let summary = format!("{} {}", case.request_to(name), describe_exchange(answer));
@@ -150,12 +155,12 @@ fn report_backend<'a>(
     let another_task_serves = failed.backend.tasks.iter().any(Exchange::succeeded);
     match failed_task {
         Some(task) if another_task_serves => report_single_task(case, name, task, &summary, out),
-        _ => report_application(case, name, summary, out),
+        _ => blame_last_failing_dependency(case, name, summary, out),
     }
 }
 
 fn report_page_not_found(
-    case: &Case<'_, '_>,
+    case: &UrlCheck<'_, '_>,
     proxy: &ClientService<'_>,
     backend: &str,
     out: &mut Findings<'_>,
@@ -179,13 +184,13 @@ fn report_page_not_found(
     } else {
         backend
     };
-    let finding = report_at(case, culprit, summary, Fault::Own, out);
+    let finding = blame_workload(case, culprit, summary, Fault::Own, out);
     // A missing page has nothing to do with the connections that the service makes for other pages.
     finding.needs = None;
 }
 
 fn report_single_task(
-    case: &Case<'_, '_>,
+    case: &UrlCheck<'_, '_>,
     name: &str,
     task: &Task,
     summary: &str,
@@ -201,7 +206,7 @@ fn report_single_task(
         task.slot
     );
 
-    let finding = report_at(case, name, summary, Fault::Own, out);
+    let finding = blame_workload(case, name, summary, Fault::Own, out);
     if let Some(remedy) = &mut finding.remedy {
         remedy.steps.push(step!(
             "paths/replace-odd-task",
@@ -213,20 +218,20 @@ fn report_single_task(
 
 /// The proxy fails a request that its backend serves.
 fn report_disagreement<'a>(
-    case: &Case<'a, '_>,
+    case: &UrlCheck<'a, '_>,
     proxy: &ClientService<'a>,
     working: &Backend,
     summary: String,
     out: &mut Findings<'_>,
 ) {
-    let behind = Server::behind(&working.host, proxy, case.ctx)
+    let backend_workload = Server::behind(&working.host, proxy, case.ctx)
         .and_then(|server| case.client_service(server.name));
     // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
     if case.visit.sent.request.front.reply == Reply::Status(500)
-        && let Some(backend) = behind
+        && let Some(backend) = backend_workload
         && logs_errors(backend)
     {
-        return report_application(
+        return blame_last_failing_dependency(
             case,
             backend.name,
             format!("some requests to {} get HTTP 500", backend.name),
@@ -235,9 +240,9 @@ fn report_disagreement<'a>(
     }
 
     let summary = format!("{summary} (its backend {} serves it)", working.host);
-    let finding = report_at(case, proxy.name, summary, Fault::Own, out);
+    let finding = blame_workload(case, proxy.name, summary, Fault::Own, out);
     // The labels of a backend are settings of the proxy.
-    if let Some(backend) = behind {
+    if let Some(backend) = backend_workload {
         finding.leads_to.push(Subject::workload(backend.name));
     }
 }
@@ -254,7 +259,7 @@ fn logs_errors(workload: &ClientService<'_>) -> bool {
 }
 
 /// Reports a request that succeeds slowly, at the workload on its route that has a reason to be slow.
-pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
+pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let Some(proxy) = case.proxy() else { return };
     let backends = backend_workloads(case);
     let with_reason = backends
@@ -285,7 +290,7 @@ pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
 }
 
 /// If a login stopped our request, reports a 500 that the access log shows for the last request that passed the login.
-pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -> Option<()> {
+pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) -> Option<()> {
     let request = case.visit.sent.request;
     let proxy = case.proxy()?;
     let ctx = case.ctx;
@@ -323,7 +328,7 @@ pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -
     Some(())
 }
 
-pub(super) fn backend_workloads<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientService<'a>> {
+pub(super) fn backend_workloads<'a, 'c>(case: &UrlCheck<'a, 'c>) -> Vec<&'c ClientService<'a>> {
     let workload = |backend: &Backend| {
         case.client_service(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name)
     };
@@ -337,27 +342,32 @@ pub(super) fn backend_workloads<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientSe
 }
 
 /// Reports at the last workload behind this one whose log or limits show it to fail too.
-fn report_application(case: &Case<'_, '_>, name: &str, summary: String, out: &mut Findings<'_>) {
+fn blame_last_failing_dependency(
+    case: &UrlCheck<'_, '_>,
+    name: &str,
+    summary: String,
+    out: &mut Findings<'_>,
+) {
     let chain = case.client_service(name).map(|first| {
         serving::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
     });
     match chain.unwrap_or_default()[..] {
         [_, .., last] => {
             let summary = format!("{summary}, and {name} depends on {}", last.name);
-            report_at(case, last.name, summary, Fault::MayBeRelayed, out)
+            blame_workload(case, last.name, summary, Fault::MayBeRelayed, out)
                 .also_affects(Subject::workload(name))
                 .leads_to
                 .push(Subject::workload(name));
         }
         _ => {
-            report_at(case, name, summary, Fault::MayBeRelayed, out);
+            blame_workload(case, name, summary, Fault::MayBeRelayed, out);
         }
     }
 }
 
 /// Reports the failure at one workload, with the best lead there.
-fn report_at<'f>(
-    case: &Case<'_, '_>,
+fn blame_workload<'f>(
+    case: &UrlCheck<'_, '_>,
     name: &str,
     summary: String,
     fault: Fault,
@@ -365,15 +375,10 @@ fn report_at<'f>(
 ) -> &'f mut Finding {
     let ctx = case.ctx;
     let client_service = case.client_service(name);
-    let mut involved = Vec::new();
-    if let Some(workload) = client_service {
-        involved = serving::servers_of(workload, ctx);
-        involved.extend(
-            workload
-                .service
-                .map(|service| Server::of(service, &[], ctx)),
-        );
-    }
+    let involved = match client_service {
+        Some(workload) => workload_and_its_servers(case, workload),
+        None => Vec::new(),
+    };
 
     let shows = broken_conditions(case, fault);
     let finding = case
@@ -387,6 +392,7 @@ fn report_at<'f>(
         nodes.chain([case.visit.node.clone()]),
     ));
 
+    // Lost packets with a known reason are a better lead than anything in the workload's log.
     for (host, loss) in lost_packet::all_losses(ctx) {
         let is_involved = match &loss.end {
             Namespace::Task { service, .. } => involved.iter().any(|server| server.name == service),
@@ -408,15 +414,27 @@ fn report_at<'f>(
     finding
 }
 
+fn workload_and_its_servers<'a>(
+    case: &UrlCheck<'a, '_>,
+    workload: &ClientService<'a>,
+) -> Vec<Server<'a>> {
+    let mut servers = serving::servers_of(workload, case.ctx);
+    if let Some(service) = workload.service {
+        servers.push(Server::of(service, &[], case.ctx));
+    }
+    servers
+}
+
 /// A prompt answer shows that packets pass.
-fn may_lose_packets(case: &Case<'_, '_>) -> bool {
+fn may_lose_packets(case: &UrlCheck<'_, '_>) -> bool {
     let backends = &case.visit.sent.request.backends;
     let mut exchanges = backends.iter().flat_map(|backend| &backend.tasks);
     symptom_of(case) == Symptom::Delay
         || exchanges.any(|exchange| exchange.reply == Reply::Unreachable)
 }
 
-fn broken_conditions(case: &Case<'_, '_>, fault: Fault) -> &'static [Condition] {
+/// The conditions link this finding to its possible causes: `Response` to a failing server, and `Delivery` to lost packets.
+fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Condition] {
     let is_client_error = matches!(case.visit.sent.request.front.reply, Reply::Status(400..500));
     let may_be_relayed = fault == Fault::MayBeRelayed && !is_client_error;
     match (may_be_relayed, may_lose_packets(case)) {
@@ -427,7 +445,7 @@ fn broken_conditions(case: &Case<'_, '_>, fault: Fault) -> &'static [Condition] 
     }
 }
 
-fn lead_at_workload<'a>(case: &Case<'a, '_>, client_service: &ClientService<'a>) -> Hypothesis {
+fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<'a>) -> Hypothesis {
     let ctx = case.ctx;
     let request = case.visit.sent.request;
     let mut lead = serving::find_lead(client_service, symptom_of(case), ctx);
@@ -447,11 +465,11 @@ fn lead_at_workload<'a>(case: &Case<'a, '_>, client_service: &ClientService<'a>)
 }
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.
-fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<Hypothesis> {
-    let inside = case
+fn blocking_limit(case: &UrlCheck<'_, '_>, name: &str, answer: &Exchange) -> Option<Hypothesis> {
+    let container = case
         .client_service(name)
         .and_then(|client_service| client_service.container);
-    let mismatch = inside.and_then(|(task, _)| {
+    let mismatch = container.and_then(|(task, _)| {
         find_listener_mismatch(&task.listeners, &[answer.addr.ip()], answer.addr.port())
     });
     match (answer.reply, mismatch) {
@@ -462,7 +480,7 @@ fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<
     }
 }
 
-fn symptom_of(case: &Case<'_, '_>) -> Symptom {
+fn symptom_of(case: &UrlCheck<'_, '_>) -> Symptom {
     let front = &case.visit.sent.request.front;
     if front.is_slow() || front.reply == Reply::Status(504) {
         Symptom::Delay

@@ -1,6 +1,9 @@
 //! Reports what stops a request between the client and the workload behind a published port, such as NAT or the route of the reply.
+//!
+//! `front` is the doctor's request to the published port, with its reply. A loss records where a traced packet ended.
+//! A lead is a possible cause, with its remedy.
 
-use super::{Case, complete_with_lead};
+use super::{UrlCheck, complete_with_lead};
 use crate::service::lost_packet::{self, find_diverting_rule};
 use crate::service::serving::{self, Hypothesis, Symptom};
 use swarm_facts::Host;
@@ -19,7 +22,7 @@ struct Blocker {
 }
 
 /// Reports a request that did not get as far as an HTTP server.
-pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
+pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let visit = case.visit;
     let front = &visit.sent.request.front;
     let shows: &[Condition] = match front.reply {
@@ -51,12 +54,14 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     } else {
         Symptom::Error
     };
-    let lead =
-        lead_on_node(case).or_else(|| Some(serving::find_lead(case.proxy()?, symptom, case.ctx)));
-    complete_with_lead(finding, lead.unwrap_or_else(|| without_workload(case)));
+    let lead = lead_on_node(case).unwrap_or_else(|| match case.proxy() {
+        Some(proxy) => serving::find_lead(proxy, symptom, case.ctx),
+        None => without_workload(case),
+    });
+    complete_with_lead(finding, lead);
 }
 
-fn lead_on_node(case: &Case<'_, '_>) -> Option<Hypothesis> {
+fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Hypothesis> {
     let hosts = &case.ctx.snapshot.hosts;
     let host = hosts.iter().find(|host| host.name == case.visit.node)?;
     let losses = host.losses.items();
@@ -72,7 +77,7 @@ fn lead_on_node(case: &Case<'_, '_>) -> Option<Hypothesis> {
 }
 
 /// Our request does not come from outside, so it can get through although clients are blocked.
-pub(super) fn report_obstacles(case: &Case<'_, '_>, out: &mut Findings<'_>) {
+pub(super) fn report_obstacles(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let visit = case.visit;
     for host in &case.ctx.snapshot.hosts {
         // Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.
@@ -103,7 +108,7 @@ pub(super) fn report_obstacles(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     }
 }
 
-fn find_blocker(case: &Case<'_, '_>, host: &Host) -> Option<Blocker> {
+fn find_blocker(case: &UrlCheck<'_, '_>, host: &Host) -> Option<Blocker> {
     if let Some(loss) = host
         .losses
         .items()
@@ -112,6 +117,7 @@ fn find_blocker(case: &Case<'_, '_>, host: &Host) -> Option<Blocker> {
     {
         return Some(Blocker {
             lead: lost_packet::explain_loss(host, loss, case.ctx),
+            // Replies that leave through another interface may still reach the client.
             is_certain: !matches!(loss.obstacle, Some(Obstacle::Detour(_))),
         });
     }
@@ -128,7 +134,8 @@ fn find_blocker(case: &Case<'_, '_>, host: &Host) -> Option<Blocker> {
     })
 }
 
-pub(super) fn is_in_mesh(case: &Case<'_, '_>) -> bool {
+/// Whether the routing mesh publishes the port, according to a node's networks or the managers' list of services.
+pub(super) fn is_in_mesh(case: &UrlCheck<'_, '_>) -> bool {
     let networks = case
         .ctx
         .snapshot
@@ -149,7 +156,7 @@ pub(super) fn is_in_mesh(case: &Case<'_, '_>) -> bool {
 }
 
 /// The lead for a port behind which no workload runs.
-pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
+pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Hypothesis {
     let visit = case.visit;
     let port = visit.port();
     let services = case.ctx.snapshot.services.items();
@@ -172,7 +179,7 @@ pub(super) fn without_workload(case: &Case<'_, '_>) -> Hypothesis {
     }
 }
 
-fn explain_unpublished_port(case: &Case<'_, '_>, port: u16) -> Hypothesis {
+fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Hypothesis {
     let mut lead = Hypothesis {
         clause: format!(" because nothing publishes port {port}"),
         remedy: remedy!("paths/publish-port", Target::AnyManager, port),
@@ -214,7 +221,10 @@ fn explain_unpublished_port(case: &Case<'_, '_>, port: u16) -> Hypothesis {
 }
 
 /// A proxy that has lost its port still has the route, or publishes that port under another number.
-fn find_intended_proxy<'a, 'c>(case: &Case<'a, 'c>, port: u16) -> Option<&'c ClientService<'a>> {
+fn find_intended_proxy<'a, 'c>(
+    case: &UrlCheck<'a, 'c>,
+    port: u16,
+) -> Option<&'c ClientService<'a>> {
     let workloads = case.client_services;
     let with_route = workloads
         .iter()
@@ -226,7 +236,7 @@ fn find_intended_proxy<'a, 'c>(case: &Case<'a, 'c>, port: u16) -> Option<&'c Cli
     })
 }
 
-fn has_route_for_site(case: &Case<'_, '_>, workload: &ClientService<'_>) -> bool {
+fn has_route_for_site(case: &UrlCheck<'_, '_>, workload: &ClientService<'_>) -> bool {
     let (Some(table), Some(url)) = (workload.routing(), &case.visit.url) else {
         return false;
     };

@@ -1,12 +1,12 @@
 //! A public address that does not lead to the site: a wrong DNS record, a router, or IPv6.
 
-use super::{Case, entrance};
+use super::{UrlCheck, entrance};
 use std::net::IpAddr;
 use swarm_facts::connection::request::Exchange;
 use swarm_model::requests::{PublicOutcome, describe_exchange};
 use swarm_model::{Condition, Confidence, Findings, Remedy, Severity, Target};
 
-pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
+pub(super) fn report(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let visit = case.visit;
     for (exchange, outcome) in visit.public() {
         let Some((summary, remedy)) = explain_outcome(case, exchange, &outcome) else {
@@ -22,6 +22,7 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
             )
             .remedy(remedy);
         if outcome != PublicOutcome::Fails {
+            // The other outcomes do not prove that clients outside are affected.
             finding
                 .severity(Severity::Warning)
                 .confidence(Confidence::Medium);
@@ -31,7 +32,7 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
 
 /// Returns the summary and the remedy, or `None` if the outcome shows no problem.
 fn explain_outcome(
-    case: &Case<'_, '_>,
+    case: &UrlCheck<'_, '_>,
     exchange: &Exchange,
     outcome: &PublicOutcome,
 ) -> Option<(String, Remedy)> {
@@ -84,7 +85,7 @@ fn explain_outcome(
     }
 }
 
-fn is_node_address(case: &Case<'_, '_>, addr: IpAddr) -> bool {
+fn is_node_address(case: &UrlCheck<'_, '_>, addr: IpAddr) -> bool {
     let hosts = &case.ctx.snapshot.hosts;
     hosts
         .iter()

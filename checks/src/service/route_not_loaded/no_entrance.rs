@@ -65,11 +65,10 @@ fn report_dropped_sites(
         .get("traefik.enable")
         .is_some_and(|value| value == "false");
     let is_old = ctx.age_of(service.updated) > MAX_UPDATE_AGE;
-    if is_switched_off
-        || is_old
-        || service.update_state().is_rollback()
-        || !declared_sites(&service.labels).is_empty()
-    {
+    let still_has_sites = !declared_sites(&service.labels).is_empty();
+    let seems_intended =
+        is_switched_off || is_old || service.update_state().is_rollback() || still_has_sites;
+    if seems_intended {
         return;
     }
 

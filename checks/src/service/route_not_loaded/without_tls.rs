@@ -18,7 +18,8 @@ pub(super) fn report_all<'a>(
         .iter()
         .filter(|route| lacks_tls(route, table, proxy))
     {
-        if !matches!(assess_absence(route, proxy, ctx), Absence::Expected) {
+        let has_no_task = matches!(assess_absence(route, proxy, ctx), Absence::Expected);
+        if !has_no_task {
             report_router(route, proxy, ctx, out);
         }
     }
@@ -49,7 +50,9 @@ fn find_listen_without_ssl<'a>(
         .routes
         .iter()
         .any(|route| route.tls && route.has_port(443));
-    if has_tls || table.unread.is_some() || !proxy.published().contains(&(443, 443)) {
+    // A file that could not be read may have the `ssl`.
+    let may_have_tls = has_tls || table.unread.is_some();
+    if may_have_tls || !proxy.published().contains(&(443, 443)) {
         return None;
     }
 
@@ -74,14 +77,15 @@ fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bo
     let [port] = route.ports[..] else {
         return false;
     };
-    table.proxy == Proxy::Traefik
-        && !route.tls
-        && route.is_loaded != Some(false)
+    let may_be_loaded = route.is_loaded != Some(false);
+    let is_plain_router = table.proxy == Proxy::Traefik && !route.tls && may_be_loaded;
+    let serves_site_with_tls =
+        |other: &Route| other.tls && other.hosts == route.hosts && other.path == route.path;
+
+    // `published` lists pairs of a published port and a container port.
+    is_plain_router
         && proxy.published().contains(&(443, port))
-        && !table
-            .routes
-            .iter()
-            .any(|other| other.tls && (&other.hosts, &other.path) == (&route.hosts, &route.path))
+        && !table.routes.iter().any(serves_site_with_tls)
 }
 
 fn report_router<'a>(
@@ -132,6 +136,7 @@ fn command_to_add_tls(
     }) = &route.file
         && proxy.routing().is_some_and(RouteTable::watches_folder)
     {
+        // Insert `tls: {}` above the router's `rule:`, with the same indentation.
         let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
         let command = format!("sed -i {} {}", shell_quote(&script), shell_quote(source));
         return (proxy.node(), Some(command));

@@ -67,11 +67,12 @@ fn connects_to<'a>(client: &ClientService<'a>, name: &str, ctx: &CheckContext<'a
 }
 
 fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
-    let holds_back = |gauge: &Gauge| {
+    // A CPU limit slows requests down, but does not make them fail.
+    let explains_symptom = |gauge: &Gauge| {
         gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay)
     };
     if usage_of(server.name, ctx)
-        .any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
+        .any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(explains_symptom))
     {
         return true;
     }

@@ -1,4 +1,6 @@
 //! A limit that a task has reached, and how to raise it.
+//!
+//! A [`Gauge`] is the use of one resource against its limit. `is_reached` means right now, and `was_reached` includes the past.
 
 use super::{Hypothesis, Symptom};
 use swarm_catalogue::quote::csv_field;
@@ -7,8 +9,14 @@ use swarm_model::phrase::format_bytes;
 use swarm_model::tasks::usage::{blocking_gauge, usage_of};
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
 
+const MIB: u64 = 1 << 20;
 /// The size of /dev/shm in a container, unless it is configured.
-const DEFAULT_SHM_BYTES: u64 = 64 << 20;
+const DEFAULT_SHM_BYTES: u64 = 64 * MIB;
+/// CPU limits are given in thousandths of a CPU.
+const ONE_CPU: u64 = 1000;
+/// A task that is throttled in a smaller share of its busy periods may be idle.
+const IDLE_THROTTLED_PERCENT: u64 = 25;
+const MAX_OPEN_FILES: u64 = 1 << 20;
 
 /// Finds a stopped process, or a limit that fits the symptom or the error that the program logs.
 pub(super) fn find_limit(
@@ -30,6 +38,7 @@ pub(super) fn find_limit(
         .min_by_key(|gauge| (!gauge.is_reached(), gauge.limit))?;
     let mut lead = blame_limit(name, gauge);
     if !gauge.was_reached() {
+        // Only the program's log points to this limit, so the user has to agree to the change.
         lead.remedy = lead.remedy.on_claim();
     }
 
@@ -76,10 +85,9 @@ fn explains_failure(gauge: &Gauge, symptom: Symptom, error: Option<&str>) -> boo
 }
 
 fn is_idle(usage: &Usage) -> bool {
-    usage
-        .gauges
-        .iter()
-        .any(|gauge| gauge.resource == Resource::Cpu && gauge.hits == 0 && gauge.used < 25)
+    usage.gauges.iter().any(|gauge| {
+        gauge.resource == Resource::Cpu && gauge.hits == 0 && gauge.used < IDLE_THROTTLED_PERCENT
+    })
 }
 
 fn blame_limit(name: &str, gauge: &Gauge) -> Hypothesis {
@@ -142,32 +150,37 @@ pub fn describe_gauge(gauge: &Gauge) -> String {
 }
 
 pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
-    let doubled = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
+    let doubled_or_at_least = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
     let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
     let set = |change| Step::update(name, text, [change]).by_hand();
 
     let (what, step) = match &gauge.resource {
         // A limit above the node's number of CPUs would be rejected. So raise it to one CPU, or remove it with 0.
-        Resource::Cpu => (
-            "CPU time",
-            set(ServiceChange::CpuLimit(u8::from(gauge.limit < 1000))),
-        ),
+        Resource::Cpu => {
+            let cpus = if gauge.limit < ONE_CPU { 1 } else { 0 };
+            ("CPU time", set(ServiceChange::CpuLimit(cpus)))
+        }
         Resource::Memory => (
             "memory",
             set(ServiceChange::MemoryLimit(
-                (doubled(256 << 20) >> 20).cast_signed(),
+                (doubled_or_at_least(256 * MIB) / MIB).cast_signed(),
             )),
         ),
-        Resource::Processes => ("processes", set(ServiceChange::ProcessLimit(doubled(256)))),
+        Resource::Processes => (
+            "processes",
+            set(ServiceChange::ProcessLimit(doubled_or_at_least(256))),
+        ),
         Resource::Files => (
             "open files",
-            set(ServiceChange::FileLimit(doubled(8192).min(1 << 20))),
+            set(ServiceChange::FileLimit(
+                doubled_or_at_least(8192).min(MAX_OPEN_FILES),
+            )),
         ),
         Resource::Space(path) => {
             let mount = format!(
                 "type=tmpfs,{},tmpfs-size={}",
                 csv_field("target", path),
-                doubled(256 << 20)
+                doubled_or_at_least(256 * MIB)
             );
             (
                 "space",

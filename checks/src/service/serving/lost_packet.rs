@@ -1,4 +1,7 @@
 //! Explains where a traced probe was lost, and which rule, route or ARP entry stopped it.
+//!
+//! A [`Loss`] lists the interfaces at which the probe was seen (its sightings), and the network namespace in which it ended.
+//! A lead ([`Hypothesis`]) is a possible cause with its remedy; `is_reason` says that it is more than a hint.
 
 use super::{Hypothesis, blocking_limit, find_overload};
 use crate::host::firewall::rule_owner::{removal_command, render_rule};
@@ -38,6 +41,7 @@ pub(in crate::service) fn add_reason(
     trace: &Trace<'_, '_>,
     ctx: &CheckContext<'_>,
 ) {
+    // A server that listens on no port may be held up by one of its limits.
     if let (Some(PathFailure::Refused(_, Some(ListenerMismatch::Silent))), Some(server)) =
         (&trace.fault, &trace.server)
         && let Some(lead) = blocking_limit(server.name, ctx)
@@ -49,10 +53,11 @@ pub(in crate::service) fn add_reason(
         return lead.complete(finding);
     }
 
-    if !matches!(
+    let got_no_answer = matches!(
         trace.fault,
         Some(PathFailure::Unanswered(_) | PathFailure::Vip | PathFailure::Outside(Some(_)))
-    ) {
+    );
+    if !got_no_answer {
         return;
     }
 
@@ -64,6 +69,7 @@ pub(in crate::service) fn add_reason(
         return lead.complete(finding);
     }
 
+    // A route of the client's node may lead away from a host outside the swarm.
     if let Some(PathFailure::Outside(_)) = trace.fault
         && let Some(host) = ctx
             .snapshot
@@ -270,6 +276,7 @@ fn find_removable_obstacle(loss: &Loss) -> Option<Removable> {
                 command: format!("ip rule del pref {priority} {kind}"),
             })
         }
+        // An ordinary route. The next arm has those that discard packets, such as a blackhole.
         Some(Obstacle::Route(route)) if route.kind.leads() => {
             let network = format!("{}/{}", route.network, route.prefix);
             let interface = route.interface.as_ref()?;
@@ -306,6 +313,7 @@ fn find_removable_obstacle(loss: &Loss) -> Option<Removable> {
     }
 }
 
+/// Simulates the probe's SYN and the reply to it against the task's firewall, if the SYN was last seen arriving there.
 fn find_blocking_rule_in_task(rules: &Ruleset, loss: &Loss) -> Option<Removable> {
     let last = loss
         .sightings
@@ -377,6 +385,7 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
 
     // Remove that rule from a copy, to see which rule would match next.
     let mut other_rules = rules.clone();
+    let (rule_number, _) = first.rule?;
     let table = other_rules
         .tables
         .iter_mut()
@@ -386,7 +395,7 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
         .iter_mut()
         .find(|chain| chain.name == first.chain.name)?
         .rules
-        .remove(first.rule?.0 - 1);
+        .remove(rule_number - 1);
     let Outcome::Redirected {
         location: second, ..
     } = evaluate_before_routing(&other_rules, &packet)

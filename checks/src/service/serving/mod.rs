@@ -1,6 +1,7 @@
 //! Finds out why a running service does not serve its requests, for `service/requests-failing` and `service/request-failed`.
 //!
 //! [`follow_failure`] follows a failure to the last service that fails. [`find_lead`] then returns the best [`Hypothesis`] for that service.
+//! A hypothesis is also called a lead. A [`ClientService`] is any examined service or plain container, with its log and connections.
 
 mod chain;
 mod flood;
@@ -64,6 +65,7 @@ impl Hypothesis {
     /// Completes a finding whose summary is the symptom.
     pub fn complete(self, finding: &mut Finding) {
         finding.summary += &self.clause;
+        // After a mere hint, record how little is known, so that the search for the cause goes on.
         if !self.is_reason {
             finding.depth = if self.remedy.effect() == Effect::Reads {
                 Depth::Symptom
@@ -191,6 +193,8 @@ fn lead_from_connections<'a>(
         .mentioning_update(last_updated_service(client_service, ctx), ctx)
 }
 
+/// Quotes the error, and adds the first of these that is found: a reason in the service's spec, a setting whose value the error
+/// repeats, or else the error's general meaning together with a recent update or the server that it comes from.
 fn lead_from_error<'a>(
     error: &String,
     client_service: &ClientService<'a>,

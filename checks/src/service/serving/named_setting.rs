@@ -24,6 +24,7 @@ pub(in crate::service) fn name_quoted_setting<'a>(
     offer_rollback(finding, client_service, ctx);
 }
 
+/// After a recent update, adds a rollback to the remedy. The rollback replaces mere advice if the error quotes an edited value.
 fn offer_rollback<'a>(
     finding: &mut Finding,
     client_service: &ClientService<'a>,
@@ -35,7 +36,8 @@ fn offer_rollback<'a>(
     else {
         return;
     };
-    if finding.named_update.as_ref() == Some(&service.name) {
+    let is_already_offered = finding.named_update.as_ref() == Some(&service.name);
+    if is_already_offered {
         return;
     }
     let Some(edits) = main_edits(service, ctx) else {

@@ -2,7 +2,7 @@
 
 use super::{Hypothesis, server_named_in};
 use swarm_catalogue::{ErrorSource, Kind};
-use swarm_facts::connection::DATABASE_PORTS;
+use swarm_facts::connection::{Client, DATABASE_PORTS};
 use swarm_facts::service::{Changed, Mount, Service};
 use swarm_facts::volume::Volume;
 use swarm_facts::{NodeName, SignedDuration};
@@ -29,7 +29,8 @@ pub(in crate::service) struct Relayed<'a> {
 }
 
 impl<'a> Relayed<'a> {
-    /// A database that logs the same message, else the server that the error names, else the only database of the client.
+    /// Prefers a database that logs the same message. Otherwise takes the client's only database if the error is typical of one,
+    /// or else the server that the error names.
     pub(in crate::service) fn find(
         error: &str,
         client_service: &ClientService<'a>,
@@ -42,28 +43,13 @@ impl<'a> Relayed<'a> {
         let kind = known.and_then(|known| known.row.kind);
         let lacks_data = kind == Some(Kind::MissingData);
 
-        let networks = client_service.networks();
-        for server in ctx.snapshot.services.items() {
-            let is_neighbour = server.name != client_service.name
-                && server
-                    .networks
-                    .iter()
-                    .any(|id| networks.contains(&id.as_str()));
-            if is_neighbour
-                && is_stateful(&server.image)
-                && let Some((logged, _)) =
-                    ClientService::called(&server.name, ctx).and_then(|server| server.log_source)
-                && let Some(echo) = logged
-                    .present_errors()
-                    .find(|line| is_same_message(line, error))
-            {
-                return Some(Self {
-                    server,
-                    echo: Some(echo),
-                    fails_since_start: logged.fails_since_start,
-                    lacks_data,
-                });
-            }
+        if let Some((server, container, echo)) = find_database_logging(error, client_service, ctx) {
+            return Some(Self {
+                server,
+                echo: Some(echo),
+                fails_since_start: container.fails_since_start,
+                lacks_data,
+            });
         }
 
         let database = if lacks_data || kind == Some(Kind::DatabaseRefusal) {
@@ -166,6 +152,34 @@ impl<'a> Relayed<'a> {
     }
 }
 
+/// Finds a database on one of the client's networks that logs the same error. Returns it with its container and the line.
+fn find_database_logging<'a>(
+    error: &str,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a Service, &'a Client, &'a str)> {
+    let networks = client_service.networks();
+    for server in ctx.snapshot.services.items() {
+        let shares_network = server.name != client_service.name
+            && server
+                .networks
+                .iter()
+                .any(|id| networks.contains(&id.as_str()));
+        if shares_network
+            && is_stateful(&server.image)
+            && let Some((container, _)) =
+                ClientService::called(&server.name, ctx).and_then(|server| server.log_source)
+            && let Some(echo) = container
+                .present_errors()
+                .find(|line| is_same_message(line, error))
+        {
+            return Some((server, container, echo));
+        }
+    }
+
+    None
+}
+
 fn is_same_message(left: &str, right: &str) -> bool {
     let left = split_words(left);
     let right = split_words(right);
@@ -219,9 +233,9 @@ fn earlier_volume<'a>(
         .iter()
         .flat_map(|service| &service.mounts);
     let candidates = volumes.iter().filter(|volume| {
-        likeness(volume) > 0
-            && ctx.age_of(volume.created) > age + SAME_DEPLOYMENT
-            && mounts.clone().all(|mount| mount.source != volume.name)
+        let is_older = ctx.age_of(volume.created) > age + SAME_DEPLOYMENT;
+        let is_unused = || mounts.clone().all(|mount| mount.source != volume.name);
+        likeness(volume) > 0 && is_older && is_unused()
     });
     let old = candidates.max_by_key(|volume| (likeness(volume), volume.created))?;
     (age <= MAX_NEW_VOLUME_AGE).then_some((&host.name, &old.name))

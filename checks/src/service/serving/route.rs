@@ -29,6 +29,9 @@ struct Fit {
 }
 
 /// Returns the name of the workload whose settings lack the route, and what they lack.
+///
+/// `routing` says how nginx handles the URL, and decides alone if it is given. Otherwise Traefik's labels are tried, unless
+/// a file declares the host, and then the proxy's route table.
 pub fn explain_missing_route<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
@@ -42,13 +45,10 @@ pub fn explain_missing_route<'a>(
                 .iter()
                 .any(|old| old.path == routing.file)
         });
+        let lead = explain_nginx_routing(proxy.name, url, routing)?;
         return Some((
             proxy.name,
-            explain_nginx_routing(proxy.name, url, routing)?.with_update(
-                proxy.service,
-                has_new_config,
-                ctx,
-            ),
+            lead.with_update(proxy.service, has_new_config, ctx),
         ));
     }
 
@@ -171,6 +171,7 @@ fn explain_unknown_host<'a>(
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> Option<Blame<'a>> {
+    // A route without hosts takes every request, so the host is not the problem.
     let has_catch_all = routes.iter().any(|route| {
         route.hosts.is_empty()
             && route.is_loaded != Some(false)
@@ -319,24 +320,23 @@ fn find_intended_service<'a>(url: &Url, services: &'a [Service]) -> Option<&'a S
 
     let closest = services
         .iter()
-        .filter(|service| label_distance(service, url) <= MAX_TYPOS)
-        .min_by_key(|service| label_distance(service, url));
-    closest.or_else(|| {
-        services
+        .filter_map(|service| Some((service, fewest_typos_in_labels(service, url)?)))
+        .min_by_key(|(_, typos)| *typos);
+    match closest {
+        Some((service, typos)) if typos <= MAX_TYPOS => Some(service),
+        _ => services
             .iter()
-            .find(|service| has_router_without_rule(service))
-    })
+            .find(|service| has_router_without_rule(service)),
+    }
 }
 
-fn label_distance(service: &Service, url: &Url) -> usize {
+/// Compares the URL's host with each quoted text in the labels, because a rule has its hosts in quotes.
+fn fewest_typos_in_labels(service: &Service, url: &Url) -> Option<usize> {
     let quoted = service
         .labels
         .values()
         .flat_map(|value| value.split(['`', '\'', '"']).skip(1));
-    quoted
-        .map(|host| count_typos(host, url))
-        .min()
-        .unwrap_or(usize::MAX)
+    quoted.map(|host| count_typos(host, url)).min()
 }
 
 fn has_router_without_rule(service: &Service) -> bool {
@@ -370,6 +370,7 @@ fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<H
 /// Traefik names an unknown field as `node: FIELD`, and a bad value as `parsing "VALUE"`.
 fn label_named_by<'a>(error: &str, service: &'a Service) -> Option<&'a String> {
     let words = || error.split(|char: char| !char.is_alphanumeric());
+    // Splitting `node: FIELD` leaves an empty word between the two.
     let field = words().skip_while(|word| *word != "node").nth(2);
     let bad_value = words()
         .skip_while(|word| *word != "parsing")
@@ -448,6 +449,7 @@ fn find_flaw_in_labels(
             format!(" because the rule of {name} does not match it: {label}={rule}"),
             label,
         )),
+        // The doctor cannot evaluate the rule.
         None => Some(blame_setting(
             name,
             format!("; Traefik may reject or not match the rule of {name}: {label}={rule}"),

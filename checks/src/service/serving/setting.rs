@@ -8,8 +8,9 @@ use swarm_model::paths::ClientService;
 use swarm_model::tasks::last_update::changed_files;
 
 /// A shorter word may be in an error by chance.
-const MIN_DISTINCT: usize = 5;
+const MIN_WORD_LENGTH: usize = 5;
 
+/// A setting that may cause an error.
 pub(in crate::service) struct Suspect {
     /// The service that has the setting.
     pub(in crate::service) owner: String,
@@ -29,20 +30,21 @@ impl Suspect {
     }
 }
 
+/// Searches the service's own values and mounts. Only if neither fits, tries the configuration of its server.
 pub(in crate::service) fn find_quoted_setting(
     error: &str,
     client_service: &ClientService<'_>,
 ) -> Option<Suspect> {
     let service = client_service.service?;
-    let holder = find_value_holder(error, service, client_service);
+    let with_value = find_setting_with_value(error, service, client_service);
     let in_mount = quoted_words(error)
         .first()
         .and_then(|word| find_in_mounts(word, service));
 
-    match (holder, in_mount) {
-        (Some(holder), Some(mount)) => Some(Suspect {
-            text: [holder.text, mount.text].join(", and "),
-            ..holder
+    match (with_value, in_mount) {
+        (Some(with_value), Some(mount)) => Some(Suspect {
+            text: [with_value.text, mount.text].join(", and "),
+            ..with_value
         }),
         (Some(suspect), None) | (None, Some(suspect)) => Some(suspect),
         (None, None) => find_in_server(client_service),
@@ -50,13 +52,13 @@ pub(in crate::service) fn find_quoted_setting(
 }
 
 /// Looks for the words of the error in the variables, then in the files, then in the command.
-fn find_value_holder(
+fn find_setting_with_value(
     error: &str,
     service: &Service,
     client_service: &ClientService<'_>,
 ) -> Option<Suspect> {
     let mut words = quoted_words(error);
-    words.extend(distinct_words(error));
+    words.extend(value_like_words(error));
     // An error also names the server that answered and the file that was read, and those values are not at fault.
     words.retain(|word| {
         client_service
@@ -99,13 +101,14 @@ fn find_in_server(client_service: &ClientService<'_>) -> Option<Suspect> {
 }
 
 /// The words that look like values even without quotes, such as `--verbose` and `Europe/Paris`.
-fn distinct_words(error: &str) -> impl Iterator<Item = &str> {
+fn value_like_words(error: &str) -> impl Iterator<Item = &str> {
+    // nginx appends details of the request after `, client: `.
     let error = error.split(", client: ").next().unwrap_or(error);
     let words = error
         .rsplit([' ', '"', '\'', '`', '(', ')', ','])
         .map(|word| word.trim_end_matches([':', '.']));
     words.filter(|word| {
-        word.len() >= MIN_DISTINCT
+        word.len() >= MIN_WORD_LENGTH
             && word.contains(['-', '/', '_', '=', ':'])
             && !word.starts_with('/')
     })
@@ -169,7 +172,7 @@ fn find_in_mounts(path: &str, service: &Service) -> Option<Suspect> {
         ));
     }
 
-    let is_near = |target: &str| {
+    let is_one_typo_away = |target: &str| {
         Path::new(path)
             .ancestors()
             .any(|folder| strsim::osa_distance(&folder.to_string_lossy(), target) == 1)
@@ -177,7 +180,7 @@ fn find_in_mounts(path: &str, service: &Service) -> Option<Suspect> {
     let mount = service
         .mounts
         .iter()
-        .find(|mount| mount.target.len() >= MIN_DISTINCT && is_near(&mount.target))?;
+        .find(|mount| mount.target.len() >= MIN_WORD_LENGTH && is_one_typo_away(&mount.target))?;
     Some(Suspect::new(
         service,
         &mount.target,

@@ -21,9 +21,11 @@ pub(in crate::service) struct Exit<'a> {
     service: &'a Service,
     pub(in crate::service) container: Option<(&'a Sourced<Apps>, &'a Exited)>,
     is_killed: bool,
+    /// The meaning of the last lines, according to the catalogue of known errors.
     pub(in crate::service) cause: Option<Explained<'a>>,
     /// The service that the cause names.
     pub(in crate::service) needed: Option<Needed<'a>>,
+    /// The setting that leads to the cause.
     reason: Option<Reason>,
     update: Option<SuspectUpdate>,
 }
@@ -44,6 +46,7 @@ impl<'a> Exit<'a> {
         let cause = container
             .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors))
             .filter(|cause| !is_killed || explains_kill(cause))
+            // An overridden default explains the error better than a general entry of the catalogue does.
             .filter(|cause| !(cause.is_general() && is_due_to_override(cause.line, service)));
         let needed = cause
             .as_ref()
@@ -106,6 +109,7 @@ impl<'a> Exit<'a> {
         finding.with_all(last_lines(self.container, self.cause.as_ref()));
         finding.known_error(self.cause.as_ref().map(|cause| &cause.error));
 
+        // Without a reason, record how little is known, so that the search for the setting goes on.
         if self.reason.is_none() {
             let ended_cleanly = self
                 .container
@@ -188,4 +192,9 @@ pub(in crate::service) fn find_container_of_tasks<'a>(
     find_exited_container(ctx, |exited| {
         tasks.iter().any(|task| task.id == exited.task)
     })
+}
+
+/// For [`Exit::new`], if the output of a killed program should never count as the cause of its end.
+pub(in crate::service) fn nothing_explains_kill(_: &Explained<'_>) -> bool {
+    false
 }

@@ -104,6 +104,7 @@ impl<'a> MissingFolders<'a> {
         }
 
         let missing = mount_of(error, service)?.source.as_str();
+        // Paths that share only a top-level folder, such as /var, are not related.
         let parent = Path::new(missing)
             .parent()
             .filter(|parent| parent.components().count() > 2);
@@ -147,6 +148,7 @@ impl<'a> MissingFolders<'a> {
         }
     }
 
+    /// An empty folder is no substitute for a file, or for a folder that the service only reads.
     fn needs_content(&self) -> bool {
         !looks_like_folder(self.paths[0])
             || self
@@ -192,8 +194,9 @@ impl<'a> MissingFolders<'a> {
     }
 
     fn can_share_a_node(&self) -> bool {
-        self.service.placement.max_replicas == 0
-            && self.service.ports.iter().all(|port| port.ingress)
+        let has_limit_per_node = self.service.placement.max_replicas != 0;
+        let has_host_port = self.service.ports.iter().any(|port| !port.ingress);
+        !has_limit_per_node && !has_host_port
     }
 }
 

@@ -12,7 +12,7 @@ const UNITS: &[&str] = &[
 ];
 
 /// A process with a socket on the port.
-pub(in crate::service) struct Holder<'a> {
+pub(in crate::service) struct PortHolder<'a> {
     node: &'a NodeName,
     listeners: &'a Sourced<Vec<Listener>>,
     listener: &'a Listener,
@@ -20,7 +20,7 @@ pub(in crate::service) struct Holder<'a> {
     name: &'a str,
 }
 
-impl<'a> Holder<'a> {
+impl<'a> PortHolder<'a> {
     /// Searches those of `nodes` that were examined.
     pub(in crate::service) fn find(
         port: u16,

@@ -47,6 +47,7 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
             .collect();
     }
 
+    // In the next three cases, a command built from the spec replaces the one from the catalogue.
     if let Some(option) = split_unprinted(service)
         && has_placeholder(template, "command_line")
     {
@@ -119,6 +120,7 @@ fn mounted_program<'a>(error: &ErrorMatch, service: &'a Service) -> Option<Mount
     Mounted::find(path, service).filter(|file| file.mount.kind == "bind")
 }
 
+/// Offers every value that a template may use. `FILE` and `TARGET` stand for unknown values, which the user has to replace.
 fn fill_placeholders(mut error: ErrorMatch, service: &Service) -> ErrorMatch {
     let source = error
         .value("volume")

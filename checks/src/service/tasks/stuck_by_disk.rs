@@ -17,9 +17,12 @@ pub(in crate::service) fn add_stuck_task(
     tasks: &Sourced<Vec<Task>>,
     ctx: &CheckContext<'_>,
 ) {
-    if !finding.rests_on.contains(&Condition::DiskSpace) {
+    let is_about_full_disk = finding.rests_on.contains(&Condition::DiskSpace);
+    if !is_about_full_disk {
         return;
     }
+
+    // The disk of a node that was not examined is unknown, so add a step to look at it.
     if finding.on_nodes.iter().any(|node| !ctx.is_examined(node))
         && let Some(remedy) = &mut finding.remedy
     {
@@ -46,6 +49,7 @@ pub(in crate::service) fn add_stuck_task(
         && let Some(host) = host
         && let Some(room) = free_space(host, ctx)
     {
+        // The disk is no longer the cause, so replace everything that the finding says about it.
         finding.summary = format!(
             "{} has free disk space again, but a task of {name} is still stuck there",
             host.name

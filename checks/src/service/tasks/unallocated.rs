@@ -58,6 +58,7 @@ impl<'a> Unallocated<'a> {
     }
 
     fn find_taken_port(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
+        // Port 0 asks the managers to choose a free port, so it cannot be taken.
         let lacking = service
             .wanted_ports
             .iter()

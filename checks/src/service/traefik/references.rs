@@ -11,11 +11,12 @@ use swarm_model::phrase::join_names;
 use swarm_model::{Evidence, Findings, ServiceChange, Subject, Target};
 
 /// What the proxies of a swarm and the labels of its services define.
-pub(in crate::service) struct Defined {
-    /// Empty if a file may define them.
+pub(in crate::service) struct Definitions {
+    /// Empty if the options name none. A file may then define them, so entry points are not checked.
     entry_points: BTreeSet<String>,
     /// The names of the providers that are on, such as `swarm`.
     providers: BTreeSet<String>,
+    /// Whether Traefik ignores services without `traefik.enable=true`.
     needs_enable: bool,
     /// `middlewares.NAME` and `services.NAME` in lower case.
     in_labels: BTreeSet<String>,
@@ -30,12 +31,12 @@ struct WrongLabel {
 }
 
 /// A name in a label that refers to nothing.
-struct Dangling {
+struct DanglingName {
     text: String,
     correction: Option<String>,
 }
 
-impl Defined {
+impl Definitions {
     /// Returns `None` unless there is exactly one Traefik, because a route may be meant for another.
     pub(in crate::service) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
         let proxies = proxies
@@ -148,7 +149,7 @@ impl Defined {
     }
 
     /// A router needs at least one entry point that exists. `traefik` is the entry point of the API.
-    fn check_entry_points(&self, names: &[&str]) -> Option<Dangling> {
+    fn check_entry_points(&self, names: &[&str]) -> Option<DanglingName> {
         let any_exists = names.iter().any(|name| {
             *name == "traefik" || self.entry_points.contains(&name.to_ascii_lowercase())
         });
@@ -163,14 +164,19 @@ impl Defined {
             (has_same_scheme, is_for_web)
         });
         let all = join_names(&Vec::from_iter(&self.entry_points));
-        Some(Dangling {
+        Some(DanglingName {
             text: format!("there is no entry point {first}, only {all}"),
             correction: best_match.cloned(),
         })
     }
 
     /// Finds the first dangling name. The correction is the whole list, with that name replaced.
-    fn check_references(&self, kind: &str, names: &[&str], service: &Service) -> Option<Dangling> {
+    fn check_references(
+        &self,
+        kind: &str,
+        names: &[&str],
+        service: &Service,
+    ) -> Option<DanglingName> {
         for written in names {
             if let Some(mut dangling) = self.check_reference(kind, written, service) {
                 dangling.correction = dangling
@@ -182,11 +188,17 @@ impl Defined {
         None
     }
 
-    fn check_reference(&self, kind: &str, written: &str, service: &Service) -> Option<Dangling> {
+    /// `written` is `NAME@PROVIDER`, which needs that provider to be on, or a bare name, which some label has to define.
+    fn check_reference(
+        &self,
+        kind: &str,
+        written: &str,
+        service: &Service,
+    ) -> Option<DanglingName> {
         if let Some((name, provider)) = written.split_once('@') {
             let is_off =
                 matches!(provider, "docker" | "swarm") && !self.providers.contains(provider);
-            return is_off.then(|| Dangling {
+            return is_off.then(|| DanglingName {
                 text: format!(
                     "the {kind} {written} belongs to the provider {provider}, which is off"
                 ),
@@ -209,7 +221,7 @@ impl Defined {
                 .contains("file")
                 .then(|| format!("{written}@file"))
         };
-        Some(Dangling {
+        Some(DanglingName {
             text: format!("no label defines the {kind} {written}"),
             correction,
         })

@@ -23,17 +23,21 @@ pub(in crate::service) fn set_labels(
 
 pub(in crate::service) fn remedy_for_flaw<'a>(
     service: &'a Service,
-    found: &Flaw,
+    flaw: &Flaw,
     proxies: &[Traefik<'_>],
     ctx: &CheckContext<'a>,
 ) -> Remedy {
     let name = &service.name;
-    let advice = found.advice().unwrap_or_default();
-    match (found, found.label()) {
+    let advice = flaw.advice().unwrap_or_default();
+    // `label()` is the label and value that would correct the flaw, if a single one does.
+    match (flaw, flaw.label()) {
+        // The labels are on the service, but Traefik reads only those of containers.
         (Flaw::OnService, _) => enable_swarm_provider(name, advice, proxies),
+        // The routing mesh hides the clients' addresses from an allow list.
         (Flaw::AllowList(_), _) => update_proxies(name, advice.to_owned(), proxies, |proxy| {
             Some(options_for_host_mode(proxy))
         }),
+        // The labels have the syntax of Traefik 1.
         (Flaw::FirstVersion(label), _) => {
             add_labels(name, advice, labels_of_version_2(service, label, ctx))
         }

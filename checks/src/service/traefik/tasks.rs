@@ -20,11 +20,11 @@ pub(in crate::service) fn check_runs_on_manager(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    if !proxy
+    let uses_local_socket = proxy
         .mounts
         .iter()
-        .any(|mount| mount.source.ends_with("/run/docker.sock"))
-    {
+        .any(|mount| mount.source.ends_with("/run/docker.sock"));
+    if !uses_local_socket {
         return Ok(());
     }
 
@@ -127,6 +127,7 @@ pub(in crate::service) fn check_labelled_port(
         return Ok(());
     };
 
+    // A program that is still starting may open the labelled port after its other ports.
     let task = ctx
         .snapshot
         .tasks

@@ -69,14 +69,16 @@ pub(super) struct Scheduling<'a> {
     pub(super) service: &'a Service,
     pub(super) nodes: &'a [Node],
     pub(super) tasks: &'a [Task],
-    pub(super) others: &'a [Service],
-    /// The manager that lists them.
+    pub(super) all_services: &'a [Service],
+    /// The manager from which these lists come.
     pub(super) manager: Target,
     /// The node with the local volume of the service.
     pub(super) data_node: Option<&'a Node>,
 }
 
 impl Scheduling<'_> {
+    /// Narrows the nodes down to those that match the constraints, and then to those that are available (accept tasks).
+    /// If some are left, the pending task's error names the filter that excluded them.
     pub(super) fn diagnose(&self, task: &Task) -> Diagnosis {
         let constraints = &self.service.placement.constraints;
         let matching: Vec<&Node> = self
@@ -84,7 +86,7 @@ impl Scheduling<'_> {
             .iter()
             .filter(|node| satisfies_constraints(constraints, node))
             .collect();
-        let open: Vec<&Node> = matching
+        let available: Vec<&Node> = matching
             .iter()
             .copied()
             .filter(|node| accepts_tasks(node))
@@ -92,24 +94,24 @@ impl Scheduling<'_> {
         if matching.is_empty() {
             return self.explain_constraints();
         }
-        if open.is_empty() {
+        if available.is_empty() {
             return self.explain_unavailable_nodes(&matching);
         }
 
         match first_sign(&FILTERS, &task.error).map(|(kind, _)| kind) {
-            Some(Kind::NoResources) => self.explain_reservations(&open),
-            Some(Kind::MaxPerNode) => self.explain_max_replicas(&matching, open.len()),
-            Some(Kind::HostPortInUse) => self.explain_host_port(open.len()),
-            Some(Kind::OtherPlatform) => self.explain_platform(&open),
+            Some(Kind::NoResources) => self.explain_reservations(&available),
+            Some(Kind::MaxPerNode) => self.explain_max_replicas(&matching, available.len()),
+            Some(Kind::HostPortInUse) => self.explain_host_port(available.len()),
+            Some(Kind::OtherPlatform) => self.explain_platform(&available),
             Some(Kind::NoPlugin) => self.explain_missing_plugin(),
             Some(Kind::NoClusterVolume) => self.explain_cluster_volume(),
-            _ => self.explain_forgotten_task(&open),
+            _ => self.explain_forgotten_task(&available),
         }
     }
 
     /// No filter excludes these nodes any more, but the scheduler forgets a pending task whose service is updated (moby#53722).
-    fn explain_forgotten_task(&self, open: &[&Node]) -> Diagnosis {
-        let names: Vec<&NodeName> = open.iter().map(|node| &node.name).collect();
+    fn explain_forgotten_task(&self, available: &[&Node]) -> Diagnosis {
+        let names: Vec<&NodeName> = available.iter().map(|node| &node.name).collect();
         let reason = format!(
             "the scheduler has not tried again, although it could use {} now",
             join_names(&names)
@@ -134,7 +136,7 @@ impl Scheduling<'_> {
             join_names(&unavailable)
         };
 
-        let closed = matching
+        let inactive = matching
             .iter()
             .filter(|node| node.availability != Availability::Active);
         let activate = |node: &&Node| Step::ActivateNode {
@@ -142,20 +144,20 @@ impl Scheduling<'_> {
             name: node.name.clone(),
             id: node.id.to_string(),
         };
-        let mut steps: Vec<Step> = closed.map(activate).collect();
+        let mut steps: Vec<Step> = inactive.map(activate).collect();
         if steps.is_empty() {
             steps.push(step!("scheduling/bring-node-back", Target::AnyManager));
         }
         Diagnosis::new(reason, unavailable, steps)
     }
 
-    fn explain_max_replicas(&self, matching: &[&Node], open: usize) -> Diagnosis {
-        let most = self.service.placement.max_replicas;
+    fn explain_max_replicas(&self, matching: &[&Node], available: usize) -> Diagnosis {
+        let max_per_node = self.service.placement.max_replicas;
         let wanted = self.service.replicas.unwrap_or(0);
         let name = &self.service.name;
-        let room = most.saturating_mul(open as u64);
+        let room = max_per_node.saturating_mul(available as u64);
         let unavailable = describe_unavailable(matching);
-        let closed = if unavailable.is_empty() {
+        let unavailable_note = if unavailable.is_empty() {
             String::new()
         } else {
             format!("; {}", join_names(&unavailable))
@@ -171,19 +173,20 @@ impl Scheduling<'_> {
 
         if wanted <= room && self.service.update_config.start_first {
             let reason = format!(
-                "an update starts the new task first, and all {open} available nodes already run their maximum of {most}{closed}"
+                "an update starts the new task first, and all {available} available nodes already run their maximum of {max_per_node}{unavailable_note}"
             );
             let stop_first = step!("scheduling/stop-old-task-first", Target::AnyManager, name);
             return Diagnosis::new(
                 reason,
                 unavailable,
-                [allow(most.saturating_add(1)), stop_first.instead()],
+                [allow(max_per_node.saturating_add(1)), stop_first.instead()],
             );
         }
 
-        let reason =
-            format!("it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}");
-        let needed_per_node = wanted.div_ceil(open.max(1) as u64);
+        let reason = format!(
+            "it needs {wanted} tasks, but {available} nodes may run only {max_per_node} each{unavailable_note}"
+        );
+        let needed_per_node = wanted.div_ceil(available.max(1) as u64);
         let repair = Repair::Update {
             service: name.clone(),
             changes: vec![ServiceChange::Replicas(room)],
@@ -197,14 +200,14 @@ impl Scheduling<'_> {
         )
     }
 
-    fn explain_host_port(&self, open: usize) -> Diagnosis {
+    fn explain_host_port(&self, available: usize) -> Diagnosis {
         let name = &self.service.name;
         let wanted: Vec<u16> = host_ports(self.service)
             .map(|port| port.published)
             .collect();
         let ports = join_names(&wanted);
 
-        let holder = self.others.iter().find(|other| {
+        let holder = self.all_services.iter().find(|other| {
             other.id != self.service.id
                 && host_ports(other).any(|port| wanted.contains(&port.published))
         });
@@ -216,7 +219,7 @@ impl Scheduling<'_> {
             return Diagnosis::new(reason, Vec::new(), [self.move_host_ports()]);
         }
 
-        let has_too_many_replicas = self.service.replicas > Some(open as u64);
+        let has_too_many_replicas = self.service.replicas > Some(available as u64);
         let reason = if self.service.update_config.start_first && !has_too_many_replicas {
             format!(
                 "its update order is start-first, and the old task still holds host port {ports}"
@@ -230,7 +233,7 @@ impl Scheduling<'_> {
             Step::update_by_hand(
                 name,
                 format!("run no more tasks than nodes, and {text}"),
-                format!("--update-order stop-first --replicas {open}"),
+                format!("--update-order stop-first --replicas {available}"),
             )
         } else {
             Step::update(name, text, [ServiceChange::StopFirst])
@@ -240,13 +243,13 @@ impl Scheduling<'_> {
 
     fn move_host_ports(&self) -> Step {
         let commands = host_ports(self.service).flat_map(|port| {
-            let free = free_port(port.published, published_port_numbers(self.others));
+            let free = free_port(port.published, published_port_numbers(self.all_services));
             publish_in_host_mode(&self.service.name, port, free, port.target, &[])
         });
         step!("scheduling/other-host-port", Target::AnyManager).running(commands)
     }
 
-    fn explain_platform(&self, open: &[&Node]) -> Diagnosis {
+    fn explain_platform(&self, available: &[&Node]) -> Diagnosis {
         let built: Vec<String> = self
             .service
             .placement
@@ -254,7 +257,7 @@ impl Scheduling<'_> {
             .iter()
             .map(|platform| format!("{}/{}", platform.os, platform.architecture))
             .collect();
-        let unfit = open
+        let unfit = available
             .iter()
             .filter(|node| !fits_platform(&self.service.placement.platforms, node));
         let nodes = unfit
@@ -273,7 +276,9 @@ impl Scheduling<'_> {
             .platforms
             .iter()
             .any(|platform| platform.architecture == "arm");
-        let mut names = open.iter().map(|node| node.platform.architecture.as_str());
+        let mut names = available
+            .iter()
+            .map(|node| node.platform.architecture.as_str());
         if let Some(name) = names.find(|name| for_arm && name.starts_with("armv")) {
             let reason = format!(
                 "the image is built for arm, and the scheduler does not match that name with {name}"
@@ -282,7 +287,7 @@ impl Scheduling<'_> {
         }
 
         let name = &self.service.name;
-        let wanted = open
+        let wanted = available
             .first()
             .map(|node| image_platform_of(node))
             .unwrap_or_default();

@@ -39,6 +39,7 @@ pub(super) enum Defect<'a> {
 /// Finds the defects in the environment and the labels of a service.
 pub(super) fn wrong_values(service: &Service) -> Vec<WrongValue<'_>> {
     let mut wrong = Vec::new();
+    // These flaws were recorded before the values were redacted.
     for (variable, flaw) in &service.hidden.flaws {
         wrong.push(WrongValue {
             service,
@@ -71,6 +72,7 @@ fn defect_of_entry(service: &Service, variable: &str, value: &str) -> Option<Def
         return Some(Defect::SuspectPath);
     }
 
+    // Only a stack file can lose a value in this way, and a `_FILE` variable would make the value unnecessary.
     if value.is_empty()
         && service.stack().is_some()
         && !service.env.contains_key(&format!("{variable}_FILE"))
@@ -253,6 +255,7 @@ impl WrongValue<'_> {
     fn trim(&self, script: &str, trim: fn(&str) -> &str) -> String {
         let variable = self.variable;
         let withheld = &self.service.hidden.withheld;
+        // The command may show the value only if no part of it is redacted or must be withheld from reports.
         if let Some(value) = self.value()
             && !value.contains(REDACTED)
             && withheld.places(&format!("{variable}={value}")).is_empty()

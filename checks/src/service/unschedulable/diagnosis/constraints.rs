@@ -5,6 +5,8 @@ use swarm_facts::swarm::Node;
 use swarm_model::placement::{Constraint, accepts_tasks, satisfies_constraints};
 use swarm_model::{ServiceChange, Step, Target};
 
+const MAX_LISTED_NODES: usize = 8;
+
 impl Scheduling<'_> {
     pub(in crate::service::unschedulable) fn explain_constraints(&self) -> Diagnosis {
         let constraints = &self.service.placement.constraints;
@@ -19,7 +21,7 @@ impl Scheduling<'_> {
         // Each constraint holds on some node, so one node may lack only a label.
         let missing_label = constraints
             .iter()
-            .find(|text| required_label(text).is_some() && self.best_node_without(text).is_some());
+            .find(|text| required_label(text).is_some() && self.best_node_ignoring(text).is_some());
         let steps = match missing_label {
             Some(text) => self.steps_to_meet(text),
             None => vec![step!(
@@ -47,6 +49,7 @@ impl Scheduling<'_> {
         }
     }
 
+    /// Prefers to add a missing label to a node, then to correct the constraint, and removes it only as a last resort.
     fn steps_to_meet(&self, text: &str) -> Vec<Step> {
         let name = &self.service.name;
         let remove = step!(
@@ -57,7 +60,7 @@ impl Scheduling<'_> {
         );
 
         if let Some((label, value)) = required_label(text)
-            && let Some(node) = self.best_node_without(text)
+            && let Some(node) = self.best_node_ignoring(text)
         {
             let add_label = step!(
                 "scheduling/label-node",
@@ -130,7 +133,7 @@ impl Scheduling<'_> {
     }
 
     /// Finds a node that satisfies all other constraints. Prefers one that has, or may have, the service's data.
-    fn best_node_without(&self, lacking: &str) -> Option<&Node> {
+    fn best_node_ignoring(&self, lacking: &str) -> Option<&Node> {
         let mut others = self.service.placement.constraints.clone();
         others.retain(|constraint| constraint != lacking);
 
@@ -157,7 +160,7 @@ impl Scheduling<'_> {
             .iter()
             .filter_map(|text| Constraint::parse(text))
         {
-            for node in self.nodes.iter().take(8) {
+            for node in self.nodes.iter().take(MAX_LISTED_NODES) {
                 let found = match constraint.found_on(node) {
                     Some("") => "not set",
                     Some(found) => found,

@@ -8,29 +8,44 @@ use swarm_model::phrase::join_names;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{ServiceChange, Step};
 
+const MAX_LISTED_NODES: usize = 8;
+const NANOS_PER_CPU: i64 = 1_000_000_000;
+
 impl Scheduling<'_> {
-    pub(super) fn explain_reservations(&self, open: &[&Node]) -> Diagnosis {
+    pub(super) fn explain_reservations(&self, available: &[&Node]) -> Diagnosis {
+        // Kinds are generic resources, such as GPUs.
         let lacking: Vec<_> = self
             .service
             .reserved_kinds
             .iter()
-            .filter(|(kind, count)| !open.iter().any(|node| node.kinds.get(*kind) >= Some(count)))
+            .filter(|(kind, count)| {
+                !available
+                    .iter()
+                    .any(|node| node.kinds.get(*kind) >= Some(count))
+            })
             .collect();
         if !lacking.is_empty() {
-            return self.explain_generic_resources(&lacking, open);
+            return self.explain_generic_resources(&lacking, available);
         }
 
-        let nodes = open.iter().take(8).map(|node| self.describe_reserved(node));
+        let nodes = available
+            .iter()
+            .take(MAX_LISTED_NODES)
+            .map(|node| self.describe_reserved(node));
         let text = "reserve less, also in the stack file, unless you can add a node";
-        let step =
-            Step::update(&self.service.name, text, self.reservations_that_fit(open)).by_hand();
-        Diagnosis::new(self.describe_shortage(open), nodes.collect(), [step])
+        let step = Step::update(
+            &self.service.name,
+            text,
+            self.reservations_that_fit(available),
+        )
+        .by_hand();
+        Diagnosis::new(self.describe_shortage(available), nodes.collect(), [step])
     }
 
-    fn describe_shortage(&self, open: &[&Node]) -> String {
+    fn describe_shortage(&self, available: &[&Node]) -> String {
         let asked = self.service.reserved;
-        let memory = largest(open, |node| node.resources.memory_bytes);
-        let cpus = largest(open, |node| node.resources.nano_cpus);
+        let memory = largest(available, |node| node.resources.memory_bytes);
+        let cpus = largest(available, |node| node.resources.nano_cpus);
 
         let mut reason = Vec::new();
         if asked.memory_bytes > memory {
@@ -75,8 +90,8 @@ impl Scheduling<'_> {
     }
 
     /// The reservations that leave room for all tasks on the node with the most free memory.
-    fn reservations_that_fit(&self, open: &[&Node]) -> Vec<ServiceChange> {
-        let free = open
+    fn reservations_that_fit(&self, available: &[&Node]) -> Vec<ServiceChange> {
+        let free = available
             .iter()
             .map(|node| self.free_on(node))
             .max_by_key(|free| (free.memory_bytes, free.nano_cpus))
@@ -89,9 +104,9 @@ impl Scheduling<'_> {
         let mut changes = Vec::new();
 
         // The engine refuses a limit above the CPUs of the node.
-        let node_cpus = largest(open, |node| node.resources.nano_cpus);
+        let node_cpus = largest(available, |node| node.resources.nano_cpus);
         if self.service.limits.nano_cpus > node_cpus {
-            let whole_cpus = u8::try_from(node_cpus / 1_000_000_000).unwrap_or(u8::MAX);
+            let whole_cpus = u8::try_from(node_cpus / NANOS_PER_CPU).unwrap_or(u8::MAX);
             changes.push(ServiceChange::CpuLimit(whole_cpus));
         }
 
@@ -105,7 +120,8 @@ impl Scheduling<'_> {
             }));
         }
         if self.service.reserved.nano_cpus > cpus_per_task {
-            changes.push(ServiceChange::CpuReservation(cpus_per_task / 100_000_000));
+            let tenths = cpus_per_task / (NANOS_PER_CPU / 10);
+            changes.push(ServiceChange::CpuReservation(tenths));
         }
         changes
     }
@@ -122,14 +138,18 @@ impl Scheduling<'_> {
     }
 
     /// A node has a generic resource only if its daemon.json lists it.
-    fn explain_generic_resources(&self, lacking: &[(&String, &u64)], open: &[&Node]) -> Diagnosis {
+    fn explain_generic_resources(
+        &self,
+        lacking: &[(&String, &u64)],
+        available: &[&Node],
+    ) -> Diagnosis {
         let asked: Vec<String> = lacking
             .iter()
             .map(|(kind, count)| format!("{count} {kind}"))
             .collect();
-        let nodes = open
+        let nodes = available
             .iter()
-            .take(8)
+            .take(MAX_LISTED_NODES)
             .map(|node| describe_generic_resources(node, lacking));
 
         let remove = lacking
@@ -192,8 +212,8 @@ fn format_bytes(bytes: i64) -> String {
 fn format_cpus(nano: i64) -> String {
     let text = format!(
         "{}.{:03}",
-        nano / 1_000_000_000,
-        nano % 1_000_000_000 / 1_000_000
+        nano / NANOS_PER_CPU,
+        nano % NANOS_PER_CPU / 1_000_000
     );
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
