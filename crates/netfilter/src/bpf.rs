@@ -1,4 +1,4 @@
-//! Tests on packet bytes at computed offsets: `u32`, and classic BPF programs.
+//! The iptables matches `u32` and `bpf`, which test packet bytes at computed offsets. Docker uses them to match an overlay's VNI.
 
 use super::bits::{Tristate, Word};
 use super::header::Packet;
@@ -99,6 +99,7 @@ const PAYLOAD_OFFSET: u32 = 0xffff_f034;
 /// Whether a program accepts a packet; unknown if it uses operations that are not implemented.
 pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
     let bytes = packet.bytes();
+    // The two registers of classic BPF. `None` is an unknown value.
     let mut accumulator: Option<Word> = None;
     let mut index: Option<Word> = None;
     let mut next = 0;
@@ -153,6 +154,7 @@ fn jump_condition(opcode: u16, accumulator: Option<Word>, k: u32) -> Tristate {
         JUMP_IF_EQUAL => value.within(k, k),
         JUMP_IF_GREATER => value.within(0, k).negated(),
         JUMP_IF_AT_LEAST => value.within(k, u32::MAX),
+        // `JUMP_IF_SET`: whether any bit of `k` is set.
         _ => value.and(k).within(0, 0).negated(),
     }
 }

@@ -1,4 +1,8 @@
-//! The path of a packet through the chains.
+//! Follows a packet through the base chains of all tables, in the kernel's order.
+//!
+//! Parts of the packet may be unknown, so a rule may or may not match. Each base chain therefore gives one final end, and a list
+//! of places where the packet's path may have ended earlier. The first chain in which all of these block the packet decides.
+//! Otherwise the first chain that does not certainly accept it decides, and if there is none, the packet passes.
 
 mod walk;
 
@@ -78,11 +82,11 @@ fn follow_connection<'a>(
     packet_state.original_port = original_port;
 
     // A rule may have excluded an earlier packet from connection tracking, which changes the state of this one.
-    for before in packet.earlier_packets() {
-        let mut past = PacketState::new(&before, &ruleset.ipsets);
-        past.original_port = original_port;
-        traverse_hooks(ruleset, &mut past, Layer::Ip);
-        packet_state.continue_from(&past);
+    for earlier_packet in packet.earlier_packets() {
+        let mut earlier_state = PacketState::new(&earlier_packet, &ruleset.ipsets);
+        earlier_state.original_port = original_port;
+        traverse_hooks(ruleset, &mut earlier_state, Layer::Ip);
+        packet_state.continue_from(&earlier_state);
     }
     traverse_hooks(ruleset, &mut packet_state, Layer::Ip)
 }
@@ -131,7 +135,7 @@ fn traverse_hooks<'a>(
     layer: Layer,
 ) -> Outcome<'a> {
     let packet = packet_state.packet;
-    let stops = hooks(packet)
+    let base_chains = hooks(packet)
         .iter()
         .filter(|hook| layer != Layer::BeforeRouting || **hook <= Hook::Prerouting)
         .flat_map(|hook| base_chains_at(ruleset, packet, *hook, layer));
@@ -139,32 +143,33 @@ fn traverse_hooks<'a>(
     // The first outcome other than a certain pass. It stands unless a later chain certainly blocks the packet.
     let mut tentative = None;
     let mut rules_left = RULE_LIMIT;
-    for stop in stops {
-        packet_state.enter(stop.base);
-        if stop.unordered && ruleset.tables.iter().any(sets_marks) {
+    for base_chain in base_chains {
+        packet_state.enter(base_chain.base);
+        // Another chain may or may not have set the mark by now.
+        if base_chain.has_unknown_order && ruleset.tables.iter().any(sets_marks) {
             packet_state.forget_mark();
         }
 
-        let can_filter = stop.base.drops || !stop.chain.rules.is_empty();
-        if can_filter && is_after_snat(packet, stop.base) {
+        let can_filter = base_chain.base.drops || !base_chain.chain.rules.is_empty();
+        if can_filter && is_after_snat(packet, base_chain.base) {
             // The rules cannot be evaluated without the new source address.
-            tentative.get_or_insert_with(|| stop.undetermined_after_snat());
+            tentative.get_or_insert_with(|| base_chain.undetermined_after_snat());
             continue;
         }
 
-        let walk = Walk::new(packet_state, stop.table, &mut rules_left);
-        let (end, earlier_ends) = walk.run(stop.chain, stop.base);
+        let walk = Walk::new(packet_state, base_chain.table, &mut rules_left);
+        let (end, earlier_ends) = walk.run(base_chain.chain, base_chain.base);
         if end.blocks() && earlier_ends.iter().all(|earlier| earlier.end.blocks()) {
             let maybe_dropped_earlier =
-                tentative.is_some() || stop.unordered || !earlier_ends.is_empty();
-            return end.outcome(maybe_dropped_earlier);
+                tentative.is_some() || base_chain.has_unknown_order || !earlier_ends.is_empty();
+            return end.outcome_after(maybe_dropped_earlier);
         }
 
         // After a redirect, the later chains see a different packet.
         let certainly_redirects =
             matches!(end.kind, Ending::Redirect(_)) && earlier_ends.is_empty();
         if layer == Layer::BeforeRouting && certainly_redirects {
-            return tentative.unwrap_or_else(|| end.outcome(false));
+            return tentative.unwrap_or_else(|| end.outcome());
         }
 
         // If every possible end accepts the packet, it does not matter which one is reached.
@@ -196,7 +201,7 @@ fn combine_ends<'a>(end: End<'a>, earlier_ends: Vec<PossibleEnd<'a>>) -> Outcome
             };
         }
     }
-    end.outcome(false)
+    end.outcome()
 }
 
 fn hooks(packet: &Packet) -> &'static [Hook] {
@@ -221,21 +226,21 @@ fn hooks(packet: &Packet) -> &'static [Hook] {
 /// before it.
 fn is_after_snat(packet: &Packet, base: &Base) -> bool {
     const NAT_SRC: i32 = 100;
-    let past =
+    let is_later_chain =
         base.hook == Hook::Egress || (base.hook == Hook::Postrouting && base.priority >= NAT_SRC);
-    packet.direction == Direction::Forward && past && !base.nat
+    packet.direction == Direction::Forward && is_later_chain && !base.nat
 }
 
 /// A base chain that a packet passes.
-struct Stop<'a> {
+struct BaseChain<'a> {
     table: &'a Table,
     chain: &'a Chain,
     base: &'a Base,
     /// Legacy iptables and nftables both have a chain here, and their order is unknown.
-    unordered: bool,
+    has_unknown_order: bool,
 }
 
-impl<'a> Stop<'a> {
+impl<'a> BaseChain<'a> {
     fn undetermined_after_snat(&self) -> Outcome<'a> {
         Outcome::Undetermined {
             location: Location {
@@ -256,7 +261,7 @@ fn base_chains_at<'a>(
     packet: &Packet,
     hook: Hook,
     layer: Layer,
-) -> Vec<Stop<'a>> {
+) -> Vec<BaseChain<'a>> {
     let mut chains = Vec::new();
     for table in ruleset
         .tables
@@ -277,19 +282,19 @@ fn base_chains_at<'a>(
     chains.reverse();
     chains.sort_by_key(|(_, _, base)| base.priority);
 
-    let mut stops = Vec::new();
+    let mut base_chains = Vec::new();
     for &(table, chain, base) in &chains {
-        let unordered = chains.iter().any(|(other_table, _, other_base)| {
+        let has_unknown_order = chains.iter().any(|(other_table, _, other_base)| {
             other_base.priority == base.priority && other_table.legacy != table.legacy
         });
-        stops.push(Stop {
+        base_chains.push(BaseChain {
             table,
             chain,
             base,
-            unordered,
+            has_unknown_order,
         });
     }
-    stops
+    base_chains
 }
 
 fn table_sees(table: &Table, packet: &Packet, layer: Layer) -> bool {

@@ -107,6 +107,26 @@ pub(super) const DESTINATION_NAT: u32 = 0x20;
 const UNICAST: u32 = 1;
 const LOCAL: u32 = 2;
 
+// The offsets of header fields, in bytes.
+const IPV4_FRAGMENT: usize = 6;
+const IPV4_PROTOCOL: usize = 9;
+const IPV4_SOURCE: usize = 12;
+const IPV4_DESTINATION: usize = 16;
+const IPV6_NEXT_HEADER: usize = 6;
+const IPV6_SOURCE: usize = 8;
+const IPV6_DESTINATION: usize = 24;
+const TCP_FLAGS: usize = 13;
+/// Counted from the start of the UDP header.
+const VXLAN_VNI: usize = 12;
+
+// Values that the kernel loads for `meta` expressions.
+const ARPHRD_ETHER: [u8; 2] = [1, 0];
+const ETH_P_IP: [u8; 2] = [0x08, 0x00];
+const ETH_P_IPV6: [u8; 2] = [0x86, 0xdd];
+const NFPROTO_IPV4: u8 = 2;
+const NFPROTO_IPV6: u8 = 10;
+const PACKET_HOST: u8 = 0;
+
 impl Packet {
     /// The first packet of a connection from an ephemeral port, on an unknown interface.
     pub fn first(
@@ -193,19 +213,21 @@ impl Packet {
         match (self.source, self.destination) {
             (IpAddr::V4(source), IpAddr::V4(destination)) => {
                 let mut header = Bits::unknown(20);
+                // Version 4, and a header without options.
                 header.put(0, &Bits::known([0x45]));
                 // The "don't fragment" flag may be set, but the packet is not a fragment.
-                header.put(6, &Bits::partly_known([0, 0], [0xbf, 0xff]));
-                header.put(9, &Bits::known([self.number()]));
-                header.put(12, &Bits::known(source.octets()));
-                header.put(16, &Bits::known(destination.octets()));
+                header.put(IPV4_FRAGMENT, &Bits::partly_known([0, 0], [0xbf, 0xff]));
+                header.put(IPV4_PROTOCOL, &Bits::known([self.number()]));
+                header.put(IPV4_SOURCE, &Bits::known(source.octets()));
+                header.put(IPV4_DESTINATION, &Bits::known(destination.octets()));
                 header
             }
             (source, destination) => {
                 let mut header = Bits::unknown(40);
+                // The first four bits are the version.
                 header.put(0, &Bits::partly_known([0x60], [0xf0]));
-                header.put(6, &Bits::known([self.number()]));
-                for (offset, addr) in [(8, source), (24, destination)] {
+                header.put(IPV6_NEXT_HEADER, &Bits::known([self.number()]));
+                for (offset, addr) in [(IPV6_SOURCE, source), (IPV6_DESTINATION, destination)] {
                     if let IpAddr::V6(addr) = addr {
                         header.put(offset, &Bits::known(addr.octets()));
                     }
@@ -243,7 +265,7 @@ impl Packet {
             (_, Some(_)) => 16,
         });
         if let (Protocol::Udp, Some(vni)) = (self.protocol, self.vni) {
-            header.put(12, &Bits::known((vni << 8).to_be_bytes()));
+            header.put(VXLAN_VNI, &Bits::known((vni << 8).to_be_bytes()));
         }
 
         for (offset, port) in [(0, self.source_port), (2, self.destination_port)] {
@@ -264,7 +286,7 @@ impl Packet {
                 Flow::Answer => Bits::partly_known([ACK], [ACK]),
                 Flow::Further => Bits::partly_known([ACK], [ACK | SYN]),
             };
-            header.put(13, &flags);
+            header.put(TCP_FLAGS, &flags);
         }
         header
     }
@@ -285,16 +307,16 @@ impl Packet {
                 Some(mac) if self.direction != Direction::Out => Bits::known(mac),
                 _ => Bits::unknown(6),
             },
-            Load::LinkType if self.source_mac.is_some() => Bits::known([1, 0]),
+            Load::LinkType if self.source_mac.is_some() => Bits::known(ARPHRD_ETHER),
             Load::LinkType => Bits::unknown(2),
-            Load::EtherType => Bits::known(if is_ipv4 { [0x08, 0x00] } else { [0x86, 0xdd] }),
-            Load::NfProto => Bits::known([if is_ipv4 { 2 } else { 10 }]),
+            Load::EtherType => Bits::known(if is_ipv4 { ETH_P_IP } else { ETH_P_IPV6 }),
+            Load::NfProto => Bits::known([if is_ipv4 { NFPROTO_IPV4 } else { NFPROTO_IPV6 }]),
             Load::L4Proto => Bits::known([self.number()]),
             Load::Iif => self.interface_index(Direction::In),
             Load::Oif => self.interface_index(Direction::Out),
             Load::IifName => self.interface_name(Direction::In),
             Load::OifName => self.interface_name(Direction::Out),
-            Load::PacketType => Bits::known([0]),
+            Load::PacketType => Bits::known([PACKET_HOST]),
             Load::CtState => known_u32(match self.flow {
                 Flow::New => NEW,
                 Flow::Answer | Flow::Further => ESTABLISHED,
@@ -304,7 +326,7 @@ impl Packet {
             Load::CtMark if self.flow != Flow::New => Bits::unknown(4),
             Load::Mark | Load::CtMark => known_u32(0),
             Load::AddressType(which) => known_u32(self.address_type(which)),
-            // The interface of the packet is the one that the route to the other host uses.
+            // Reverse-path lookups. The route back to the sender is taken to use the interface on which the packet arrived.
             Load::ComesBack if self.direction != Direction::Out && self.link.is_some() => {
                 Bits::known([1])
             }

@@ -72,31 +72,36 @@ pub enum Reach {
 /// Whether a packet is in a set. `sources` says for each part of the key whether it is taken from the source.
 pub(super) fn find(sets: &[IpSet], index: u16, sources: &[bool], packet: &Packet) -> Tristate {
     match sets.iter().find(|set| set.index == index) {
-        Some(set) => set.holds(sets, sources, packet),
+        Some(set) => set.contains(sets, sources, packet),
         None => Tristate::Unknown,
     }
 }
 
 impl IpSet {
-    fn holds(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
+    fn contains(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
         if self.parts == [Part::Set] {
-            return self.any_member_set_holds(sets, sources, packet);
+            return self.any_member_set_contains(sets, sources, packet);
         }
-        let is_other_family = self.v6 == Some(packet.source.is_ipv4());
-        if is_other_family || sources.len() < self.parts.len() {
+        let is_other_family = self
+            .v6
+            .is_some_and(|is_v6| is_v6 != packet.source.is_ipv6());
+        // The kernel does not match if the rule gives fewer `src`/`dst` flags than the key has parts.
+        let lacks_flags = sources.len() < self.parts.len();
+        if is_other_family || lacks_flags {
             return Tristate::No;
         }
 
         let hits = self
             .members
             .iter()
-            .map(|member| (member, member.holds(sources, packet)));
+            .map(|member| (member, member.contains(sources, packet)));
         let hits: Vec<_> = hits.filter(|(_, hit)| *hit != Tristate::No).collect();
         if hits.iter().any(|(member, _)| member.except) {
-            return self.narrowest(&hits);
+            return self.decide_by_smallest_network(&hits);
         }
 
         let found = Tristate::any(hits.iter().map(|(_, hit)| *hit));
+        // One of the members that were not read may match.
         if self.cut && found == Tristate::No {
             Tristate::Unknown
         } else {
@@ -105,7 +110,12 @@ impl IpSet {
     }
 
     /// Evaluates a `list:set`, whose members are other sets.
-    fn any_member_set_holds(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
+    fn any_member_set_contains(
+        &self,
+        sets: &[IpSet],
+        sources: &[bool],
+        packet: &Packet,
+    ) -> Tristate {
         if self.cut || self.members.iter().any(|member| member.except) {
             return Tristate::Unknown;
         }
@@ -117,14 +127,14 @@ impl IpSet {
                     .iter()
                     .find(|set| set.name == *name && set.parts != [Part::Set])
             {
-                found = found.or(set.holds(sets, sources, packet));
+                found = found.or(set.contains(sets, sources, packet));
             }
         }
         found
     }
 
     /// If there are exceptions, the smallest network decides.
-    fn narrowest(&self, hits: &[(&Member, Tristate)]) -> Tristate {
+    fn decide_by_smallest_network(&self, hits: &[(&Member, Tristate)]) -> Tristate {
         let address_parts = self.parts.iter().filter(|part| **part == Part::Addr);
         let has_unknown_hit = hits.iter().any(|(_, hit)| *hit == Tristate::Unknown);
         if address_parts.count() > 1 || self.cut || has_unknown_hit {
@@ -137,9 +147,9 @@ impl IpSet {
 }
 
 impl Member {
-    fn holds(&self, sources: &[bool], packet: &Packet) -> Tristate {
+    fn contains(&self, sources: &[bool], packet: &Packet) -> Tristate {
         let parts = self.reach.iter().zip(sources);
-        Tristate::all(parts.map(|(reach, source)| reach.holds(*source, packet)))
+        Tristate::all(parts.map(|(reach, source)| reach.contains(*source, packet)))
     }
 
     /// The width of the member's address range.
@@ -161,7 +171,7 @@ impl Reach {
         }
     }
 
-    fn holds(&self, source: bool, packet: &Packet) -> Tristate {
+    fn contains(&self, source: bool, packet: &Packet) -> Tristate {
         match self {
             Self::Addrs(from, to) => {
                 let addr = if source {

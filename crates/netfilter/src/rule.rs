@@ -1,4 +1,7 @@
 //! The evaluation of one rule for one packet.
+//!
+//! The expressions run in order, as in the kernel. A condition on something unknown does not end the rule. It is recorded as the
+//! rule's *doubt*: a phrase that names what the result depends on.
 
 use super::bits::{Bits, Tristate};
 use super::expr::{Expr, Load, Op};
@@ -16,7 +19,7 @@ pub(super) struct PacketState<'a> {
     mark: Bits,
     ct_mark: Bits,
     /// Whether connection tracking has seen the packet yet.
-    looked_up: bool,
+    has_passed_conntrack: bool,
     /// Whether a rule excluded the packet from connection tracking.
     untracked: Tristate,
     /// Whether the earlier packets of the connection were tracked.
@@ -49,7 +52,7 @@ impl<'a> PacketState<'a> {
             original_port: None,
             mark: packet.load(Load::Mark),
             ct_mark: packet.load(Load::CtMark),
-            looked_up: false,
+            has_passed_conntrack: false,
             untracked: Tristate::No,
             has_tracked_history: true,
         }
@@ -64,9 +67,9 @@ impl<'a> PacketState<'a> {
     pub(super) fn enter(&mut self, base: &Base) {
         /// `NF_IP_PRI_CONNTRACK`: the priority from which the connection is known.
         const CONNTRACK: i32 = -200;
-        let early =
+        let is_before_conntrack =
             matches!(base.hook, Hook::Prerouting | Hook::Output) && base.priority <= CONNTRACK;
-        self.looked_up = base.hook != Hook::Ingress && !early;
+        self.has_passed_conntrack = base.hook != Hook::Ingress && !is_before_conntrack;
     }
 
     /// Makes the mark unknown, because rules that set marks may have run before.
@@ -75,7 +78,7 @@ impl<'a> PacketState<'a> {
     }
 
     pub(super) fn is_tracked(&self) -> bool {
-        self.looked_up && self.has_tracked_history && self.untracked == Tristate::No
+        self.has_passed_conntrack && self.has_tracked_history && self.untracked == Tristate::No
     }
 
     pub(super) fn load(&self, what: Load) -> Bits {
@@ -85,7 +88,7 @@ impl<'a> PacketState<'a> {
                 Bits::known(UNTRACKED.to_le_bytes())
             }
             Load::CtState if self.untracked == Tristate::Unknown => Bits::unknown(4),
-            Load::CtState if !self.looked_up => Bits::known(INVALID.to_le_bytes()),
+            Load::CtState if !self.has_passed_conntrack => Bits::known(INVALID.to_le_bytes()),
             Load::CtState | Load::CtStatus | Load::CtDirection | Load::CtMark
                 if !self.is_tracked() =>
             {
@@ -222,6 +225,7 @@ impl<'r> Evaluation<'r, '_, '_> {
         let (found, candidates) = look_up(set, &self.registers, reg);
         let found = found.negated_if(negated);
 
+        // A verdict map ends the rule, with the verdict of each element that may match.
         if to == Some(VERDICT_REGISTER) && found != Tristate::No {
             if found == Tristate::Unknown || candidates.len() > 1 {
                 self.add_doubt(|| format!("what the map {name} holds for the packet"));
@@ -269,7 +273,7 @@ impl<'r> Evaluation<'r, '_, '_> {
 
     fn exclude_from_tracking(&mut self) {
         // A packet that is already tracked stays tracked.
-        if self.state.looked_up {
+        if self.state.has_passed_conntrack {
             return;
         }
         self.state.untracked = if self.is_certain() {

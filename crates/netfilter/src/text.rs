@@ -86,12 +86,12 @@ impl Rule {
         }
 
         for action in actions {
-            let (verb, what) = action.split_once(' ').unwrap_or((&action, ""));
+            let (verb, argument) = action.split_once(' ').unwrap_or((&action, ""));
             match verb {
                 "accept" | "drop" | "return" => words.push(format!("-j {}", verb.to_uppercase())),
-                "jump" => words.push(format!("-j {what}")),
-                "goto" => words.push(format!("-g {what}")),
-                "reject" => words.push(format!("-j REJECT{}", reject_with(what, table))),
+                "jump" => words.push(format!("-j {argument}")),
+                "goto" => words.push(format!("-g {argument}")),
+                "reject" => words.push(format!("-j REJECT{}", reject_with(argument, table))),
                 "counter" => {}
                 _ => return None,
             }
@@ -101,9 +101,9 @@ impl Rule {
 }
 
 /// The `--reject-with` option for an nft rejection. It is empty for the default.
-fn reject_with(what: &str, table: &Table) -> String {
-    let kind = what.rsplit(' ').next().unwrap_or_default();
-    match (what, table.family) {
+fn reject_with(argument: &str, table: &Table) -> String {
+    let kind = argument.rsplit(' ').next().unwrap_or_default();
+    match (argument, table.family) {
         ("with tcp reset", _) => " --reject-with tcp-reset".to_owned(),
         ("", _) | ("with icmp port-unreachable", _) => String::new(),
         (_, super::Family::Ip6) => format!(" --reject-with icmp6-{kind}"),
@@ -168,20 +168,22 @@ impl Condition {
         let not = if self.negated { "! " } else { "" };
         let all = self.values.join(",");
         let ranges = all.replace('-', ":");
-        let single = self.values.len() == 1 && !all.starts_with('@');
+        // iptables has no syntax for a named nft set, such as `@lan`.
+        let is_named_set = all.starts_with('@');
+        let is_single = self.values.len() == 1 && !is_named_set;
 
         Some(match &self.field {
-            Field::Protocol if single => format!("{not}-p {all}"),
-            Field::Source if single => format!("{not}-s {all}"),
-            Field::Destination if single => format!("{not}-d {all}"),
-            Field::InInterface if single => format!("{not}-i {all}"),
-            Field::OutInterface if single => format!("{not}-o {all}"),
-            Field::SourcePort if single => format!("{not}--sport {ranges}"),
-            Field::DestinationPort if single => format!("{not}--dport {ranges}"),
-            Field::SourcePort if !all.starts_with('@') => {
+            Field::Protocol if is_single => format!("{not}-p {all}"),
+            Field::Source if is_single => format!("{not}-s {all}"),
+            Field::Destination if is_single => format!("{not}-d {all}"),
+            Field::InInterface if is_single => format!("{not}-i {all}"),
+            Field::OutInterface if is_single => format!("{not}-o {all}"),
+            Field::SourcePort if is_single => format!("{not}--sport {ranges}"),
+            Field::DestinationPort if is_single => format!("{not}--dport {ranges}"),
+            Field::SourcePort if !is_named_set => {
                 format!("-m multiport {not}--sports {ranges}")
             }
-            Field::DestinationPort if !all.starts_with('@') => {
+            Field::DestinationPort if !is_named_set => {
                 format!("-m multiport {not}--dports {ranges}")
             }
             Field::IpSet(ends) if !all.is_empty() => {

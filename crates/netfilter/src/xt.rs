@@ -15,10 +15,11 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
         Xt::Destination(net) => Tristate::new(net.covers(packet.destination)),
         Xt::InInterface(name) => matches_interface(name, &packet.interface_name(Direction::In)),
         Xt::OutInterface(name) => matches_interface(name, &packet.interface_name(Direction::Out)),
+        // Protocol 0 is `-p all`.
         Xt::Protocol(number) => Tristate::new(*number == 0 || *number == packet.number()),
         Xt::Fragment => Tristate::No,
-        Xt::SourcePorts(range) => range.holds(&packet.load(SOURCE_PORT)),
-        Xt::DestinationPorts(range) => range.holds(&packet.load(DESTINATION_PORT)),
+        Xt::SourcePorts(range) => range.contains(&packet.load(SOURCE_PORT)),
+        Xt::DestinationPorts(range) => range.contains(&packet.load(DESTINATION_PORT)),
         Xt::TcpFlags { .. } if packet.protocol != Protocol::Tcp => Tristate::No,
         Xt::TcpFlags { mask, value } => packet
             .load(Load::Transport {
@@ -43,16 +44,7 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
         Xt::Status(bits) => has_any_bit(&packet_state.load(Load::CtStatus), *bits),
         Xt::Reply if packet_state.is_tracked() => Tristate::new(packet.flow == Flow::Answer),
         Xt::FirstPorts { which, ports } if packet_state.is_tracked() => {
-            if let (Fib::Destination, Some(port)) = (which, packet_state.original_port) {
-                return ports.holds(&Bits::known(port.to_be_bytes()));
-            }
-            // A reply has the ports of the first packet swapped.
-            let source = (*which == Fib::Source) != (packet.flow == Flow::Answer);
-            ports.holds(&packet.load(if source {
-                SOURCE_PORT
-            } else {
-                DESTINATION_PORT
-            }))
+            ports.contains(&port_of_first_packet(*which, packet_state))
         }
         Xt::Reply | Xt::FirstPorts { .. } => Tristate::Unknown,
         Xt::SourceMac(mac) => packet.load(Load::SourceMac).equals(&mac.0),
@@ -64,6 +56,7 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
         }
         Xt::Numbers(tests) => Tristate::all(tests.iter().map(|test| test.matches(packet))),
         Xt::Program(program) => bpf::run(program, packet),
+        // `-m policy --pol none`.
         // No evaluated packet has been decrypted, and ESP packets are evaluated in encrypted form.
         Xt::Clear => Tristate::Yes,
         Xt::Owner { from, to } => match packet.owner {
@@ -83,8 +76,24 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
     }
 }
 
+/// The source or destination port with which the connection began, before any DNAT.
+fn port_of_first_packet(which: Fib, packet_state: &PacketState<'_>) -> Bits {
+    if let (Fib::Destination, Some(port)) = (which, packet_state.original_port) {
+        return Bits::known(port.to_be_bytes());
+    }
+
+    // A reply has the ports of the first packet swapped.
+    let packet = packet_state.packet;
+    packet.load(match (which, packet.flow) {
+        (Fib::Source, Flow::Answer) => DESTINATION_PORT,
+        (Fib::Destination, Flow::Answer) => SOURCE_PORT,
+        (Fib::Source, _) => SOURCE_PORT,
+        (Fib::Destination, _) => DESTINATION_PORT,
+    })
+}
+
 fn is_in_any_range(port: &Bits, ranges: &[Range16]) -> Tristate {
-    Tristate::any(ranges.iter().map(|range| range.holds(port)))
+    Tristate::any(ranges.iter().map(|range| range.contains(port)))
 }
 
 /// iptables treats SNAT and DNAT as states, but the kernel keeps them in the status of the connection.
@@ -139,7 +148,7 @@ pub(super) fn matches_interface(pattern: &str, name: &Bits) -> Tristate {
 }
 
 impl Range16 {
-    fn holds(self, port: &Bits) -> Tristate {
+    fn contains(self, port: &Bits) -> Tristate {
         port.within(&self.0.to_be_bytes(), &self.1.to_be_bytes())
     }
 }

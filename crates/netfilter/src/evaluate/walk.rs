@@ -1,4 +1,7 @@
 //! Follows a packet through one base chain, and through the chains that it jumps to.
+//!
+//! A rule has a *doubt* if it tests something unknown. Its verdict is then noted as a [`PossibleEnd`], and the walk goes on as if
+//! the rule had not matched, until a rule certainly ends it or the chain's policy applies.
 
 use super::{Location, Outcome};
 use crate::rule::{Action, PacketState};
@@ -39,7 +42,13 @@ impl<'a> End<'a> {
         matches!(self.kind, Ending::Drop | Ending::Reject(_))
     }
 
-    pub(super) fn outcome(self, maybe_dropped_earlier: bool) -> Outcome<'a> {
+    /// The outcome if nothing can have dropped the packet before this end.
+    pub(super) fn outcome(self) -> Outcome<'a> {
+        let maybe_dropped_earlier = false;
+        self.outcome_after(maybe_dropped_earlier)
+    }
+
+    pub(super) fn outcome_after(self, maybe_dropped_earlier: bool) -> Outcome<'a> {
         match self.kind {
             Ending::Accept => Outcome::Passes,
             Ending::Drop => Outcome::Blocked {
@@ -95,17 +104,22 @@ impl<'a, 'state, 'packet> Walk<'a, 'state, 'packet> {
         chain: &'a Chain,
         base: &'a Base,
     ) -> (End<'a>, Vec<PossibleEnd<'a>>) {
-        let end = self.walk_chain(chain, true, 0).unwrap_or_else(|| {
-            let kind = if base.drops {
-                Ending::Drop
-            } else {
-                Ending::Accept
-            };
-            End {
-                kind,
-                location: self.location(chain, None),
-            }
-        });
+        let certainly_enters = true;
+        let depth = 0;
+        let end = self
+            .walk_chain(chain, certainly_enters, depth)
+            .unwrap_or_else(|| {
+                // No rule has decided, so the policy applies.
+                let kind = if base.drops {
+                    Ending::Drop
+                } else {
+                    Ending::Accept
+                };
+                End {
+                    kind,
+                    location: self.location(chain, None),
+                }
+            });
         (end, self.possible_ends)
     }
 
@@ -120,8 +134,13 @@ impl<'a, 'state, 'packet> Walk<'a, 'state, 'packet> {
 
     /// Returns the certain end in a chain, or `None` if the packet can return from it. `is_certain` says whether the packet
     /// certainly enters the chain.
-    fn walk_chain(&mut self, chain: &'a Chain, is_certain: bool, depth: usize) -> Option<End<'a>> {
-        // The doubt of the first `return` in this chain that may have matched.
+    fn walk_chain(
+        &mut self,
+        chain: &'a Chain,
+        certainly_enters: bool,
+        depth: usize,
+    ) -> Option<End<'a>> {
+        // Set once a `return` in this chain may have matched. Holds the unknown thing on which that depends.
         let mut may_have_returned: Option<String> = None;
         if !self.path.contains(&chain.name.as_str()) {
             self.path.push(&chain.name);
@@ -142,14 +161,14 @@ impl<'a, 'state, 'packet> Walk<'a, 'state, 'packet> {
                 .possible_ends
                 .iter()
                 .any(|possible| !possible.end.blocks());
-            let reaches_rule = is_certain && may_have_returned.is_none() && !may_have_passed;
+            let reaches_rule = certainly_enters && may_have_returned.is_none() && !may_have_passed;
             let result = self
                 .packet_state
                 .evaluate_rule(self.table, rule, reaches_rule);
 
             for action in result.actions {
                 let certainly_applies =
-                    is_certain && may_have_returned.is_none() && result.doubt.is_none();
+                    certainly_enters && may_have_returned.is_none() && result.doubt.is_none();
                 let end = match self.apply(action, certainly_applies, depth) {
                     Effect::NextRule => continue,
                     Effect::Returns => None,

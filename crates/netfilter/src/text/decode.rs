@@ -1,4 +1,7 @@
 //! Turns the register operations of a rule back into conditions and actions.
+//!
+//! The kernel stores `tcp dport 80` as "load two bytes at offset 2 into a register, then compare it with 80". So the decoder
+//! remembers which property each register holds, and names that property when the register is tested.
 
 use super::values::{format_address, format_mac, little_endian, protocol_name, state_names};
 use super::{Condition, Field};
@@ -109,6 +112,7 @@ impl Decoder<'_> {
         });
     }
 
+    /// Adds a condition that cannot be decoded, and is only named.
     fn add_opaque_condition(&mut self, words: &str) {
         self.add_condition(Field::Other(words.to_owned()), false, Vec::new());
     }
@@ -146,7 +150,9 @@ impl Decoder<'_> {
         let (Some(register), Some(set)) = (register, set) else {
             return self.add_opaque_condition(&format!("@{name}"));
         };
-        if set.fields.len() > 1 || to.is_some() || !set.anonymous {
+        // Only a simple anonymous set is printed with its elements. Other sets and maps are shown by name.
+        let is_inline = set.anonymous && set.fields.len() <= 1 && to.is_none();
+        if !is_inline {
             let map = if to == Some(VERDICT_REGISTER) {
                 "vmap "
             } else {
@@ -276,6 +282,7 @@ fn address_keyword(which: Fib) -> &'static str {
     }
 }
 
+/// The IPv4 header has the protocol at offset 9, and the addresses at 12 and 16. The IPv6 header has its addresses at 8 and 24.
 fn field_of(what: Load) -> Field {
     match what {
         Load::NfProto | Load::EtherType => Field::Family,
@@ -338,6 +345,7 @@ fn bits(bytes: u32) -> u64 {
 fn format_constant(register: &Register, data: &Bytes) -> String {
     let bytes = data.0.as_slice();
     match (field_of(register.what), bytes) {
+        // The family is an `NFPROTO_*` number or an ethertype.
         (Field::Family, [2] | [0x08, 0x00]) => "ipv4".to_owned(),
         (Field::Family, [10] | [0x86, 0xdd]) => "ipv6".to_owned(),
         (Field::Protocol, [number]) => protocol_name(*number),

@@ -5,10 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// An address that is shortened or masked is formatted as a network.
 pub(super) fn format_address(bytes: &[u8], mask: Option<&Bytes>) -> String {
-    let full = if bytes.len() <= 4 { 4 } else { 16 };
+    let full_length = if bytes.len() <= 4 { 4 } else { 16 };
     let mut octets = bytes.to_vec();
-    octets.resize(full, 0);
-    let ones: u32 = match mask {
+    octets.resize(full_length, 0);
+    let prefix_length: u32 = match mask {
         Some(mask) => mask.0.iter().map(|byte| byte.count_ones()).sum(),
         None => u32::try_from(bytes.len()).unwrap_or(0) * 8,
     };
@@ -19,10 +19,10 @@ pub(super) fn format_address(bytes: &[u8], mask: Option<&Bytes>) -> String {
             <[u8; 16]>::try_from(octets.as_slice()).map_or(Ipv6Addr::UNSPECIFIED, Ipv6Addr::from),
         ),
     };
-    if ones as usize == full * 8 {
+    if prefix_length as usize == full_length * 8 {
         addr.to_string()
     } else {
-        format!("{addr}/{ones}")
+        format!("{addr}/{prefix_length}")
     }
 }
 
