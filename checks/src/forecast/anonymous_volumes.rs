@@ -1,4 +1,6 @@
-//! Volumes without a name, which a new task never inherits on any node.
+//! Predicts which files are lost with an anonymous volume, which a new task never inherits on any node.
+//!
+//! If the task's container was examined, its mounts decide. Otherwise the service and its image show whether a loss is possible.
 
 use super::data::{pin_constraint, task_containers};
 use super::{Loss, LossKind, Outlook, Site};
@@ -27,7 +29,7 @@ pub(super) fn lost_with_task(
         return lost_with_container(container, &site, outlook);
     }
 
-    lost_if_declared(service, &site, outlook)
+    possible_loss_without_container(service, &site, outlook)
 }
 
 /// The container of a task that has ended keeps its volumes, until swarm removes it from the history.
@@ -47,18 +49,22 @@ pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
         .find(|task| task.container.is_some() && !never_started(task))?;
 
     let site = Site::of_node(outlook.node_of(task)?, outlook.ctx);
-    lost_if_declared(service, &site, outlook)
+    possible_loss_without_container(service, &site, outlook)
 }
 
 /// The container was not seen, so this goes by the specification and by the volumes that the image declares.
-fn lost_if_declared(service: &Service, site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn possible_loss_without_container(
+    service: &Service,
+    site: &Site<'_>,
+    outlook: &Outlook<'_>,
+) -> Option<Loss> {
     let name = &service.name;
     let present = outlook.present_service(name)?;
-    let declared = outlook
+    let image_volumes = outlook
         .updates()
         .filter(|update| update.service == *name)
         .find_map(|update| update.image_volumes.as_ref());
-    if declared.is_some_and(|paths| !gets_anonymous_volume(present, paths)) {
+    if image_volumes.is_some_and(|paths| !gets_anonymous_volume(present, paths)) {
         return None;
     }
 

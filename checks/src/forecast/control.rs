@@ -40,13 +40,13 @@ impl Votes {
 pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let mut losses = Vec::new();
     for site in outlook.restarted_sites() {
-        losses.extend(quorum_during_restart(site, outlook));
+        losses.extend(quorum_lost_during_restart(site, outlook));
         losses.extend(lock_after_restart(site, outlook));
     }
 
     for (site, impact) in outlook.plan {
         match impact {
-            Impact::Demote(node) => losses.extend(quorum_without(node, outlook)),
+            Impact::Demote(node) => losses.extend(quorum_lost_by_demoting(node, outlook)),
             Impact::Promote(node) => losses.extend(absent_new_manager(node, outlook)),
             Impact::Leave => losses.extend(membership::lost_by_leaving(site, outlook)),
             Impact::RemoveNode(node) => losses.extend(membership::lost_with_entry(node, outlook)),
@@ -62,7 +62,7 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
 }
 
 /// A swarm with one manager is always without it during a restart, so that does not count as a loss.
-fn quorum_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &site.name;
     let nodes = match outlook.ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
@@ -70,7 +70,10 @@ fn quorum_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss>
     };
 
     let votes = Votes::among(&nodes.value);
-    if !Votes::can_vote(site.node?) || votes.all == 1 || votes.reachable > votes.needed() {
+    let is_voter = Votes::can_vote(site.node?);
+    let is_only_manager = votes.all == 1;
+    let has_vote_to_spare = votes.reachable > votes.needed();
+    if !is_voter || is_only_manager || has_vote_to_spare {
         return None;
     }
 
@@ -103,16 +106,15 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<L
     Some(Loss::unknown(LossKind::QuorumGap, name, summary))
 }
 
-fn quorum_without(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
+fn quorum_lost_by_demoting(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
     let demoted = outlook
         .ctx
         .node(id)
         .ok()?
         .filter(|node| node.manager.is_some())?;
     let votes = Votes::among(outlook.nodes.iter().filter(|node| node.id != *id));
-    if votes.reachable >= votes.needed()
-        || outlook.has_impact(|impact| matches!(impact, Impact::Promote(_)))
-    {
+    let promotes_replacement = outlook.has_impact(|impact| matches!(impact, Impact::Promote(_)));
+    if votes.reachable >= votes.needed() || promotes_replacement {
         return None;
     }
 
@@ -144,10 +146,11 @@ fn lock_after_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
         .cluster
         .peek()
         .is_some_and(|cluster| cluster.autolock);
-    let locks = (has_autolock && site.is_manager()) || outlook.has_impact_on(site, &Impact::Lock);
+    let starts_locked =
+        (has_autolock && site.is_manager()) || outlook.has_impact_on(site, &Impact::Lock);
     let info = site.host.and_then(|host| host.info.peek());
     let is_locked_already = info.is_some_and(|info| info.swarm.state == LocalState::Locked);
-    if !locks
+    if !starts_locked
         || is_locked_already
         || outlook.has_impact_on(site, &Impact::Unlock)
         || outlook.has_impact_on(site, &Impact::Leave)

@@ -1,4 +1,9 @@
 //! Predicts whether each task comes back with its data.
+//!
+//! An anonymous volume is lost whenever its task is replaced. A named volume or a bound folder ("local data") is left behind
+//! if the new task starts on another node. A "pin", which is a constraint on the node with the data, prevents that.
+//!
+//! The [`Outlook`] holds the swarm before and after the plan, and a [`Fate`] says which tasks of one service stop or move.
 
 use super::anonymous_volumes;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
@@ -49,14 +54,14 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &m
 
 /// The managers may have given up a task that still runs, so the node's own list of containers counts too.
 fn add_container_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
-    let has_lists = outlook.ctx.snapshot.services.peek().is_some()
+    let knows_placement = outlook.ctx.snapshot.services.peek().is_some()
         && outlook.ctx.snapshot.nodes.peek().is_some();
     for site in outlook.emptied_sites() {
         for container in task_containers(site).unwrap_or_default() {
             forecast.add_all(anonymous_volumes::lost_with_container(
                 container, site, outlook,
             ));
-            if !has_lists {
+            if !knows_placement {
                 forecast.add_all(data_with_unknown_placement(container, site));
             }
         }
@@ -110,21 +115,33 @@ fn was_eligible(node: &Node, service: &Service, outlook: &Outlook<'_>) -> bool {
     before.is_some_and(|before| has_to_run(service, before))
 }
 
+/// Finds the first way in which a new task of the service may start without its local data.
 fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
-    let name = &service.name;
-    let after = outlook.service_after(service);
     let used = LocalData::used_by(service)?;
 
-    if let Some(loss) = dropped_mount(service, outlook)
+    dropped_mount(service, outlook)
         .or_else(|| copies_on_two_nodes(service, outlook))
         .or_else(|| data_on_forgotten_node(service, outlook))
-    {
-        return Some(loss);
-    }
+        .or_else(|| start_away_from_data(service, used, outlook))
+}
+
+fn is_among(node: &Node, nodes: &[&Node]) -> bool {
+    nodes.iter().any(|other| other.id == node.id)
+}
+
+/// Compares the nodes that hold the data with the nodes that the scheduler can choose after the plan.
+fn start_away_from_data(
+    service: &Service,
+    used: LocalData<'_>,
+    outlook: &Outlook<'_>,
+) -> Option<Loss> {
+    let name = &service.name;
+    let after = outlook.service_after(service);
 
     let eligible = outlook.eligible_nodes(service);
     let holders = holders_for_plan(service, outlook);
     if holders.is_empty() {
+        // No node is known to hold the data, so only a removed constraint suggests that the task moves away from it.
         let summary = format!(
             "without the constraint, {name} may start on a node where {} is empty",
             LocalData::kept_by(service)?.source()
@@ -133,7 +150,6 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
             .then(|| Loss::new(LossKind::LocalData, name, summary));
     }
 
-    let is_among = |node: &Node, nodes: &[&Node]| nodes.iter().any(|other| other.id == node.id);
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
     let data = if must_move {
         used
@@ -216,11 +232,11 @@ fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
         .mounts
         .iter()
         .any(|mount| LocalData::behind(mount) == Some(data));
-    let has_used_it = outlook.ctx.tasks_of(service).any(|task| {
+    let has_used_mount = outlook.ctx.tasks_of(service).any(|task| {
         task.state == TaskState::Running && task.unplaced_template == service.unplaced_template
     });
 
-    if is_kept || !has_used_it || !runs_steadily(service, outlook) {
+    if is_kept || !has_used_mount || !runs_steadily(service, outlook) {
         return None;
     }
 
@@ -254,13 +270,13 @@ fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss>
 fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let was_moved = service.changed_parts.contains(&SpecPart::Placement);
-    let is_remembered = outlook
+    let lists_earlier_task = outlook
         .ctx
         .tasks_of(service)
         .any(|task| task.container.is_some() && task.template != service.template);
     if !was_moved
         || !is_unpinned(service, outlook)
-        || is_remembered
+        || lists_earlier_task
         || runs_steadily(service, outlook)
     {
         return None;

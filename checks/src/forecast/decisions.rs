@@ -62,7 +62,7 @@ fn decision_undone_by(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
     }
 }
 
-/// The names of the labelled nodes whose host or entry the plan changes.
+/// The names of the nodes that the plan changes, although their label forbids unattended fixes.
 fn protected_nodes<'a>(outlook: &Outlook<'a>) -> Vec<&'a str> {
     let mut names = Vec::new();
     for (site, impact) in outlook.plan {
@@ -93,7 +93,7 @@ fn is_protected(node: &Node) -> bool {
     forbids_auto_fix(&node.labels) || forbids_auto_fix(&node.engine_labels)
 }
 
-/// A worker cannot read the labels of its entry, but knows those of its engine.
+/// A worker cannot read its node labels, which the managers keep, but it knows the labels of its engine.
 fn has_protected_engine(site: &Site<'_>) -> bool {
     let Some(host) = site.host else { return false };
 

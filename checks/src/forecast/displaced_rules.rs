@@ -9,7 +9,7 @@ use crate::host::firewall::rule_owner::render_rule;
 use std::net::IpAddr;
 use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
 
-/// The first guard that would stop working when dockerd starts on this machine.
+/// Finds the first "guard", a user's rule that blocks some container traffic, that a start of dockerd would disable.
 pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     let ruleset = site.facts()?.firewall.get()?;
 
@@ -40,7 +40,7 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
 /// The rules of a chain that dockerd deletes, or puts its own rules in front of.
 fn displaced_rules(chain: &Chain) -> &[Rule] {
     match chain.name.as_str() {
-        // The engine's own rules for internal networks look like guards.
+        // DOCKER-USER is left alone. The other two hold the engine's own rules, which would be mistaken for guards.
         name if name == "DOCKER-USER"
             || name == "DOCKER-INTERNAL"
             || name.starts_with("DOCKER-ISOLATION") =>
@@ -78,7 +78,8 @@ fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
     // The engine's own drop rules name only interfaces, and never come before its jumps. Any other rule is the user's.
     let is_above_engine =
         chain.name == "FORWARD" && displaced_rules(chain).len() < chain.rules.len();
-    let has_conditions = !conditions(table, rule).0.is_empty();
+    let (rule_conditions, ..) = conditions(table, rule);
+    let has_conditions = !rule_conditions.is_empty();
     let is_selective = names_port_or_address || (is_above_engine && has_conditions);
 
     let jumps_to_user_chain = jump_target(rule).is_some_and(|to| !to.starts_with("DOCKER"));

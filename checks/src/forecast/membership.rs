@@ -23,6 +23,7 @@ pub(super) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Los
         return vec![lost_vote(site, outlook)];
     }
 
+    // A hand-over copies the labels to the node's new entry, and rewrites the constraints on its ID.
     if outlook.has_impact_on(site, &Impact::HandOver) {
         Vec::new()
     } else {
@@ -32,8 +33,8 @@ pub(super) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Los
 
 fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
     let name = &site.name;
-    let all = Votes::among(outlook.nodes.iter()).all;
-    if all == 1 {
+    let managers = Votes::among(outlook.nodes.iter()).all;
+    if managers == 1 {
         let summary = format!(
             "{name} is the only manager, so the swarm would end with all its services, secrets and configs"
         );
@@ -41,7 +42,7 @@ fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
     }
 
     let summary = format!(
-        "{name} is one of {all} managers, and its vote would be missed: demote it on another manager first"
+        "{name} is one of {managers} managers, and its vote would be missed: demote it on another manager first"
     );
     Loss::new(LossKind::Quorum, name, summary)
 }

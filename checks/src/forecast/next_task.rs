@@ -22,21 +22,22 @@ const SYSTEM_PATHS: [&str; 9] = [
     "/var/run",
 ];
 
+/// Checks the services whose tasks stop (`fates`), and then each examined container that the plan replaces.
 pub(super) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         forecast.add_all(unfinished_update(fate, outlook));
         forecast.add_all(
             fate.stopped
                 .iter()
-                .find_map(|task| unseen_folder(task, fate, outlook)),
+                .find_map(|task| bind_source_on_unexamined_node(task, fate, outlook)),
         );
 
         let name = &fate.service.name;
         for task in &fate.stopped {
             let answer = network_added_by_hand(task, fate, outlook);
-            let doubt =
+            let summary_if_unknown =
                 format!("a new task of {name} may lack a network that was connected by hand");
-            forecast.add_or_doubt(answer, LossKind::Decision, name, &doubt);
+            forecast.add_or_doubt(answer, LossKind::Decision, name, &summary_if_unknown);
         }
     }
 
@@ -45,13 +46,13 @@ pub(super) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast:
         let Some(inventory) = host.inventory.peek() else {
             continue;
         };
-        let is_emptied = outlook
+        let stops_all_tasks = outlook
             .emptied_sites()
             .iter()
             .any(|site| site.name == host.name);
 
         for container in &inventory.tasks {
-            if is_emptied || outlook.replaces_tasks_of(&container.service) {
+            if stops_all_tasks || outlook.replaces_tasks_of(&container.service) {
                 add_container_changes(container, host, outlook, forecast);
             }
         }
@@ -64,17 +65,24 @@ fn add_container_changes(
     outlook: &Outlook<'_>,
     forecast: &mut Forecast,
 ) {
-    let change = match change_since_start(container, outlook) {
+    let change = match describe_change_since_start(container, outlook) {
         Some(change) => Ok(Some(change)),
-        None => replaced_file(container, host),
+        None => describe_replaced_file(container, host),
     };
 
     let name = &container.service;
     let subject = format!("a new task of {name} on {}", host.name);
-    let as_loss = |change| Loss::new(LossKind::Start, name, format!("{subject} {change}"));
-    let answer = change.map(|change| change.map(as_loss));
-    let doubt = format!("{subject} may get a newer version of a mounted file");
-    forecast.add_or_doubt(answer, LossKind::Start, name, &doubt);
+    let answer = match change {
+        Ok(Some(change)) => Ok(Some(Loss::new(
+            LossKind::Start,
+            name,
+            format!("{subject} {change}"),
+        ))),
+        Ok(None) => Ok(None),
+        Err(unread) => Err(unread),
+    };
+    let summary_if_unknown = format!("{subject} may get a newer version of a mounted file");
+    forecast.add_or_doubt(answer, LossKind::Start, name, &summary_if_unknown);
 }
 
 /// Swarm replaces a task of the old version with one of the new version, which has not worked so far.
@@ -104,7 +112,11 @@ fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
 }
 
 /// A running task keeps a folder that was renamed or deleted, and only its own node shows that.
-fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn bind_source_on_unexamined_node(
+    task: &Task,
+    fate: &Fate<'_>,
+    outlook: &Outlook<'_>,
+) -> Option<Loss> {
     let name = &fate.service.name;
     let node = outlook.node_of(task)?;
     let is_examined = Site::of_node(node, outlook.ctx).host.is_some();
@@ -200,7 +212,10 @@ fn find_extra_attachment<'a>(
 }
 
 /// A container keeps the old content of a mounted file that an editor has replaced.
-fn replaced_file(container: &TaskContainer, host: &Host) -> Result<Option<String>, Unread> {
+fn describe_replaced_file(
+    container: &TaskContainer,
+    host: &Host,
+) -> Result<Option<String>, Unread> {
     let is_users_path =
         |mount: &DataMount| mount.kind == MountKind::Bind && !is_system_path(&mount.source);
     if !container.mounts.iter().any(is_users_path) {
@@ -214,8 +229,9 @@ fn replaced_file(container: &TaskContainer, host: &Host) -> Result<Option<String
         .map(|path| format!("would get a version of {path} that the running one has never read")))
 }
 
-/// What would differ for the next container, unless the plan changes that very setting.
-fn change_since_start(container: &TaskContainer, outlook: &Outlook<'_>) -> Option<String> {
+/// Completes "a new task ..." if a mount source or the image has changed since the container started.
+/// A mount or an image that the plan itself replaces does not count.
+fn describe_change_since_start(container: &TaskContainer, outlook: &Outlook<'_>) -> Option<String> {
     let before = outlook.present_service(&container.service);
     let after = before.map(|service| outlook.service_after(service));
 

@@ -11,9 +11,11 @@ use swarm_model::placement::{has_to_run, satisfies_constraints};
 
 /// A plan, with the facts before it and after it.
 pub(crate) struct Outlook<'a> {
+    /// The facts before the plan.
     pub(super) ctx: &'a CheckContext<'a>,
+    /// Each effect of the plan, with the machine that causes it.
     pub(super) plan: &'a [(Site<'a>, Impact)],
-    /// A node that leaves and joins keeps its ID here, because it keeps its disks.
+    /// The nodes after the plan. A node that leaves and joins keeps its ID here, because it keeps its disks.
     pub(super) nodes: Cow<'a, [Node]>,
     /// The services that the plan updates, by name.
     pub(super) updated: BTreeMap<&'a str, Service>,
@@ -21,7 +23,7 @@ pub(crate) struct Outlook<'a> {
 
 /// Why a task stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stop {
+pub(super) enum StopReason {
     /// Its service is updated. The restart policy does not apply then.
     Update,
     /// Its node no longer takes it.
@@ -65,6 +67,7 @@ impl<'a> Outlook<'a> {
             }),
             Impact::Demote(node) => self.edit_node(Some(node), |node| node.wants_manager = false),
             Impact::Promote(node) => self.edit_node(Some(node), |node| node.wants_manager = true),
+            // If the plan also joins, the old entry stands for the rejoined node, so it must stay up.
             Impact::RemoveNode(node)
                 if !self.has_impact(|other| matches!(other, Impact::Join { .. })) =>
             {
@@ -77,6 +80,7 @@ impl<'a> Outlook<'a> {
                 node.availability = availability.clone().into();
                 node.wants_manager = site.is_manager();
             }),
+            // Moving the only manager to a new address brings its workers back.
             Impact::Move => {
                 for node in self.nodes.to_mut() {
                     node.state = NodeState::Ready;
@@ -175,6 +179,7 @@ impl<'a> Outlook<'a> {
             .any(|update| update.service == service && update.replaces_tasks)
     }
 
+    /// The service of this name, as it is before the plan.
     pub(super) fn present_service(&self, name: &str) -> Option<&'a Service> {
         self.ctx
             .known_services()
@@ -213,9 +218,9 @@ impl<'a> Outlook<'a> {
     }
 
     /// Why the plan stops a task, if it does.
-    pub(super) fn stop_of(&self, task: &Task, service: &Service) -> Option<Stop> {
+    pub(super) fn stop_reason(&self, task: &Task, service: &Service) -> Option<StopReason> {
         let id = task.node.as_ref()?;
-        let before = self.ctx.node(id).ok()??;
+        let node_before = self.ctx.node(id).ok()??;
         let after = self.node_after(id)?;
         let still_fits =
             satisfies_constraints(&self.service_after(service).placement.constraints, after);
@@ -225,22 +230,24 @@ impl<'a> Outlook<'a> {
         if self.updated.contains_key(service.name.as_str())
             && (self.replaces_tasks_of(&service.name) || is_outdated || !still_fits)
         {
-            return Some(Stop::Update);
+            return Some(StopReason::Update);
         }
 
-        let keeps_tasks =
-            |node: &Node| node.availability != Availability::Drain && node.state != NodeState::Down;
-        let was_kept =
-            keeps_tasks(before) && satisfies_constraints(&service.placement.constraints, before);
+        let was_kept = keeps_tasks(node_before)
+            && satisfies_constraints(&service.placement.constraints, node_before);
         let is_kept = keeps_tasks(after) && still_fits;
-        if after != before && was_kept && !is_kept {
-            return Some(Stop::Eviction);
+        if after != node_before && was_kept && !is_kept {
+            return Some(StopReason::Eviction);
         }
 
         let is_emptied = self
             .emptied_sites()
             .iter()
             .any(|site| site.node.is_some_and(|node| node.id == *id));
-        is_emptied.then_some(Stop::EngineRestart)
+        is_emptied.then_some(StopReason::EngineRestart)
     }
+}
+
+fn keeps_tasks(node: &Node) -> bool {
+    node.availability != Availability::Drain && node.state != NodeState::Down
 }

@@ -2,6 +2,9 @@
 //!
 //! Sample packets go through the rules before and after the plan. Letting the swarm's own traffic pass is the purpose of a fix,
 //! so that is no loss.
+//!
+//! Three impacts can cause such an "opening": a restart of dockerd, IP forwarding, and an edited rule. For edited rules, the
+//! samples go to the host, from the host, from its containers and to its containers. A "stranger" is a host outside the swarm.
 
 use super::displaced_rules::lost_guard;
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
@@ -44,30 +47,37 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
             continue;
         }
         let name = &site.name;
-        let doubt = format!("a restart of dockerd on {name} may displace firewall rules");
-        forecast.add_or_doubt(lost_guard(site), LossKind::Opening, name, &doubt);
+        let summary_if_unknown =
+            format!("a restart of dockerd on {name} may displace firewall rules");
+        forecast.add_or_doubt(
+            lost_guard(site),
+            LossKind::Opening,
+            name,
+            &summary_if_unknown,
+        );
     }
 
     for site in outlook.sites_with(|impact| *impact == Impact::EnableForwarding) {
         let name = &site.name;
-        let doubt = format!("{name} may forward packets of other hosts between its networks");
+        let summary_if_unknown =
+            format!("{name} may forward packets of other hosts between its networks");
         forecast.add_or_doubt(
             route_between_networks(site),
             LossKind::Opening,
             name,
-            &doubt,
+            &summary_if_unknown,
         );
     }
 
     for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
         let name = &site.name;
-        let doubt =
+        let summary_if_unknown =
             format!("the new firewall rules of {name} may let more pass than the swarm needs");
         forecast.add_or_doubt(
             find_openings(site, outlook),
             LossKind::Opening,
             name,
-            &doubt,
+            &summary_if_unknown,
         );
     }
 }
@@ -225,8 +235,13 @@ impl<'a> Comparison<'a> {
         chance_to_pass(&after) > chance_to_pass(&before)
     }
 
-    /// Lists the ports that open for packets like `sample`. A port of the swarm is left out if `is_intended` accepts its packet.
-    fn opened_ports(
+    /// Lists all ports that open for packets like `sample`, such as "22/tcp and 22/udp".
+    fn opened_ports(&self, sample: &Packet) -> Option<String> {
+        self.opened_ports_except_swarm(sample, |_| false)
+    }
+
+    /// Like `opened_ports`, but leaves out a port of the swarm if `is_intended` accepts its packet.
+    fn opened_ports_except_swarm(
         &self,
         sample: &Packet,
         is_intended: impl Fn(&Packet) -> bool,
@@ -251,21 +266,25 @@ impl<'a> Comparison<'a> {
         (!opened.is_empty()).then(|| joined(opened))
     }
 
+    /// Tries three senders in turn: a host outside the subnet, a neighbour in the subnet, and each host that a rule names.
     fn opening_to_host(&self, interface: &Interface, local: Address) -> Option<String> {
-        let from = |source| sample_packet(Direction::In, interface, source, local.addr);
+        let packet_from = |source| sample_packet(Direction::In, interface, source, local.addr);
         if !local.covers(outside_address(local))
-            && let Some(ports) = self.opened_ports(&from(outside_address(local)), |_| false)
+            && let Some(ports) = self.opened_ports(&packet_from(outside_address(local)))
         {
             return Some(format!("strangers from {ports}"));
         }
 
         // The nodes' private subnet may use the ports of the swarm, unless the rules tell its hosts apart.
         let named = hosts_named(self.before, &Field::Source, local);
-        let neighbour = stranger_in(local, &(&named | &self.nodes))?;
-        let is_shared = |packet: &Packet| {
+        let known_hosts = &named | &self.nodes;
+        let neighbour = stranger_in(local, &known_hosts)?;
+        let is_subnet_trusted = |packet: &Packet| {
             !is_public(local.addr) && !admits_single_hosts(self.before, packet, local)
         };
-        if let Some(ports) = self.opened_ports(&from(neighbour), is_shared) {
+        if let Some(ports) =
+            self.opened_ports_except_swarm(&packet_from(neighbour), is_subnet_trusted)
+        {
             return Some(format!(
                 "the other hosts of {}/{} from {ports}",
                 local.network(),
@@ -276,7 +295,7 @@ impl<'a> Comparison<'a> {
         // A host that the rules name may be banned. It is not, if they treat it like any neighbour.
         for &addr in named.difference(&self.nodes) {
             if addr != local.addr
-                && let Some(ports) = self.opened_ports(&from(addr), |packet| {
+                && let Some(ports) = self.opened_ports_except_swarm(&packet_from(addr), |packet| {
                     self.is_treated_like(packet, neighbour)
                 })
             {
@@ -295,15 +314,14 @@ impl<'a> Comparison<'a> {
     }
 
     fn opening_from_host(&self, interface: &Interface, local: Address) -> Option<String> {
-        let ports = self.opened_ports(
-            &sample_packet(
-                Direction::Out,
-                interface,
-                local.addr,
-                outside_address(local),
-            ),
-            |_| true,
-        )?;
+        let outgoing = sample_packet(
+            Direction::Out,
+            interface,
+            local.addr,
+            outside_address(local),
+        );
+        // Outgoing packets to a port of the swarm always count as intended.
+        let ports = self.opened_ports_except_swarm(&outgoing, |_| true)?;
         Some(format!("the host from connecting to {ports} elsewhere"))
     }
 
@@ -317,7 +335,7 @@ impl<'a> Comparison<'a> {
             }
             _ => true,
         };
-        if !is_deliberate || self.opened_ports(&packet, |_| false).is_none() {
+        if !is_deliberate || self.opened_ports(&packet).is_none() {
             return None;
         }
         Some("containers from connecting to any outside host".to_owned())
@@ -341,7 +359,8 @@ impl<'a> Comparison<'a> {
                 ..tcp.clone()
             };
 
-            if tcp != outgoing
+            let bans_specific_target = tcp != outgoing;
+            if bans_specific_target
                 && tcp.destination.is_ipv4()
                 && (self.escapes_ban(&tcp, rule) || self.escapes_ban(&udp, rule))
             {
@@ -362,6 +381,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn opening_to_containers(&self, forwarding: &Forwarding, subnet: Address) -> Option<String> {
+        // The port 0 is a placeholder, which `opened_ports` replaces with each port that it tries.
         let to_mesh = forwarding.inward(Protocol::Tcp, 0);
         let mut containers = hosts_named(self.before, &Field::Destination, subnet);
         containers.insert(to_mesh.destination);
@@ -371,7 +391,7 @@ impl<'a> Comparison<'a> {
                 destination,
                 ..to_mesh.clone()
             };
-            if let Some(ports) = self.opened_ports(&packet, |_| false) {
+            if let Some(ports) = self.opened_ports(&packet) {
                 return Some(format!("strangers from {ports} of containers"));
             }
         }

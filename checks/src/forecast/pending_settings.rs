@@ -37,9 +37,14 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
     for site in outlook.restarted_sites() {
         let name = &site.name;
-        let doubt =
+        let summary_if_unknown =
             format!("the settings with which dockerd on {name} would start could not be read");
-        forecast.add_or_doubt(activated_by_restart(site, outlook), kind, name, &doubt);
+        forecast.add_or_doubt(
+            activated_by_restart(site, outlook),
+            kind,
+            name,
+            &summary_if_unknown,
+        );
     }
 
     for (site, impact) in outlook.plan {
@@ -49,11 +54,14 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
             _ => continue,
         };
         let name = &site.name;
-        let doubt = format!("dockerd on {name} may get settings that it has not used so far");
-        forecast.add_or_doubt(answer, kind, name, &doubt);
+        let summary_if_unknown =
+            format!("dockerd on {name} may get settings that it has not used so far");
+        forecast.add_or_doubt(answer, kind, name, &summary_if_unknown);
     }
 }
 
+/// If daemon.json has changed since dockerd read it, compares each option with `docker info`. An option that differs is a
+/// certain loss. An option that `docker info` does not show, or an edited systemd unit, is a possible one.
 fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
     let name = &site.name;
     let host = site.facts()?;
@@ -155,9 +163,10 @@ fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, U
             .iter()
             .any(|(option, default)| option == key && value == default);
         let may_hide_state = !is_default && HIDING_STATE.contains(&key.as_str());
-        let is_in_effect =
+        // If the engine does not show the option, assume harm only if the option could hide the containers and images.
+        let is_safe =
             is_active_or_harmless(key, value, host.info.peek()).unwrap_or(!may_hide_state);
-        if is_renamed && !is_in_effect {
+        if is_renamed && !is_safe {
             let summary = format!(
                 "dockerd on {} would start with \"{key}\": {value}, which it has not used so far",
                 site.name

@@ -108,6 +108,7 @@ impl RuleEdit {
                 insert_in_zone(zone.clone(), "_allow", &rule_for_port(port))
             }
             FirewallChange::FirewalldAccept { zone, rule, .. } => {
+                // firewalld puts a rich rule with a negative priority into the zone's `_pre` chain.
                 let ending = if rule.contains("priority=-") {
                     "_pre"
                 } else {
@@ -157,6 +158,7 @@ impl RuleEdit {
         };
 
         if let Some(rule) = &self.inserted {
+            // If an earlier edit has deleted the anchor, the rule goes first.
             rules.insert(index.unwrap_or(0), rule.clone());
             return Some(rule);
         }
@@ -275,6 +277,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
                     ports: Range16(port, port),
                 }
             }
+            // The numbers are those of the IP header's protocol field.
             "tcp" => Xt::Protocol(6),
             "udp" => Xt::Protocol(17),
             "esp" => Xt::Protocol(50),
@@ -294,6 +297,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
                 words.next()?;
                 continue;
             }
+            // These keywords add no condition of their own.
             "-p" | "-j" | "--ctstate" | "ACCEPT" | "accept" | "any" | "ct" | "ip" | "ip6"
             | "l4proto" | "meta" | "proto" | "protocol" | "rule" | "source" | "state" | "to"
             | "value" => continue,

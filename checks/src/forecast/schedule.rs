@@ -1,9 +1,12 @@
 //! Simulates the scheduler, to predict where the tasks go that a plan stops.
 //!
+//! First, the tasks of each service are sorted into those that stay and those that stop. Then each node is loaded with the tasks
+//! that stay. Last, each replacement goes to the emptiest node that fits, or is "stranded" with an [`Obstacle`].
+//!
 //! Source: swarmkit `manager/scheduler/filter.go`, `scheduler.go` (`scheduleTaskGroup`).
 
 use super::images::Images;
-use super::outlook::{Outlook, Stop};
+use super::outlook::{Outlook, StopReason};
 use super::restarts;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::host::Protocol;
@@ -61,8 +64,9 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
         return Vec::new();
     }
 
+    // The tasks of a global service, which has no replica count, never move, so they keep their share of the node.
     let mut candidates = candidate_nodes(outlook, |task, service| {
-        service.replicas.is_none() || outlook.stop_of(task, service).is_none()
+        service.replicas.is_none() || outlook.stop_reason(task, service).is_none()
     });
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
     for (fate, count) in &mut leaving {
@@ -89,30 +93,35 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
         stranded: Vec::new(),
         may_lack_image: None,
     };
-    let mut replaced = 0;
+    let mut replacements = 0;
 
     for slot in wanted_slots(present, outlook.ctx) {
+        // A slot without a live task has nothing to stop.
         let Some(task) = slot.running().or_else(|| slot.current()) else {
             continue;
         };
         // A drain lets the task of a job run to its end.
-        let stop = outlook
-            .stop_of(task, present)
-            .filter(|stop| !service.job || *stop != Stop::Eviction);
-        let Some(stop) = stop else {
+        let reason = outlook
+            .stop_reason(task, present)
+            .filter(|reason| !service.job || *reason != StopReason::Eviction);
+        let Some(reason) = reason else {
             fate.elsewhere += usize::from(task.state == TaskState::Running);
             continue;
         };
         fate.stopped.push(task);
 
-        let obstacle = restart_obstacle(present, &slot, task, stop);
+        let obstacle = restart_obstacle(present, &slot, task, reason);
         match (service.replicas, obstacle) {
-            (None, _) => match (node_of_global_task(task, service, stop, outlook), obstacle) {
+            // A global service has no replica count.
+            (None, _) => match (
+                node_of_global_task(task, service, reason, outlook),
+                obstacle,
+            ) {
                 (Ok(node), None) => fate.moved.push(node),
                 (Err(obstacle), _) | (Ok(_), Some(obstacle)) => fate.stranded.push(obstacle),
             },
             (Some(_), Some(obstacle)) => fate.stranded.push(obstacle),
-            (Some(wanted), None) if (replaced as u64) < wanted => replaced += 1,
+            (Some(wanted), None) if (replacements as u64) < wanted => replacements += 1,
             // The service wants no more replicas.
             (Some(_), None) => {}
         }
@@ -123,19 +132,21 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
         fate.stranded
             .retain(|obstacle| *obstacle != Obstacle::Global);
     }
-    (!fate.stopped.is_empty()).then_some((fate, replaced))
+    (!fate.stopped.is_empty()).then_some((fate, replacements))
 }
 
 /// The task of a global service can come back only on its own node.
 fn node_of_global_task<'a>(
     task: &Task,
     service: &Service,
-    stop: Stop,
+    reason: StopReason,
     outlook: &'a Outlook<'a>,
 ) -> Result<&'a Node, Obstacle> {
     match task.node.as_ref().and_then(|id| outlook.node_after(id)) {
         Some(node) if has_to_run(service, node) => Ok(node),
-        _ if stop != Stop::Eviction && is_on_paused_node(task, outlook) => Err(Obstacle::Paused),
+        _ if reason != StopReason::Eviction && is_on_paused_node(task, outlook) => {
+            Err(Obstacle::Paused)
+        }
         _ => Err(Obstacle::Global),
     }
 }
@@ -150,10 +161,10 @@ fn restart_obstacle(
     service: &Service,
     slot: &Slot<'_>,
     task: &Task,
-    stop: Stop,
+    reason: StopReason,
 ) -> Option<Obstacle> {
-    match (stop, service.restart) {
-        (Stop::Update, _) => None,
+    match (reason, service.restart) {
+        (StopReason::Update, _) => None,
         (_, RestartCondition::None) => Some(Obstacle::NotRestarted),
         _ if restarts::are_used_up(service, slot, task) => Some(Obstacle::AttemptsUsedUp),
         _ => None,
@@ -238,13 +249,13 @@ fn place_tasks<'a>(
         .map(|candidate| (candidate.rank(service), candidate))
         .collect();
 
-    let mut closest = Obstacle::NoOtherNode;
+    let mut closest_miss = Obstacle::NoOtherNode;
     while fate.moved.len() < count
         && let Some((_, best)) = queue.pop_first()
     {
         match best.obstacle(service) {
             // A node only gets fuller, so it is not asked again.
-            Some(obstacle) => closest = closest.max(obstacle),
+            Some(obstacle) => closest_miss = closest_miss.max(obstacle),
             None => {
                 best.add(service, service.reserved);
                 fate.moved.push(best.node);
@@ -253,13 +264,14 @@ fn place_tasks<'a>(
         }
     }
     fate.stranded.extend(std::iter::repeat_n(
-        closest,
+        closest_miss,
         count.saturating_sub(fate.moved.len()),
     ));
 
     let has_image = |node: &Node| images.is_available(&service.image, &node.id);
     // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
-    let is_taken_over = service.restart_attempts == 0
+    let has_unlimited_attempts = service.restart_attempts == 0;
+    let is_taken_over = has_unlimited_attempts
         && queue
             .values()
             .any(|other| has_image(other.node) && other.obstacle(service).is_none());

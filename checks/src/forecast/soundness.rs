@@ -50,14 +50,15 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     }
 }
 
+/// Runs the startup checks on the host as the plan leaves it, and adds a loss for each serious finding that the plan brings out.
 fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let name = &site.name;
     let boots = outlook.has_impact_on(site, &Impact::Boot);
-    let is_stopped =
+    let stops_running_engine =
         boots || (outlook.has_impact_on(site, &Impact::RestartEngine) && !site.is_engine_down());
     let is_membership_repaired = outlook.impacts_on(site).any(repairs_membership);
     // If the plan stops a running engine, even an existing error becomes its loss.
-    let present = if is_stopped {
+    let existing_findings = if stops_running_engine {
         Vec::new()
     } else {
         start_findings(host.clone(), outlook)
@@ -66,12 +67,14 @@ fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecas
     for finding in start_findings(at_next_start(host, site, outlook), outlook) {
         // A unit that is not enabled is only a warning until the host boots.
         let is_serious = finding.severity >= Severity::Error || boots;
-        let is_new = present.iter().all(|old| old.check != finding.check);
+        let is_new = existing_findings
+            .iter()
+            .all(|old| old.check != finding.check);
         if !is_serious || !is_new {
             continue;
         }
 
-        let (kind, lead) = if !is_stopped {
+        let (kind, lead) = if !stops_running_engine {
             (LossKind::NewError, format!("{name} would have a new error"))
         } else if breaks_any(&finding.role, &TO_START) {
             (
@@ -79,6 +82,7 @@ fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecas
                 format!("dockerd would not start again on {name}"),
             )
         } else if is_membership_repaired {
+            // The finding only keeps the node out of the swarm, and another step of the plan repairs that.
             continue;
         } else {
             (
@@ -176,6 +180,7 @@ fn add_service_errors(
     }
 }
 
+/// Runs the checks that read only settings, on a swarm that has only this service.
 fn setting_errors(service: &Service, outlook: &Outlook<'_>) -> Vec<Finding> {
     let Ok(listed) = outlook.ctx.snapshot.services.get() else {
         return Vec::new();

@@ -1,7 +1,9 @@
 //! Predicts which tasks and plain containers stop, and whether they come back.
+//!
+//! A "plain" container is one that swarm does not manage. A [`Fate`] is the simulated scheduler's result for one service.
 
 use super::data::with_pin;
-use super::outlook::Stop;
+use super::outlook::StopReason;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use swarm_facts::TaskState;
 use swarm_facts::service::name_and_tag;
@@ -28,10 +30,10 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &m
     for site in outlook.restarted_sites() {
         let answer = plain_containers_lost(site, outlook, &mut forecast.notes);
         let name = &site.name;
-        let doubt = format!(
+        let summary_if_unknown = format!(
             "the containers on {name} could not be listed, so some may stay down or lose data"
         );
-        forecast.add_or_doubt(answer, LossKind::Container, name, &doubt);
+        forecast.add_or_doubt(answer, LossKind::Container, name, &summary_if_unknown);
     }
 
     for (site, impact) in outlook.plan {
@@ -96,7 +98,7 @@ fn other_image(impact: &Impact, outlook: &Outlook<'_>) -> Option<Loss> {
 /// Why the effect of an impact on the tasks cannot be worked out.
 fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
     let snapshot = outlook.ctx.snapshot;
-    let needs_lists = match impact {
+    let needs_manager_lists = match impact {
         Impact::Unknown(why) => return Some(why.clone()),
         Impact::UpdateService(update) if !outlook.updated.contains_key(update.service.as_str()) => {
             return Some(format!(
@@ -122,7 +124,7 @@ fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
         .and(snapshot.services.get())
         .and(snapshot.tasks.get())
         .err()?;
-    needs_lists.then(|| format!("the tasks of the swarm could not be listed ({})", gap.why))
+    needs_manager_lists.then(|| format!("the tasks of the swarm could not be listed ({})", gap.why))
 }
 
 fn hanging_update(service: &str) -> Loss {
@@ -144,12 +146,13 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
         return None;
     };
 
-    let is_free_to_stay = match outlook.stop_of(task, outlook.present_service(&service.name)?)? {
-        Stop::EngineRestart => true,
-        // An update that starts first needs another node, so its owner expects the move.
-        Stop::Update => !service.update_config.start_first,
-        Stop::Eviction => false,
-    };
+    let is_free_to_stay =
+        match outlook.stop_reason(task, outlook.present_service(&service.name)?)? {
+            StopReason::EngineRestart => true,
+            // An update that starts first needs another node, so its owner expects the move.
+            StopReason::Update => !service.update_config.start_first,
+            StopReason::Eviction => false,
+        };
     let is_only_task =
         service.replicas == Some(1) && !service.job && task.state == TaskState::Running;
     if !is_free_to_stay || !is_only_task {
@@ -158,7 +161,9 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
 
     let node = outlook.node_of(task)?;
     let eligible = outlook.eligible_nodes(service);
-    if eligible.len() < 2 || eligible.iter().all(|other| other.id != node.id) {
+    let can_stay = eligible.iter().any(|other| other.id == node.id);
+    // Only a choice between this node and another is a risk that a constraint can remove.
+    if eligible.len() < 2 || !can_stay {
         return None;
     }
 
@@ -224,8 +229,10 @@ fn plain_containers_lost(
         } else if container.is_attached && !container.anonymous_volumes.is_empty() {
             "has files in an anonymous volume, and the program that runs it may create it anew without them"
         } else if container.starts_with_engine {
+            // dockerd starts the container again, so nothing is lost.
             continue;
         } else if outlook.has_impact_on(site, &Impact::StartContainers) {
+            // The plan starts the container again, which needs only a note.
             started_again.push(name);
             continue;
         } else {

@@ -68,9 +68,10 @@ fn service_update(service: &str, changes: Vec<ServiceChange>) -> Impact {
     Impact::UpdateService(ServiceUpdate::with_changes(service, changes))
 }
 
+/// Sets the value at a JSON pointer, or removes it if `new_value` is `None`, on top of the edits of earlier steps.
 fn edit_daemon_json(
     pointer: &str,
-    to: Option<&str>,
+    new_value: Option<&str>,
     site: &Site<'_>,
     earlier: &[&Impact],
 ) -> Option<Impact> {
@@ -84,7 +85,7 @@ fn edit_daemon_json(
 
     let (parent, key) = pointer.rsplit_once('/')?;
     let parent = options.pointer_mut(parent)?.as_object_mut()?;
-    match to {
+    match new_value {
         Some(value) => parent.insert(key.to_owned(), serde_json::from_str(value).ok()?),
         None => parent.remove(key),
     };
@@ -165,12 +166,14 @@ fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChang
         "--update-order" if value == "stop-first" => ServiceChange::StopFirst,
         "--hostname" => ServiceChange::Hostname(value),
         "--image" => ServiceChange::Image(value),
+        // These options replace no task.
         "--detach"
         | "-d"
         | "--label-add"
         | "--label-rm"
         | "--update-order"
         | "--replicas-max-per-node" => return Some(Vec::new()),
+        // Any other option is assumed to replace the tasks, as `--force` does.
         _ => ServiceChange::Force,
     };
     Some(vec![change])

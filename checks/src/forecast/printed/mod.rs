@@ -17,52 +17,57 @@ pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
 }
 
 fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
-    for way in step_indexes_by_way(remedy) {
-        let in_alternative = way
-            .iter()
-            .all(|index| remedy.steps[*index].is_alternative());
-        let mut losses = forecast_steps(way.iter().map(|index| &remedy.steps[*index]), ctx).losses;
-        // A manual step may resolve the remedy's own finding in a way that the forecast cannot see, so ignore that finding.
-        losses.retain(|loss| {
-            loss.finding
-                .as_ref()
-                .is_none_or(|finding| finding.check != check)
-        });
-        losses.retain(|loss| !loss.is_unknown && !loss.matters_only_unattended());
+    for step_indexes in step_indexes_by_way(remedy) {
+        review_steps(remedy, &step_indexes, check, ctx);
+    }
+}
 
-        if let Some(error) = losses.iter().find(|loss| loss.kind == LossKind::NewError) {
-            for index in way {
-                remedy.steps[index] = remedy.steps[index].clone().without_commands();
-            }
-            let which = if in_alternative {
-                " for the alternative"
-            } else {
-                ""
-            };
-            remedy.warn(&format!(
-                "No command is given{which}, because that step alone would do harm: {}.",
-                error.summary
-            ));
-            continue;
+/// Reviews either the main steps of a remedy, or one of its alternatives.
+fn review_steps(remedy: &mut Remedy, step_indexes: &[usize], check: &str, ctx: &CheckContext<'_>) {
+    let steps = step_indexes.iter().map(|index| &remedy.steps[*index]);
+    let in_alternative = steps.clone().all(Step::is_alternative);
+    let mut losses = forecast_steps(steps, ctx).losses;
+    losses.retain(|loss| is_worth_printing(loss, check));
+
+    if let Some(error) = losses.iter().find(|loss| loss.kind == LossKind::NewError) {
+        for &index in step_indexes {
+            remedy.steps[index] = remedy.steps[index].clone().without_commands();
         }
+        let which = if in_alternative {
+            " for the alternative"
+        } else {
+            ""
+        };
+        remedy.warn(&format!(
+            "No command is given{which}, because that step alone would do harm: {}.",
+            error.summary
+        ));
+        return;
+    }
 
-        for Loss {
-            object,
-            summary,
-            commands,
-            ..
-        } in losses
-        {
-            if remedy.losses.iter().all(|stated| stated.summary != summary) {
-                remedy.losses.push(StatedLoss {
-                    object,
-                    summary,
-                    commands,
-                    in_alternative,
-                });
-            }
+    for loss in losses {
+        let is_stated = remedy
+            .losses
+            .iter()
+            .any(|stated| stated.summary == loss.summary);
+        if !is_stated {
+            remedy.losses.push(StatedLoss {
+                object: loss.object,
+                summary: loss.summary,
+                commands: loss.commands,
+                in_alternative,
+            });
         }
     }
+}
+
+fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
+    // A manual step may resolve the remedy's own finding in a way that the forecast cannot see, so ignore that finding.
+    let is_own_finding = loss
+        .finding
+        .as_ref()
+        .is_some_and(|finding| finding.check == remedied_check);
+    !is_own_finding && !loss.is_unknown && !loss.matters_only_unattended()
 }
 
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.
