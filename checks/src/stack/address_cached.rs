@@ -30,7 +30,7 @@ check! {
 
 /// A line of a proxy's configuration with a host that resolves to the addresses of tasks.
 struct CachedHost<'a> {
-    number: u32,
+    line_number: u32,
     host: &'a str,
     backend: &'a StackService,
 }
@@ -50,29 +50,26 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let found = readable_mounted_files(stack, service)
             .find_map(|file| Some((file, find_cached_host(&file.text.0, proxy, compose)?)));
-        let Some((
-            file,
-            CachedHost {
-                number,
-                host,
-                backend,
-            },
-        )) = found
-        else {
+        let Some((file, cached)) = found else {
             continue;
         };
+        let CachedHost {
+            line_number,
+            host,
+            backend,
+        } = cached;
 
         let name = &service.name.value;
         let summary = format!(
             "{name} resolves {host} only at startup, but the task addresses change with each update of {}",
             backend.name.value
         );
-        let shown = Evidence::line(
+        let evidence = Evidence::line(
             file,
-            number,
-            file.text.line(number).unwrap_or_default().trim(),
+            line_number,
+            file.text.line(line_number).unwrap_or_default().trim(),
         );
-        out.report(subject_of(service), summary, shown)
+        out.report(subject_of(service), summary, evidence)
             .confidence(Confidence::Medium)
             .remedy(edit!(
                 "stack/resolve-again",
@@ -90,15 +87,16 @@ fn find_cached_host<'a>(
     proxy: &CachingProxy,
     compose: &'a Compose,
 ) -> Option<CachedHost<'a>> {
+    // `proxy.again` is the keyword that makes the proxy resolve names again. In some proxies, one use covers the whole file.
     if proxy.for_whole_file && config.contains(&proxy.again) {
         return None;
     }
 
-    for (number, line) in (1..).zip(config.lines()) {
+    for (line_number, line) in (1..).zip(config.lines()) {
         for host in hosts_resolved_once(line, proxy) {
             if let Some(backend) = service_with_task_addresses(host, compose) {
                 return Some(CachedHost {
-                    number,
+                    line_number,
                     host,
                     backend,
                 });
@@ -112,6 +110,7 @@ fn hosts_resolved_once<'a>(line: &'a str, proxy: &CachingProxy) -> Vec<&'a str> 
     let Some((directive, rest)) = line.trim().split_once(char::is_whitespace) else {
         return Vec::new();
     };
+    // A `$` marks a variable, which nginx resolves at run time.
     let is_resolved_again = rest.contains('$') || rest.contains(&proxy.again);
     if !contains_word(&proxy.directives, directive) || is_resolved_again {
         return Vec::new();

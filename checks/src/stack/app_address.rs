@@ -44,6 +44,8 @@ enum Mistake {
     AdvertisesSharedName,
 }
 
+/// A "member" is a service that runs a known clustered program, and `member.several` says that it has several tasks.
+/// For each one, this checks its hostname, its values, its addresses, the program's own requirements, and its identity.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
@@ -51,8 +53,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for (index, member) in members.iter().enumerate() {
         check_hostname(member, out);
-        for wrong in &member.config.malformed {
-            report_malformed_value(member, wrong, out);
+        for malformed in &member.config.malformed {
+            report_malformed_value(member, malformed, out);
         }
         check_addresses(member, compose, out);
         for requirement in &member.config.requirements {
@@ -64,7 +66,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let twin = members
                 .iter()
                 .take(index)
-                .find(|other| are_twins(member, other, setting));
+                .find(|other| share_identity(member, other, setting));
             if let Some(twin) = twin {
                 report_shared_identity(member, twin, setting, out);
             }
@@ -74,15 +76,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// An invalid value, such as one with a second `=` before it.
-fn report_malformed_value(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
+fn report_malformed_value(member: &Member<'_>, malformed: &Malformed, out: &mut Findings<'_>) {
     let Malformed {
         setting,
         why,
         meant,
         advice,
-    } = wrong;
+    } = malformed;
     let name = &setting.name;
     let value = &setting.value;
+    // `meant` is the value that the author probably intended, if that can be guessed.
     let summary = match meant {
         Some(_) => {
             format!(
@@ -105,10 +108,11 @@ fn report_malformed_value(member: &Member<'_>, wrong: &Malformed, out: &mut Find
     ));
 }
 
+/// Reports only the first problem: a client cannot connect, a client is redirected to itself, or there is a [`Mistake`].
 fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
-    if let Some((host, client)) = find_shut_out_client(member, compose) {
+    if let Some((host, client)) = find_client_of_loopback_listener(member, compose) {
         let summary = format!(
             "{client} connects to {name}, which listens only on {} inside its container ({})",
             host.host, host.setting
@@ -125,9 +129,10 @@ fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_
         return;
     }
 
-    let alone = !member.several && member.config.peers.len() < 2;
-    if let Some((host, client)) = find_misled_client(member, compose)
-        && alone
+    // For a member with peers, `find_mistake` judges the advertised address.
+    let is_standalone = !member.several && member.config.peers.len() < 2;
+    if let Some((host, client)) = find_client_redirected_to_itself(member, compose)
+        && is_standalone
     {
         let summary = format!(
             "{name} advertises {} ({}): {client} is redirected there and connects to itself",
@@ -222,7 +227,7 @@ fn find_mistake<'m>(member: &'m Member<'_>) -> Option<(&'m HostSetting, Mistake)
 }
 
 fn summarize(mistake: Mistake, host: &HostSetting, name: &str) -> String {
-    let (what, why) = match mistake {
+    let (lead, consequence) = match mistake {
         Mistake::BindsVip => (
             format!("{name} is configured to listen on"),
             "but that name resolves to the VIP, which the task cannot bind",
@@ -240,7 +245,7 @@ fn summarize(mistake: Mistake, host: &HostSetting, name: &str) -> String {
             "but that name reaches a random task",
         ),
     };
-    format!("{what} {} ({}), {why}", host.host, host.setting)
+    format!("{lead} {} ({}), {consequence}", host.host, host.setting)
 }
 
 fn correct_host(member: &Member<'_>, host: &HostSetting) -> Remedy {
@@ -322,7 +327,7 @@ fn contains_address(text: &str, address: &str) -> bool {
 }
 
 /// Finds a client of a port for which the member advertises a loopback or wildcard address.
-fn find_misled_client<'m>(
+fn find_client_redirected_to_itself<'m>(
     member: &'m Member<'_>,
     compose: &'m Compose,
 ) -> Option<(&'m HostSetting, &'m str)> {
@@ -336,18 +341,18 @@ fn find_misled_client<'m>(
 }
 
 /// Finds a client of a port on which the member listens only at a loopback address.
-fn find_shut_out_client<'m>(
+fn find_client_of_loopback_listener<'m>(
     member: &'m Member<'_>,
     compose: &'m Compose,
 ) -> Option<(&'m HostSetting, &'m str)> {
     member.config.endpoints.iter().find_map(|endpoint| {
         let host = endpoint.bind.as_ref().filter(|host| is_loopback(host))?;
-        let same = member
+        let on_same_port = member
             .config
             .endpoints
             .iter()
             .filter(|other| other.port == endpoint.port);
-        let is_only_on_loopback = same
+        let is_only_on_loopback = on_same_port
             .filter_map(|other| other.bind.as_ref())
             .all(is_loopback);
         if !is_only_on_loopback {
@@ -357,32 +362,18 @@ fn find_shut_out_client<'m>(
     })
 }
 
+/// Swarm expands a template such as `{{.Task.Slot}}` for each task, so the value may differ between tasks.
+fn has_template(value: &str) -> bool {
+    value.contains("{{")
+}
+
 fn check_identity_of_replicas(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
     let clustered = member.config.clustered && member.several;
-    if !clustered || setting.value.contains("{{") {
+    if !clustered || has_template(&setting.value) {
         return;
     }
-
-    let is_number = setting.value.parse::<u32>().is_ok();
-    let text = match (service.global, is_number) {
-        (true, _) => "define one service for each member, with a unique value".to_owned(),
-        (false, true) => format!("set {}: \"{{{{.Task.Slot}}}}\"", setting.name),
-        (false, false) => format!(
-            "set {}: \"{}-{{{{.Task.Slot}}}}\"",
-            setting.name, setting.value
-        ),
-    };
-    let voters = member
-        .settings
-        .entries
-        .iter()
-        .find(|entry| entry.name.to_uppercase().contains("QUORUM") && is_number);
-    let text = match voters {
-        Some(voters) => format!("{text}, and list each of them in {}", voters.name),
-        None => text,
-    };
 
     let summary = format!(
         "all tasks of {name} are configured with {}={}",
@@ -393,12 +384,39 @@ fn check_identity_of_replicas(member: &Member<'_>, setting: &Setting, out: &mut 
             "stack/identity-for-each-task",
             &member.file_of(setting),
             name,
-            edit = text
+            edit = advise_unique_identity(member, setting)
         ));
 }
 
+fn advise_unique_identity(member: &Member<'_>, setting: &Setting) -> String {
+    let is_number = setting.value.parse::<u32>().is_ok();
+    let advice = if member.service.global {
+        // The tasks of a global service have no slot number.
+        "define one service for each member, with a unique value".to_owned()
+    } else if is_number {
+        format!("set {}: \"{{{{.Task.Slot}}}}\"", setting.name)
+    } else {
+        format!(
+            "set {}: \"{}-{{{{.Task.Slot}}}}\"",
+            setting.name, setting.value
+        )
+    };
+
+    // A list of quorum voters, such as Kafka's, repeats the numeric IDs, so it has to change too.
+    let voters = member
+        .settings
+        .entries
+        .iter()
+        .find(|entry| entry.name.to_uppercase().contains("QUORUM"));
+    match voters {
+        Some(voters) if is_number => format!("{advice}, and list each of them in {}", voters.name),
+        _ => advice,
+    }
+}
+
 /// Whether two members of one cluster have the same identity, and so replace each other.
-fn are_twins(member: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
+fn share_identity(member: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
+    // Without a list of peers, nothing shows that the two belong to different clusters.
     let in_same_cluster = member.config.peers.is_empty()
         || other.config.peers.is_empty()
         || member
@@ -406,7 +424,7 @@ fn are_twins(member: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool
             .peers
             .iter()
             .any(|peer| other.config.peers.contains(peer));
-    let same =
+    let has_same_identity =
         other.config.identity.as_ref().is_some_and(|identity| {
             identity.name == setting.name && identity.value == setting.value
         });
@@ -414,9 +432,9 @@ fn are_twins(member: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool
 
     member.program.name == other.program.name
         && clustered
-        && same
+        && has_same_identity
         && in_same_cluster
-        && !setting.value.contains("{{")
+        && !has_template(&setting.value)
 }
 
 fn report_shared_identity(
@@ -432,13 +450,13 @@ fn report_shared_identity(
         setting.name,
         setting.value
     );
-    let theirs = twin.config.identity.as_ref().unwrap_or(setting);
+    let twin_setting = twin.config.identity.as_ref().unwrap_or(setting);
     out.report(
         subject_of(member.service),
         summary,
         member.evidence(setting),
     )
-    .with(twin.evidence(theirs))
+    .with(twin.evidence(twin_setting))
     .remedy(edit!(
         "stack/unique-identity",
         &member.file_of(setting),
@@ -465,7 +483,7 @@ fn check_hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let Some(hostname) = &service.hostname else {
         return;
     };
-    let is_shared = member.several && !hostname.value.contains("{{");
+    let is_shared = member.several && !has_template(&hostname.value);
     let binds_service_name = hostname.value == *name
         && !service.dnsrr
         && bound_hosts(member).any(|host| host.host == name);

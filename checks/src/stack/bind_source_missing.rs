@@ -32,9 +32,10 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
+    // The check is inconclusive unless the mounted paths were looked up on this host.
     surroundings(stack)?;
     let nodes = ctx.snapshot.nodes.get()?;
-    let here = ctx.node_of(host)?;
+    let local_node = ctx.node_of(host)?;
 
     for service in &compose.services {
         let constraints = constraints_of(service);
@@ -49,21 +50,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
 
-        if here.is_some_and(may_run_on) {
+        if local_node.is_some_and(may_run_on) {
             for mount in &binds {
                 check_mount(mount, service, stack, host, out)?;
             }
         }
 
-        let elsewhere: Vec<&str> = nodes
+        let unchecked_nodes: Vec<&str> = nodes
             .iter()
-            .filter(|node| may_run_on(node) && here.is_none_or(|here| here.id != node.id))
+            .filter(|node| may_run_on(node) && local_node.is_none_or(|local| local.id != node.id))
             .map(|node| node.name.as_str())
             .collect();
-        if !elsewhere.is_empty() {
+        if !unchecked_nodes.is_empty() {
             let reason = format!(
                 "the mounted paths were not checked on {}",
-                elsewhere.join(", ")
+                unchecked_nodes.join(", ")
             );
             out.inconclusive(subject_of(service), stack.not_asked(reason));
         }

@@ -49,12 +49,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} allows only clients from {range}, but the routing mesh hides client addresses on port {published}"
         );
-        let shown = Evidence::line(
+        let evidence = Evidence::line(
             file,
             number,
             file.text.line(number).unwrap_or_default().trim(),
         );
-        let finding = out.report(subject_of(service), summary, shown);
+        let finding = out.report(subject_of(service), summary, evidence);
         finding
             .with(quote_stack_line(stack, port.line))
             .confidence(Confidence::Medium)
@@ -82,9 +82,12 @@ fn find_outside_allow_rule(config: &str) -> Option<(u32, &str)> {
     (1..)
         .zip(config.lines())
         .filter_map(|(number, line)| Some((number, parse_allowed_range(line)?)))
-        .find(|(_, range)| {
-            *range != "all" && !range.starts_with("10.") && !range.starts_with("127.")
-        })
+        .find(|(_, range)| is_outside_range(range))
+}
+
+/// The ingress network is in 10.0.0.0/8 by default, and a rule for loopback is not meant for outside clients.
+fn is_outside_range(range: &str) -> bool {
+    range != "all" && !range.starts_with("10.") && !range.starts_with("127.")
 }
 
 fn parse_allowed_range(line: &str) -> Option<&str> {

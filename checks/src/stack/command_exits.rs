@@ -89,6 +89,7 @@ fn find_removed_option(service: &StackService) -> Option<&'static RemovedOption>
     })
 }
 
+/// Whether the command, or each command in its `sh -c` script, is a short-lived program.
 fn ends_at_once(command: &[String]) -> bool {
     let script = match command {
         [shell, flag, script] if shell.ends_with("sh") && flag.ends_with('c') => script,

@@ -30,7 +30,9 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // First report what is wrong on any node, such as a missing socket mount. The rest is about running on a worker.
     super::report_flaws(flaws, ctx, out)?;
+
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
     let nodes = ctx.snapshot.nodes.get();
@@ -45,6 +47,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
     }
+
+    // Without the node list, the findings above stand, but the check is incomplete.
     nodes?;
     Ok(())
 }

@@ -36,6 +36,7 @@ struct Missing {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
+    // The check is inconclusive if only the file was read, and nothing was looked up on this host.
     surroundings(stack)?;
     report_undefined(stack, compose, out);
 
@@ -44,6 +45,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|resource| resource.external)
     {
+        // If the engine did not list its networks, the check is inconclusive for every kind of external resource.
         host.networks.get()?;
         let name = resource.name.as_ref().unwrap_or(&resource.key.value);
         let missing = match resource.kind {

@@ -34,6 +34,8 @@ check! {
     for each Cluster: run
 }
 
+const MAX_NODES_IN_EVIDENCE: usize = 8;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
@@ -46,6 +48,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// If the service may run on several nodes, reports its first external volume, and its first local volume with data.
 fn check_movable_service(
     service: &StackService,
     nodes: &Sourced<Vec<Node>>,
@@ -63,7 +66,12 @@ fn check_movable_service(
     }
 
     let name = &service.name.value;
-    let names = joined(eligible.iter().take(8).map(|node| &node.name));
+    let names = joined(
+        eligible
+            .iter()
+            .take(MAX_NODES_IN_EVIDENCE)
+            .map(|node| &node.name),
+    );
     let candidates = Evidence::value(
         nodes,
         format!("nodes that satisfy its constraints: {names}"),
@@ -93,6 +101,7 @@ fn check_movable_service(
         ));
     }
 
+    // The tasks of a global service never move, and only a known stateful program is sure to miss its data.
     if service.global || !is_stateful(image_of(service)) {
         return;
     }
@@ -135,7 +144,7 @@ fn check_shared_volumes(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
             // The members of a cluster often have one volume each, under the same name.
             let is_same_program = first.image.as_ref().map(|image| &image.value)
                 == service.image.as_ref().map(|image| &image.value);
-            if !is_same_program && are_apart(first, service) {
+            if !is_same_program && cannot_share_node(first, service) {
                 let name = &service.name.value;
                 let other = &first.name.value;
                 let summary = format!(
@@ -159,8 +168,8 @@ fn check_shared_volumes(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
     }
 }
 
-/// Whether no node satisfies the constraints of both.
-fn are_apart(left: &StackService, right: &StackService) -> bool {
+/// Whether the constraints contradict each other: `key==a` with `key==b`, or `key==a` with `key!=a`.
+fn cannot_share_node(left: &StackService, right: &StackService) -> bool {
     let constraints: Vec<String> = left
         .constraints
         .iter()

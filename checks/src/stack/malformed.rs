@@ -47,7 +47,9 @@ const MAX_NAME_BYTES: usize = 63;
 /// The longest name of a secret or config (swarmkit `api/validation/secrets.go`, `manager/controlapi/common.go`).
 const MAX_FILE_NAME_BYTES: usize = 64;
 /// The oldest major version of docker to consider if the version is unknown.
-const OLDEST: u32 = 20;
+const OLDEST_MAJOR: u32 = 20;
+/// Stands for the current docker, whose major version is above every limit in this file.
+const NEWEST_MAJOR: u32 = u32::MAX;
 /// From this major version on, docker refuses a key that appears twice in one mapping.
 const REFUSES_REPEATED: u32 = 28;
 
@@ -69,34 +71,28 @@ impl Problem {
     }
 }
 
+/// A file that cannot be parsed gets a single finding. Otherwise this reports, in order: what depends on docker's version,
+/// missing files, sizes of secrets and configs, long names, malformed env files, and the keys and values that docker refuses.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = match &stack.parsed {
         Ok(compose) => compose,
         Err(fault) => {
-            let column = if fault.column > 0 {
-                format!(", column {}", fault.column)
-            } else {
-                String::new()
-            };
-            report(
-                stack,
-                &Problem::new(fault.line, fault.what.clone()),
-                "docker",
-                &column,
-                out,
-            );
+            let problem = Problem::new(fault.line, fault.what.clone());
+            // The column 0 stands for the whole line.
+            let column = (fault.column > 0).then_some(fault.column);
+            report_at_column(stack, &problem, "docker", column, out);
             return Ok(());
         }
     };
 
     let engine = host.version.get();
-    let docker = engine
+    let docker_major = engine
         .as_ref()
         .ok()
         .map(|version| parse_major_version(&version.engine));
-    let verdicts = Verdicts::new(compose, docker);
-    verdicts.report(stack, compose, out);
+    let by_version = VersionProblems::new(compose, docker_major);
+    by_version.report(stack, compose, out);
 
     let offline = is_offline(stack);
     let (elsewhere, missing): (Vec<_>, Vec<_>) = missing_files(stack, compose)
@@ -110,27 +106,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     problems.extend(malformed_variables(stack, compose));
     problems.extend(parser_faults(stack, compose));
     for problem in &problems {
-        report(stack, problem, "docker", "", out);
+        report(stack, problem, "docker", out);
     }
 
     // If an old docker would refuse more, the check cannot pass without knowing the version.
-    if !offline && !verdicts.only_old.is_empty() {
+    if !offline && !by_version.only_old.is_empty() {
         engine?;
     }
     Ok(())
 }
 
-/// The problems that depend on docker's version. If the version is known, all of them are certain.
-struct Verdicts {
+/// The problems that depend on docker's version, sorted by whether both the oldest and the newest docker refuse the line,
+/// or only one of them. If the version is known, all problems are certain.
+struct VersionProblems {
     certain: Vec<Problem>,
     only_new: Vec<Problem>,
     only_old: Vec<Problem>,
 }
 
-impl Verdicts {
-    fn new(compose: &Compose, docker: Option<u32>) -> Self {
-        let old = refused_by_version(compose, docker.unwrap_or(OLDEST));
-        let new = refused_by_version(compose, docker.unwrap_or(u32::MAX));
+impl VersionProblems {
+    fn new(compose: &Compose, docker_major: Option<u32>) -> Self {
+        let old = refused_by_version(compose, docker_major.unwrap_or(OLDEST_MAJOR));
+        let new = refused_by_version(compose, docker_major.unwrap_or(NEWEST_MAJOR));
         let old_lines: BTreeSet<u32> = old.iter().map(|problem| problem.line).collect();
         let new_lines: BTreeSet<u32> = new.iter().map(|problem| problem.line).collect();
 
@@ -150,7 +147,7 @@ impl Verdicts {
 
     fn report(&self, stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
         for problem in &self.certain {
-            report(stack, problem, "docker", "", out);
+            report(stack, problem, "docker", out);
         }
 
         let offline = is_offline(stack);
@@ -160,7 +157,7 @@ impl Verdicts {
             Severity::Warning
         };
         for problem in &self.only_new {
-            report(stack, problem, "current docker", "", out).severity(severity);
+            report(stack, problem, "current docker", out).severity(severity);
         }
 
         // Docker's documentation now recommends leaving `version` out, so such a file gets no note about older versions.
@@ -168,7 +165,7 @@ impl Verdicts {
             && compose.version.is_some()
             && let Some(problem) = self.only_old.first()
         {
-            report(stack, problem, "older docker", "", out).severity(Severity::Info);
+            report(stack, problem, "older docker", out).severity(Severity::Info);
         }
     }
 }
@@ -211,7 +208,7 @@ fn parser_faults(stack: &Stack, compose: &Compose) -> Vec<Problem> {
 pub fn refusals(text: &str) -> Vec<String> {
     match swarm_facts::parse::compose(text, &BTreeMap::new()) {
         Ok(compose) => {
-            let by_version = refused_by_version(&compose, u32::MAX)
+            let by_version = refused_by_version(&compose, NEWEST_MAJOR)
                 .into_iter()
                 .map(|problem| problem.what);
             by_version
@@ -302,6 +299,7 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<MissingFile<'a>
     }
 
     let mut seen = BTreeSet::new();
+    // `paths` says whether each path exists. A path that was not looked up does not count as missing.
     files.retain(|named| known.paths.get(&stack.path(&named.file.value)) == Some(&false));
     files.retain(|named| seen.insert(&named.file.value));
     files
@@ -494,6 +492,7 @@ fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
     let is_build =
         |ignored: &WithLine<Ignored>| matches!(&ignored.value, Ignored::Key(key) if key == "build");
     // A section that is indented too far looks like such a service, and has keys that no service has.
+    // The first two parts of a fault's path are `services` and the name of the service.
     let has_other_faults = compose
         .faults
         .iter()
@@ -525,12 +524,21 @@ fn advice_for(refused: &Refused, compose: &Compose) -> Option<&'static str> {
         .map(|row| row.advice.as_str())
 }
 
-/// `who` names the docker versions that refuse the file. `column` is empty, or a text such as ", column 3".
+/// `who` names the docker versions that refuse the file, such as "older docker".
 fn report<'f>(
     stack: &Sourced<Stack>,
     problem: &Problem,
     who: &str,
-    column: &str,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    report_at_column(stack, problem, who, None, out)
+}
+
+fn report_at_column<'f>(
+    stack: &Sourced<Stack>,
+    problem: &Problem,
+    who: &str,
+    column: Option<u32>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let Problem {
@@ -538,16 +546,19 @@ fn report<'f>(
         what,
         advice,
     } = problem;
+    let column = column
+        .map(|column| format!(", column {column}"))
+        .unwrap_or_default();
     let summary = format!(
         "{who} refuses {}{column}: {what}",
         describe_line(stack, *number)
     );
     // Text that was copied from a web page may have non-breaking spaces, which look like plain ones.
-    let is_copied = stack
+    let has_non_breaking_space = stack
         .text
         .line(*number)
         .is_some_and(|text| text.contains('\u{a0}'));
-    let advice = if is_copied {
+    let advice = if has_non_breaking_space {
         "replace the non-breaking spaces with plain ones"
     } else {
         advice.unwrap_or("correct this line")
@@ -562,7 +573,7 @@ fn report<'f>(
 }
 
 fn parse_major_version(version: &str) -> u32 {
-    EngineVersion::parse(version).map_or(u32::MAX, |version| version.0.into())
+    EngineVersion::parse(version).map_or(NEWEST_MAJOR, |version| version.0.into())
 }
 
 fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
@@ -570,17 +581,16 @@ fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
     let newest = if is_old_docker { 9 } else { 13 };
 
     let Some(version) = &compose.version else {
+        if !is_old_docker {
+            return Vec::new();
+        }
         let line = compose
             .services
             .first()
             .map_or(1, |service| service.name.line);
         let what =
             format!("the key \"version\" is missing; docker {major} reads the file as version 1");
-        return if is_old_docker {
-            vec![Problem::new(line, what)]
-        } else {
-            Vec::new()
-        };
+        return vec![Problem::new(line, what)];
     };
 
     let line = version.line;
@@ -605,14 +615,15 @@ fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
         )];
     };
 
-    let newer = compose.since.iter().filter(|key| key.value.0 > minor);
-    newer
-        .map(|key| {
-            let (minor, name) = &key.value;
-            Problem::new(
-                key.line,
-                format!("the key {name:?} needs version 3.{minor}, but the file has {text:?}"),
-            )
-        })
-        .collect()
+    let mut problems = Vec::new();
+    for key in &compose.since {
+        let (needed_minor, name) = &key.value;
+        if *needed_minor > minor {
+            let what = format!(
+                "the key {name:?} needs version 3.{needed_minor}, but the file has {text:?}"
+            );
+            problems.push(Problem::new(key.line, what));
+        }
+    }
+    problems
 }

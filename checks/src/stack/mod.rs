@@ -108,17 +108,18 @@ fn parsed_compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
     })
 }
 
-/// Reports what a rule finds in the services of the file.
+/// Applies a rule to each service of the file, and reports each flaw with the lines of the settings that cause it.
 fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let all: Vec<_> = parsed_compose(stack)?
+    let workloads: Vec<_> = parsed_compose(stack)?
         .services
         .iter()
         .map(Workload::planned)
         .collect();
 
-    for service in &all {
-        for flaw in rule(service, &all) {
+    for service in &workloads {
+        for flaw in rule(service, &workloads) {
+            // A finding needs at least one line as evidence.
             let Some(first) = flaw.settings.first() else {
                 continue;
             };
@@ -141,8 +142,8 @@ fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
     Ok(())
 }
 
-/// Returns the cluster members whose settings are known, and marks the others as inconclusive. A program's defaults prove
-/// nothing if its configuration file was not read.
+/// Returns the "members", the services that run a known clustered program. A member whose configuration file was not read
+/// is marked as inconclusive instead, because the program's defaults prove nothing then.
 fn known_members<'a>(
     stack: &'a Sourced<Stack>,
     compose: &'a Compose,
@@ -158,6 +159,7 @@ fn known_members<'a>(
     known
 }
 
+/// Says why the member's configuration file was not read, if it was not.
 fn configuration_gap(member: &Member<'_>, stack: &Sourced<Stack>) -> Option<Gap> {
     if let Some(path) = member.oversized_config() {
         let what = format!("{path} is larger than the 256 KiB that swarm-doctor reads");

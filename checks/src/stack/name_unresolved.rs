@@ -39,7 +39,7 @@ struct ConfiguredHost<'a> {
     /// The name of the variable, or "command".
     place: &'a str,
     host: &'a str,
-    number: u32,
+    line_number: u32,
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -65,6 +65,7 @@ fn check_configured_hosts(
     compose: &Compose,
     out: &mut Findings<'_>,
 ) {
+    // A task on the host network asks the node's DNS servers, and a command that only stores settings connects to no service.
     if network_keys(service).contains(&"host") || only_stores_settings(service.command.iter()) {
         return;
     }
@@ -72,22 +73,19 @@ fn check_configured_hosts(
     let found = hosts.iter().find_map(|configured| {
         Some((configured, find_problem(service, configured.host, compose)?))
     });
-    let Some((
-        &ConfiguredHost {
-            place,
-            host,
-            number,
-        },
-        problem,
-    )) = found
-    else {
+    let Some((configured, problem)) = found else {
         return;
     };
+    let ConfiguredHost {
+        place,
+        host,
+        line_number,
+    } = *configured;
 
     let name = &service.name.value;
-    let file = file_and_line(stack, number);
-    let (what, remedy) = match problem {
-        Problem::Apart(other) => {
+    let file = file_and_line(stack, line_number);
+    let (reason, remedy) = match problem {
+        Problem::NoSharedNetwork(other) => {
             let theirs = network_keys(other).join(", ");
             let other = &other.name.value;
             (
@@ -115,11 +113,11 @@ fn check_configured_hosts(
         }
     };
 
-    let summary = format!("{name} connects to {host} ({place}), {what}");
+    let summary = format!("{name} connects to {host} ({place}), {reason}");
     let finding = out.report(
         subject_of(service),
         summary,
-        quote_stack_line(stack, number),
+        quote_stack_line(stack, line_number),
     );
     finding.remedy(remedy);
     // On an external network, a service of another stack may have the name.
@@ -181,6 +179,7 @@ fn check_log_server(
 fn check_peers(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
+    // On an external network or the host network, something outside the stack may have the name.
     if !has_only_stack_networks(service, compose) || network_keys(service).contains(&"host") {
         return;
     }
@@ -194,8 +193,8 @@ fn check_peers(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let Some(host) = absent else {
         return;
     };
-    let names_it = |setting: &&Setting| setting.value.contains(host.as_str());
-    let Some(setting) = member.settings.entries.iter().find(names_it) else {
+    let names_host = |setting: &&Setting| setting.value.contains(host.as_str());
+    let Some(setting) = member.settings.entries.iter().find(names_host) else {
         return;
     };
 
@@ -241,7 +240,7 @@ fn answers_to(service: &StackService, name: &str) -> bool {
 /// Why a name does not resolve.
 enum Problem<'a> {
     /// The service with this name is on other networks.
-    Apart(&'a StackService),
+    NoSharedNetwork(&'a StackService),
     /// No service has the name after `tasks.`. The value is the service that was probably meant.
     NoService(Option<&'a StackService>),
 }
@@ -253,61 +252,73 @@ fn configured_hosts(service: &StackService) -> Vec<ConfiguredHost<'_>> {
             hosts.push(ConfiguredHost {
                 place: variable,
                 host,
-                number: value.line,
+                line_number: value.line,
             });
         }
     }
     for url in service.command.iter().filter(|word| word.contains("://")) {
+        // A word of the command has no variable name, so only its URL can show a host.
         for host in hosts_in("", url) {
             hosts.push(ConfiguredHost {
                 place: "command",
                 host,
-                number: service.name.line,
+                line_number: service.name.line,
             });
         }
     }
     hosts
 }
 
+/// A name that a service of the stack has must be on a shared network. Any other name may be an outside host,
+/// so it is a problem only in the form `tasks.NAME`.
 fn find_problem<'a>(
     service: &StackService,
     host: &str,
     compose: &'a Compose,
 ) -> Option<Problem<'a>> {
-    let tasks = host.strip_prefix("tasks.");
-    let name = tasks.unwrap_or(host);
-    let answers = |other: &&StackService| {
-        other.is_called(name)
-            || other
-                .hostname
-                .as_ref()
-                .is_some_and(|hostname| hostname.value == name)
-    };
-    let servers: Vec<_> = compose.services.iter().filter(answers).collect();
+    let after_tasks_prefix = host.strip_prefix("tasks.");
+    let name = after_tasks_prefix.unwrap_or(host);
+
+    let servers: Vec<_> = compose
+        .services
+        .iter()
+        .filter(|other| has_exact_name(other, name))
+        .collect();
     if let Some(first) = servers.first() {
         let is_fine = shares_network(service, &servers)
             || writes_config_for_client(service, &servers, compose);
         return if is_fine {
             None
         } else {
-            Some(Problem::Apart(first))
+            Some(Problem::NoSharedNetwork(first))
         };
     }
 
     // The full name of a service begins with the name of its stack.
-    let is_full = compose
+    let is_full_name = compose
         .services
         .iter()
         .any(|other| name.ends_with(&format!("_{}", other.name.value)));
-    let may_exist =
-        is_full || name.contains(['.', '$', '{']) || !has_only_stack_networks(service, compose);
-    if tasks.is_none() || may_exist {
+    let may_exist = is_full_name
+        || name.contains(['.', '$', '{'])
+        || !has_only_stack_networks(service, compose);
+    if after_tasks_prefix.is_none() || may_exist {
         return None;
     }
 
-    let alike =
+    let has_similar_name =
         |other: &&StackService| other.name.value.contains(name) || name.contains(&other.name.value);
-    Some(Problem::NoService(compose.services.iter().find(alike)))
+    Some(Problem::NoService(
+        compose.services.iter().find(has_similar_name),
+    ))
+}
+
+fn has_exact_name(service: &StackService, name: &str) -> bool {
+    service.is_called(name)
+        || service
+            .hostname
+            .as_ref()
+            .is_some_and(|hostname| hostname.value == name)
 }
 
 fn shares_network(client: &StackService, servers: &[&StackService]) -> bool {
@@ -347,10 +358,13 @@ fn shares_volume(service: &StackService, other: &StackService) -> bool {
 
 /// Whether only services of this stack are on its networks.
 fn has_only_stack_networks(service: &StackService, compose: &Compose) -> bool {
-    let external = |key: &&str| {
-        compose.resources.iter().any(|resource| {
-            resource.kind == Kind::Network && resource.external && resource.key.value == **key
-        })
-    };
-    !network_keys(service).iter().any(external)
+    !network_keys(service)
+        .iter()
+        .any(|key| is_external_network(key, compose))
+}
+
+fn is_external_network(key: &str, compose: &Compose) -> bool {
+    compose.resources.iter().any(|resource| {
+        resource.kind == Kind::Network && resource.external && resource.key.value == key
+    })
 }

@@ -63,21 +63,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let mut harmless = Vec::new();
     for service in &compose.services {
-        let (minor, ignored): (Vec<_>, Vec<_>) = service
+        let (harmless_in_service, harmful): (Vec<_>, Vec<_>) = service
             .ignored
             .iter()
             .filter(|option| !is_refused(&option.value, service, compose))
             .filter(|option| is_ignored_by(&option.value, major))
             .partition(|option| is_harmless(&option.value));
-        harmless.extend(minor);
+        harmless.extend(harmless_in_service);
 
         let name = &service.name.value;
-        let summary = format!("swarm ignores {} in {name}", list_options(&ignored));
-        if let Some(finding) = report(stack, subject_of(service), summary, &ignored, out) {
+        let summary = format!("swarm ignores {} in {name}", list_options(&harmful));
+        if let Some(finding) = report_if_any(stack, subject_of(service), summary, &harmful, out) {
             finding.remedy(remove_options(
                 stack,
                 format!("Remove the ignored options from {name}"),
-                &ignored,
+                &harmful,
             ));
         }
     }
@@ -86,7 +86,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "swarm ignores {}, which rarely matters",
         list_options(&harmless)
     );
-    if let Some(finding) = report(stack, Subject::Cluster, summary, &harmless, out) {
+    if let Some(finding) = report_if_any(stack, Subject::Cluster, summary, &harmless, out) {
         finding.severity(Severity::Info).remedy(remove_options(
             stack,
             "Remove the ignored options".into(),
@@ -94,6 +94,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ));
     }
 
+    // Only old versions of docker ignore some options, so the check is incomplete without the version.
     let depends_on_version = compose
         .services
         .iter()
@@ -146,7 +147,7 @@ fn list_options(options: &[&WithLine<Ignored>]) -> String {
     without_duplicates(options.iter().map(|option| option.value.to_string())).join(", ")
 }
 
-fn report<'f>(
+fn report_if_any<'f>(
     stack: &Sourced<Stack>,
     subject: Subject,
     summary: String,

@@ -127,6 +127,7 @@ impl<'a> PortsInUse<'a> {
         conflicts
     }
 
+    /// Records a port, and finds its holder: an earlier line of the file, the swarm, a deployed service, or a local program.
     fn add_port(
         &mut self,
         service: &'a StackService,
@@ -140,6 +141,7 @@ impl<'a> PortsInUse<'a> {
             .in_file
             .insert((protocol, number), (&service.name.value, port))
         {
+            // Two ports in host mode can share a number, because their tasks can run on different nodes.
             let is_in_mesh = earlier.value.ingress || ingress;
             return is_in_mesh.then_some(Holder::Stack(other, earlier.line));
         }
@@ -208,12 +210,12 @@ fn report(
     let stack = ctx.snapshot.stack.get()?;
     let name = &service.name.value;
     let number = conflict.port.line;
-    let what = describe_ports(conflict);
+    let ports = describe_ports(conflict);
 
     let finding = match conflict.holder {
         Holder::Stack(other, other_line) => {
             let summary = format!(
-                "{what} is published twice, by {other} on {} and by {name} on {}",
+                "{ports} is published twice, by {other} on {} and by {name} on {}",
                 describe_line(stack, other_line),
                 describe_line(stack, number)
             );
@@ -226,7 +228,7 @@ fn report(
         }
         Holder::Swarm => {
             let summary = format!(
-                "{name} publishes {what}, which the swarm uses: the routing mesh sends node-to-node connections to {name}"
+                "{name} publishes {ports}, which the swarm uses: the routing mesh sends node-to-node connections to {name}"
             );
             out.report(
                 subject_of(service),
@@ -235,17 +237,17 @@ fn report(
             )
         }
         Holder::Service(other) => {
-            let shown = Evidence::value(
+            let evidence = Evidence::value(
                 ctx.snapshot.services.get()?,
-                format!("{other}: publishes {what}"),
+                format!("{other}: publishes {ports}"),
             );
-            let summary = format!("service {other} publishes {what}, which {name} also publishes");
+            let summary = format!("service {other} publishes {ports}, which {name} also publishes");
             out.report(
                 subject_of(service),
                 summary,
                 quote_stack_line(stack, number),
             )
-            .with(shown)
+            .with(evidence)
         }
         Holder::Program(owner, addr) => {
             let holder = match owner {
@@ -261,25 +263,25 @@ fn report(
                 String::new()
             };
             let summary = format!(
-                "{holder} on {} listens on {what}, which {name} publishes{effect}",
+                "{holder} on {} listens on {ports}, which {name} publishes{effect}",
                 host.name
             );
-            let shown = Evidence::value(
+            let evidence = Evidence::value(
                 host.listeners.get()?,
-                format!("{holder} listens on {addr}:{what}"),
+                format!("{holder} listens on {addr}:{ports}"),
             );
             out.report(
                 subject_of(service),
                 summary,
                 quote_stack_line(stack, number),
             )
-            .with(shown)
+            .with(evidence)
             .severity(severity_for_program(conflict, owner))
         }
     };
 
     let title = match conflict.holder {
-        Holder::Stack(..) => format!("Publish {what} once"),
+        Holder::Stack(..) => format!("Publish {ports} once"),
         _ => format!("Publish another port for {name}"),
     };
     finding.remedy(edit!(
@@ -295,6 +297,7 @@ fn describe_ports(conflict: &Conflict<'_>) -> String {
     let Conflict {
         port, first, last, ..
     } = conflict;
+    // `Protocol` has no variant for SCTP, so such a port has `None`.
     let protocol = port
         .value
         .protocol

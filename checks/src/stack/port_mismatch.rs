@@ -30,6 +30,8 @@ check! {
     for each Cluster: run
 }
 
+const DNS_PORT: u16 = 53;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
@@ -70,7 +72,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
 
     let name = &service.name.value;
     let published = port.value.published.unwrap_or(*udp);
-    let both = if *udp == 53 {
+    let dns_hint = if *udp == DNS_PORT {
         "; a DNS server needs both protocols"
     } else {
         ""
@@ -87,7 +89,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
         name,
         published,
         udp,
-        both
+        both = dns_hint
     ));
 }
 
@@ -101,6 +103,7 @@ fn has_setting_for_port(member: &Member<'_>, port: u16) -> bool {
     numbers.any(|number| number == port)
 }
 
+/// Reports a known clustered program if none of its published ports leads to a port that it listens on.
 fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut Findings<'_>) {
     let service = member.service;
     let configured: Vec<(u16, _)> = member
@@ -119,7 +122,7 @@ fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut
     }
 
     let targets: Vec<u16> = service.ports.iter().map(|port| port.value.target).collect();
-    let (Some((port, what)), Some(first)) = (configured.first(), service.ports.first()) else {
+    let (Some((port, endpoint)), Some(first)) = (configured.first(), service.ports.first()) else {
         return;
     };
     if targets
@@ -131,7 +134,8 @@ fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut
 
     let name = member.name();
     let published = joined(targets.iter());
-    let summary = format!("{name} publishes port {published}, but its {what} listens on {port}");
+    let summary =
+        format!("{name} publishes port {published}, but its {endpoint} listens on {port}");
     let finding = out.report(
         subject_of(service),
         summary,

@@ -31,12 +31,13 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for member in known_members(stack, parsed_compose(stack)?, out) {
-        let web = member.config.endpoints.first().and_then(|web| web.port);
+        // Only NiFi has a `host_check`, and its first endpoint is the web interface.
+        let web_port = member.config.endpoints.first().and_then(|web| web.port);
         let mut ports = member
             .service
             .ports
             .iter()
-            .filter(|port| Some(port.value.target) == web);
+            .filter(|port| Some(port.value.target) == web_port);
         let Some(port) = ports.find(|port| is_refused(&member, port)) else {
             continue;
         };
@@ -58,6 +59,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             summary,
             quote_stack_line(stack, port.line),
         );
+        // A wrong port fails for every browser, but a wrong name depends on the URL that browsers use.
         if !is_refused_for_port {
             finding
                 .severity(Severity::Warning)
@@ -73,7 +75,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Whether requests through a published port are refused.
+/// Whether NiFi refuses requests through a published port. `listed` is the value of `NIFI_WEB_PROXY_HOST`.
 fn is_refused(member: &Member<'_>, port: &WithLine<StackPort>) -> bool {
     let Some(outside) = port.value.published else {
         return false;

@@ -43,24 +43,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "docker refuses {name}: swarm reads {key} as a template, in which {word} is unknown"
         );
-        let text = match PROGRAMS
-            .template_fields
-            .iter()
-            .find(|field| field.eq_ignore_ascii_case(word))
-        {
-            Some(meant) => format!("write {meant} instead of {word}"),
-            None => format!(
-                "to pass it to the program unchanged, write {{{{`{{{{{action}}}}}`}}}}; swarm itself knows {}",
-                PROGRAMS.template_fields.join(", ")
-            ),
-        };
-
         let remedy = edit!(
             "stack/correct-template",
             &file_and_line(stack, number),
             key,
             name,
-            edit = text
+            edit = advise_correction(action, word)
         );
         out.report(
             subject_of(service),
@@ -70,6 +58,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .remedy(remedy);
     }
     Ok(())
+}
+
+/// Suggests the right case of a misspelt field, or else quoting the action: ``{{`{{action}}`}}``.
+fn advise_correction(action: &str, word: &str) -> String {
+    let fields = &PROGRAMS.template_fields;
+    match fields.iter().find(|field| field.eq_ignore_ascii_case(word)) {
+        Some(meant) => format!("write {meant} instead of {word}"),
+        None => format!(
+            "to pass it to the program unchanged, write {{{{`{{{{{action}}}}}`}}}}; swarm itself knows {}",
+            fields.join(", ")
+        ),
+    }
 }
 
 /// Finds the first `{{ action }}` that begins with an unknown field or function. Returns the action and that word.

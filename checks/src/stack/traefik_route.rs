@@ -37,9 +37,10 @@ check! {
 struct Providers {
     /// The instances that read the labels of services.
     swarm: Vec<Proxy>,
+    /// Whether some instance uses the Docker provider, which reads the labels of containers.
     reads_containers: bool,
     /// An error if the networks of a deployed instance are not known by name.
-    network_names: CheckResult,
+    network_names_known: CheckResult,
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -49,7 +50,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut providers = Providers {
         swarm: Vec::new(),
         reads_containers: false,
-        network_names: Ok(()),
+        network_names_known: Ok(()),
     };
     for service in &compose.services {
         providers.add_planned(service, compose, stack);
@@ -61,13 +62,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for service in &compose.services {
         let has_tasks = service.global || service.replicas.value > 0;
-        if has_tasks && let Some(found) = providers.find_flaw(service, compose, stack) {
-            report(service, &found, &providers.swarm, stack, out);
+        if has_tasks && let Some(flaw) = providers.find_flaw(service, compose, stack) {
+            report(service, &flaw, &providers.swarm, stack, out);
         }
     }
 
+    // The check is incomplete if a deployed Traefik, or the names of its networks, could not be seen.
     ctx.snapshot.services.get()?;
-    providers.network_names
+    providers.network_names_known
 }
 
 impl Providers {
@@ -78,11 +80,11 @@ impl Providers {
         };
 
         if provider.swarm {
-            let ports = service.ports.iter().map(|port| port.value.ingress);
+            let ports_use_mesh = service.ports.iter().map(|port| port.value.ingress);
             self.swarm.push(Proxy::new(
                 provider,
                 network_names_in_swarm(service, compose, stack),
-                ports,
+                ports_use_mesh,
             ));
         } else {
             self.reads_containers = true;
@@ -99,24 +101,25 @@ impl Providers {
             return;
         };
 
-        self.network_names = names_are_known(ctx);
+        self.network_names_known = names_are_known(ctx);
         if provider.swarm {
             let networks = service.networks.iter().map(|id| network_name(id, ctx));
-            let ports = service.ports.iter().map(|port| port.ingress);
+            let ports_use_mesh = service.ports.iter().map(|port| port.ingress);
             self.swarm
-                .push(Proxy::new(provider, networks.collect(), ports));
+                .push(Proxy::new(provider, networks.collect(), ports_use_mesh));
         } else {
             self.reads_containers = true;
         }
     }
 
+    /// Checks the labels alone, then against the proxies' settings, and last the networks, if their names are known.
     fn find_flaw(&self, service: &StackService, compose: &Compose, stack: &Stack) -> Option<Flaw> {
         let labels = as_pairs(&service.labels);
-        let found = self
+        let flaw = self
             .find_label_flaw(service)
             .or_else(|| proxy_flaw(labels.clone(), &self.swarm));
-        if found.is_some() || self.network_names.is_err() {
-            return found;
+        if flaw.is_some() || self.network_names_known.is_err() {
+            return flaw;
         }
 
         let networks = network_names_in_swarm(service, compose, stack);
@@ -127,47 +130,48 @@ impl Providers {
         let labels = as_pairs(&service.labels);
         let container_labels = as_pairs(&service.container_labels);
         let reads_only_containers = self.reads_containers && self.swarm.is_empty();
-        let unread = if reads_only_containers {
+        let unread_labels = if reads_only_containers {
             flaw_without_swarm(labels.clone(), container_labels.clone())
         } else {
             None
         };
 
-        match unread.or_else(|| label_flaw(labels, container_labels))? {
+        match unread_labels.or_else(|| label_flaw(labels, container_labels))? {
+            // Labels on containers are right for the Docker provider.
             Flaw::OnContainers(_) if self.reads_containers => None,
-            found => Some(found),
+            flaw => Some(flaw),
         }
     }
 }
 
 fn report(
     service: &StackService,
-    found: &Flaw,
+    flaw: &Flaw,
     proxies: &[Proxy],
     stack: &Sourced<Stack>,
     out: &mut Findings<'_>,
 ) {
     let name = &service.name.value;
     let mut labels = service.labels.iter().chain(&service.container_labels);
-    let first = labels
+    let label_line = labels
         .find(|(name, _)| name.starts_with("traefik."))
         .map(|(_, value)| value.line);
     let finding = out.report(
         subject_of(service),
-        format!("{name} {}", found.text()),
-        quote_stack_line(stack, first.unwrap_or(service.name.line)),
+        format!("{name} {}", flaw.text()),
+        quote_stack_line(stack, label_line.unwrap_or(service.name.line)),
     );
 
     // If no known proxy has the swarm provider, an unknown one may still serve the route.
-    if proxies.is_empty() || matches!(found, Flaw::NoNetwork(..)) {
+    if proxies.is_empty() || matches!(flaw, Flaw::NoNetwork(..)) {
         finding.confidence(Confidence::Medium);
     }
-    if proxies.is_empty() && matches!(found, Flaw::OnContainers(_)) {
+    if proxies.is_empty() && matches!(flaw, Flaw::OnContainers(_)) {
         finding.severity(Severity::Warning);
         finding.summary += "; this is fine if your Traefik uses the Docker provider";
     }
 
-    let text = match (found, found.advice(), found.label()) {
+    let text = match (flaw, flaw.advice(), flaw.label()) {
         (_, Some(advice), _) => advice.to_owned(),
         (Flaw::Apart(network), ..) => format!("add {network} under networks of {name}"),
         (Flaw::OldRule(..), _, Some((label, value))) => {

@@ -28,6 +28,8 @@ check! {
     for each Cluster: run
 }
 
+const MAX_NODES_IN_EVIDENCE: usize = 8;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
@@ -99,22 +101,22 @@ fn check_placement(
         .iter()
         .filter(|node| satisfies_constraints(&constraints, node))
         .collect();
-    let open: Vec<&Node> = matching
+    let available: Vec<&Node> = matching
         .iter()
         .copied()
         .filter(|node| accepts_tasks(node))
         .collect();
     let name = &service.name.value;
-    let obstacle = find_unmet_constraint(service, nodes, &matching, &open)
-        .or_else(|| find_lack_of_capacity(service, &open));
-    let Some((number, reason)) = obstacle else {
+    let obstacle = find_unmet_constraint(service, nodes, &matching, &available)
+        .or_else(|| find_lack_of_capacity(service, &available));
+    let Some((line_number, reason)) = obstacle else {
         return;
     };
 
     let finding = out.report(
         subject_of(service),
         format!("{name} cannot be scheduled because {reason}"),
-        quote_stack_line(stack, number),
+        quote_stack_line(stack, line_number),
     );
     add_node_evidence(finding, service, nodes);
     finding.on_nodes(
@@ -125,7 +127,7 @@ fn check_placement(
     );
     finding.remedy(edit!(
         "stack/relax-requirement",
-        &file_and_line(stack, number),
+        &file_and_line(stack, line_number),
         name
     ));
 }
@@ -135,7 +137,7 @@ fn find_unmet_constraint(
     service: &StackService,
     nodes: &[Node],
     matching: &[&Node],
-    open: &[&Node],
+    available: &[&Node],
 ) -> Option<(u32, String)> {
     for text in &service.constraints {
         if let Some(constraint) = Constraint::parse(&text.value)
@@ -152,61 +154,62 @@ fn find_unmet_constraint(
     if matching.is_empty() {
         return Some((first, "no node satisfies all its constraints".into()));
     }
-    if open.is_empty() {
-        let standing = joined(
+    if available.is_empty() {
+        let node_states = joined(
             matching
                 .iter()
                 .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))),
         );
         return Some((
             first,
-            format!("the matching nodes accept no tasks ({standing})"),
+            format!("the matching nodes accept no tasks ({node_states})"),
         ));
     }
     None
 }
 
 /// Returns the line and the reason, if the available nodes are too small or too few.
-fn find_lack_of_capacity(service: &StackService, open: &[&Node]) -> Option<(u32, String)> {
-    let memory = open
+fn find_lack_of_capacity(service: &StackService, available: &[&Node]) -> Option<(u32, String)> {
+    let largest_memory = available
         .iter()
         .map(|node| node.resources.memory_bytes)
         .max()
         .unwrap_or(0);
-    let cpus = open
+    let most_cpus = available
         .iter()
         .map(|node| node.resources.nano_cpus)
         .max()
         .unwrap_or(0);
     let asked = service.reserved.value;
 
-    if asked.memory_bytes > memory {
+    if asked.memory_bytes > largest_memory {
         let mib = |bytes: i64| bytes / (1 << 20);
         let reason = format!(
             "each task reserves {} MiB, but no matching node has more than {} MiB",
             mib(asked.memory_bytes),
-            mib(memory)
+            mib(largest_memory)
         );
         return Some((service.reserved.line, reason));
     }
-    if asked.nano_cpus > cpus {
+    if asked.nano_cpus > most_cpus {
         let whole = |nano: i64| nano / 1_000_000_000;
         let reason = format!(
             "each task reserves {} CPUs, but no matching node has more than {}",
             whole(asked.nano_cpus),
-            whole(cpus)
+            whole(most_cpus)
         );
         return Some((service.reserved.line, reason));
     }
 
-    let most = service.max_replicas.value;
+    let max_per_node = service.max_replicas.value;
     let wanted = service.replicas.value;
-    let places = most.saturating_mul(open.len() as u64);
-    let exceeds_max_replicas = !service.global && most > 0 && wanted > places;
+    let is_limited = max_per_node > 0;
+    let places = max_per_node.saturating_mul(available.len() as u64);
+    let exceeds_max_replicas = !service.global && is_limited && wanted > places;
     exceeds_max_replicas.then(|| {
         let reason = format!(
-            "it needs {wanted} replicas, but {} nodes may run only {most} each",
-            open.len()
+            "it needs {wanted} replicas, but {} nodes may run only {max_per_node} each",
+            available.len()
         );
         (service.max_replicas.line, reason)
     })
@@ -218,7 +221,11 @@ fn add_node_evidence(finding: &mut Finding, service: &StackService, nodes: &Sour
         .iter()
         .filter_map(|text| Constraint::parse(&text.value))
     {
-        for node in nodes.iter().take(8).filter(|node| !constraint.holds(node)) {
+        for node in nodes
+            .iter()
+            .take(MAX_NODES_IN_EVIDENCE)
+            .filter(|node| !constraint.holds(node))
+        {
             if let Some(found) = constraint.found_on(node) {
                 let found = if found.is_empty() { "not set" } else { found };
                 finding.with(Evidence::value(

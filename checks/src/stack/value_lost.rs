@@ -45,6 +45,8 @@ check! {
 /// The prefixes of the template fields that swarm expands.
 const TEMPLATES: [&str; 3] = [".Task.", ".Service.", ".Node."];
 const SLOT: &str = "{{.Task.Slot}}";
+/// How many more entries with the same mistake a finding quotes, after the first.
+const MAX_FURTHER_LINES: usize = 4;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
@@ -65,6 +67,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Values with quotes that docker does not remove.
 fn check_quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+    // Each entry of `quoted` is the name of a variable. In a variable that holds code, quotes are probably meant.
     let quoted: Vec<_> = service
         .quoted
         .iter()
@@ -323,7 +326,11 @@ fn check_colon_entries(stack: &Sourced<Stack>, service: &StackService, out: &mut
             quote_stack_line(stack, setting.line),
         )
         .severity(severity_if_deployable(stack));
-    for (_, other) in lost.iter().filter(|(entry, _)| *entry != first).take(4) {
+    for (_, other) in lost
+        .iter()
+        .filter(|(entry, _)| *entry != first)
+        .take(MAX_FURTHER_LINES)
+    {
         finding.with(quote_stack_line(stack, other.line));
     }
     let fixed = first.replacen(':', "=", 1);
@@ -348,6 +355,7 @@ fn find_swarm_template(command: &str) -> Option<&str> {
         })
 }
 
+/// The parsed command has no line number, so this searches the text. It skips the hostname, where the template is valid.
 fn find_line_of_template(template: &str, service: &StackService, stack: &Stack) -> Option<u32> {
     let start = service.name.line;
     let lines = stack.text.0.lines().skip(start.saturating_sub(1) as usize);
@@ -405,6 +413,20 @@ fn check_template_in_command(
     .remedy(remedy);
 }
 
+/// Returns `es1` for `es{{.Task.Slot}}`. A value that starts with the slot is not taken for a name.
+fn name_in_first_slot(template: &str) -> Option<String> {
+    let (before, after) = template.split_once(SLOT)?;
+    if before.is_empty() {
+        return None;
+    }
+    Some(format!("{before}1{after}"))
+}
+
+fn lists_host(text: &str, host: &str) -> bool {
+    text.split([',', ' ', '/', ':', '@'])
+        .any(|word| word == host)
+}
+
 /// In a global service the slot is the node ID, so a list such as `es1,es2` names no task.
 fn check_slot_of_global_service(
     stack: &Sourced<Stack>,
@@ -425,19 +447,13 @@ fn check_slot_of_global_service(
         .map(|(name, value)| (name.as_str(), value))
         .chain(hostname);
     for (_, templated) in values.clone() {
-        let Some((before, after)) = templated
-            .value
-            .split_once(SLOT)
-            .filter(|(before, _)| !before.is_empty())
-        else {
+        let Some(member) = name_in_first_slot(&templated.value) else {
             continue;
         };
-        let member = format!("{before}1{after}");
-        let lists = |text: &str| {
-            text.split([',', ' ', '/', ':', '@'])
-                .any(|word| word == member)
-        };
-        let Some((list, setting)) = values.clone().find(|(_, value)| lists(&value.value)) else {
+        let Some((list, setting)) = values
+            .clone()
+            .find(|(_, value)| lists_host(&value.value, &member))
+        else {
             continue;
         };
 

@@ -41,6 +41,8 @@ const OPTIONAL: [&str; 4] = ["MAIL", "PROXY", "SMTP", "SUFFIX"];
 /// How many variables a summary names.
 const MAX_LISTED: usize = 4;
 
+/// Reports up to three groups of unset variables: those that `${NAME?}` requires, those that need a value,
+/// and those that are probably optional.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
@@ -49,14 +51,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // `stack/value-lost` reports the parts of a secret that look like variables.
     unset.retain(|variable| !variable.is_part_of_secret());
 
-    let required: BTreeSet<&str> = unset
+    let required_names: BTreeSet<&str> = unset
         .iter()
         .filter(|variable| variable.required)
         .map(|variable| variable.name.as_str())
         .collect();
     let (required, others): (Vec<_>, Vec<_>) = unset
         .iter()
-        .partition(|variable| required.contains(variable.name.as_str()));
+        .partition(|variable| required_names.contains(variable.name.as_str()));
     report(
         stack,
         &required,
@@ -64,20 +66,30 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         "docker refuses the file",
         out,
     )?;
+    report_empty_values(stack, compose, known, others, out)
+}
 
+/// Reports the variables that docker replaces with an empty value.
+fn report_empty_values(
+    stack: &Sourced<Stack>,
+    compose: &Compose,
+    known: &Surroundings,
+    mut unset: Vec<&Variable>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     // Docker refuses some lines without their value, such as an image with nothing after the colon.
-    let lines: BTreeSet<u32> = others.iter().map(|variable| variable.line).collect();
+    let lines: BTreeSet<u32> = unset.iter().map(|variable| variable.line).collect();
     let refused = compose
         .faults
         .iter()
         .find(|fault| lines.contains(&fault.line));
 
-    let prefixes = volume_lines(compose);
-    let others = others
-        .into_iter()
-        .filter(|variable| !(variable.is_prefix && prefixes.contains(&variable.line)));
+    // `${PREFIX}data:/data` is meant to work without the prefix: it then mounts the volume `data` instead of a folder.
+    let volume_mounts = volume_lines(compose);
+    unset.retain(|variable| !(variable.is_prefix && volume_mounts.contains(&variable.line)));
+
     let passed_on = pass_through_lines(compose);
-    let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|variable| {
+    let (optional, needed): (Vec<&Variable>, Vec<_>) = unset.into_iter().partition(|variable| {
         let causes_refusal = refused.is_some_and(|fault| fault.line == variable.line);
         may_be_empty(variable, &passed_on)
             && !known.in_dotenv.contains(&variable.name)
@@ -91,11 +103,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 describe_line(stack, fault.line),
                 fault.what
             );
-            report(stack, &empty, Severity::Error, &effect, out)?;
+            report(stack, &needed, Severity::Error, &effect, out)?;
         }
         None => report(
             stack,
-            &empty,
+            &needed,
             Severity::Warning,
             "the stack gets an empty value",
             out,
@@ -127,6 +139,8 @@ fn pass_through_lines(compose: &Compose) -> BTreeSet<u32> {
     {
         return BTreeSet::new();
     }
+
+    // The values are already interpolated, so such a line is empty, apart from the `***` that masks a secret.
     compose
         .services
         .iter()
@@ -136,7 +150,7 @@ fn pass_through_lines(compose: &Compose) -> BTreeSet<u32> {
         .collect()
 }
 
-/// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
+/// The valid lines that mount a volume which the file defines.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
     let volumes = compose
         .resources

@@ -42,6 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(name) = volume.name_in(namespace) else {
             continue;
         };
+        // The mount of a deployed service is the only record of the old options.
         let Some((service, mount)) = find_mount(&name, &running) else {
             continue;
         };
@@ -86,6 +87,7 @@ fn find_mount<'a>(volume: &str, services: &[&'a Service]) -> Option<(&'a Service
 
 /// Returns the key and the line of an option of a local volume that the file changes, adds or removes.
 fn find_changed_option<'a>(volume: &'a StackResource, mount: &'a Mount) -> Option<(&'a str, u32)> {
+    // A volume without a driver name uses the local driver.
     let is_local = |driver: &str| matches!(driver, "" | "local");
     if !is_local(&mount.driver) || !is_local(volume.driver.as_deref().unwrap_or_default()) {
         return None;

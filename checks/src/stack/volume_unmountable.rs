@@ -66,6 +66,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
+        // A volume plugin has options of its own.
         if volume
             .driver
             .as_deref()
@@ -187,7 +188,8 @@ fn check_cifs(
     version: Option<EngineVersion>,
 ) -> Option<Obstacle> {
     let has_address = options.is_some_and(|options| parse_addr_option(&options.value).is_some());
-    if has_address || version >= Some(RESOLVES_DEVICE) {
+    let resolves_device = version.is_some_and(|version| version >= RESOLVES_DEVICE);
+    if has_address || resolves_device {
         return None;
     }
 
@@ -209,6 +211,7 @@ fn check_cifs(
     })
 }
 
+/// A masked secret hides a part of the value, so nothing can be concluded from what the value lacks.
 fn is_redacted(text: &str) -> bool {
     text.contains("***")
 }

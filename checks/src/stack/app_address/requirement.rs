@@ -1,4 +1,7 @@
 //! A part of `stack/app-address`: checks what a clustered program requires of its network and hostname.
+//!
+//! A [`Member`] is a service that runs such a program, and `member.several` says that it has several tasks. Each kind of
+//! [`Requirement`] has one function here. A name with `{{` is a template, whose value is known only when a task starts.
 
 use crate::stack::{file_and_line, quote_stack_line, stack_file_names, subject_of};
 use swarm_facts::app::{Origin, Requirement, Setting};
@@ -13,8 +16,10 @@ pub(super) fn proposed_hostname(member: &Member<'_>) -> String {
     let several = member.several;
     let name = &service.name.value;
     match &service.hostname {
-        Some(own) if own.value != *name && (!several || own.value.contains("{{")) => {
-            own.value.clone()
+        Some(hostname)
+            if hostname.value != *name && (!several || hostname.value.contains("{{")) =>
+        {
+            hostname.value.clone()
         }
         _ => unique_name(name, several, service.global),
     }
@@ -45,6 +50,7 @@ pub(super) fn check_requirement(
                 .services
                 .iter()
                 .any(|other| other.name.value == *host && !other.dnsrr);
+            // The wrong address does harm only if a Redis Sentinel passes it on to clients.
             let sentinel = members.iter().find(|other| other.config.is_sentinel);
             if let Some(sentinel) = sentinel
                 && behind_vip
@@ -93,7 +99,7 @@ fn check_single_network(
     let name = member.name();
     let networks = service.networks().count();
     let published = service.ports.iter().find(|port| port.value.ingress);
-    let (number, why) = match published {
+    let (line_number, why) = match published {
         Some(port) => (
             port.line,
             "a published port adds the ingress network".to_owned(),
@@ -108,7 +114,7 @@ fn check_single_network(
     let summary = format!("peers may not reach {name} because it {how} ({setting}) and {why}");
     let finding = out.report(subject_of(service), summary, member.evidence(setting));
     finding
-        .with(quote_stack_line(member.stack, number))
+        .with(quote_stack_line(member.stack, line_number))
         .confidence(Confidence::Medium);
     if !certain {
         finding.severity(Severity::Warning);
@@ -130,6 +136,7 @@ fn check_advertised_interface(
 ) {
     let service = member.service;
     let name = member.name();
+    // A single task without peers has no other member to advertise its address to.
     if !member.several && member.config.peers.is_empty() {
         return;
     }
@@ -189,27 +196,15 @@ fn check_listener_port(
 ) {
     let service = member.service;
     let name = member.name();
-    let wrong = service.ports.iter().find(|port| {
+    let misrouted = service.ports.iter().find(|port| {
         port.value.published == Some(advertises)
             && port.value.target != listens
             && port.value.target != advertises
     });
-    let Some(port) = wrong else { return };
+    let Some(port) = misrouted else { return };
     let target = port.value.target;
-    let target_advertises_it_too = |other: &Requirement| match other {
-        Requirement::Listener {
-            listens,
-            advertises: port,
-            ..
-        } => *listens == target && *port == advertises,
-        _ => false,
-    };
-    if member
-        .config
-        .requirements
-        .iter()
-        .any(target_advertises_it_too)
-    {
+    // Clients are not misled if the listener behind the published port advertises that port too.
+    if has_listener(member, target, advertises) {
         return;
     }
 
@@ -235,6 +230,21 @@ fn check_listener_port(
     ));
 }
 
+fn has_listener(member: &Member<'_>, bound_port: u16, advertised_port: u16) -> bool {
+    member
+        .config
+        .requirements
+        .iter()
+        .any(|requirement| match requirement {
+            Requirement::Listener {
+                listens,
+                advertises,
+                ..
+            } => *listens == bound_port && *advertises == advertised_port,
+            _ => false,
+        })
+}
+
 /// A member has to find its own address in the list of servers.
 fn check_own_entry(
     member: &Member<'_>,
@@ -244,12 +254,14 @@ fn check_own_entry(
 ) {
     let service = member.service;
     let name = member.name();
+    // Without a VIP, the service name resolves to the task itself.
     if service.dnsrr {
         return;
     }
     let Some(own) = hosts.iter().find(|host| service.is_called(host)) else {
         return;
     };
+    // A listed hostname resolves to the task's own address, so the member finds itself there.
     if service
         .hostname
         .as_ref()
@@ -325,13 +337,13 @@ fn check_multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut 
 }
 
 /// A program that stores its data under its hostname needs one that outlives the container.
-fn check_stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
+fn check_stable_hostname(member: &Member<'_>, data_folder: &str, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
     let mount = service
         .mounts
         .iter()
-        .find(|mount| mount.value.target.starts_with(data));
+        .find(|mount| mount.value.target.starts_with(data_folder));
     if service.hostname.is_some() {
         return;
     }
@@ -359,11 +371,11 @@ fn check_stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>
 fn check_task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
-    let is_task = service
+    let is_named_after_task = service
         .hostname
         .as_ref()
         .is_some_and(|hostname| hostname.value.contains(".Task.Name"));
-    if is_task || !member.several {
+    if is_named_after_task || !member.several {
         return;
     }
 
@@ -416,13 +428,13 @@ fn check_bind_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Fi
 fn check_full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
-    let own = match &service.hostname {
+    let problem = match &service.hostname {
         Some(hostname) if hostname.value.contains('.') => return,
         Some(hostname) => format!("its hostname {} has no domain", hostname.value),
         None => "its hostname is the container id, without a domain".to_owned(),
     };
 
-    let summary = format!("{name} uses long node names ({setting}), and {own}");
+    let summary = format!("{name} uses long node names ({setting}), and {problem}");
     out.report(subject_of(service), summary, member.evidence(setting))
         .remedy(edit!(
             "stack/use-short-node-names",
@@ -498,14 +510,14 @@ fn check_node_name(
 ) {
     let service = member.service;
     let name = member.name();
-    let known: Vec<String> = members
+    let node_names: Vec<String> = members
         .iter()
         .filter(|other| other.program.name == member.program.name)
         .filter_map(node_name_of)
         .collect();
-    let may_match = known
+    let may_match = node_names
         .iter()
-        .any(|own| own.contains("{{") || names.contains(own));
+        .any(|node_name| node_name.contains("{{") || names.contains(node_name));
     let has_template = names.iter().any(|listed| listed.contains("{{"));
     let lists_service_name = names.iter().any(|listed| listed == name);
     if may_match || has_template || !lists_service_name {
