@@ -33,6 +33,8 @@ check! {
     for each Host: run
 }
 
+/// There are two mistakes. If an interface has the advertised address, the node may advertise the private side of a NAT.
+/// If none has it, the node may advertise the public side, which is fine only if the NAT works and no network is encrypted.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
@@ -44,16 +46,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let state = host.swarm_state.get()?;
     let interfaces = host.interfaces.get()?;
-    let holds = |addr: IpAddr| interfaces.iter().any(|interface| interface.holds(addr));
-    if holds(advertised) {
+    let is_on_interface = |addr: IpAddr| interfaces.iter().any(|interface| interface.holds(addr));
+    if is_on_interface(advertised) {
         return report_private_address(host, advertised, ctx, out);
     }
 
+    // Find the private side of the NAT: the local address that swarm saved, or else a guess from the interfaces.
     let saved = state
         .value
         .as_ref()
         .and_then(|state| saved_ip(&state.local_addr));
-    let saved = saved.filter(|local| *local != advertised && holds(*local));
+    let saved = saved.filter(|local| *local != advertised && is_on_interface(*local));
     let Some(local) = saved.or_else(|| private_side_of(advertised, interfaces)) else {
         return Ok(());
     };
@@ -63,16 +66,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     // IPsec fails even through a NAT that works.
-    let works = does_nat_work(host, advertised, ctx);
+    let nat_works = does_nat_work(host, advertised, ctx);
     let encrypted = host
         .networks
         .get()
         .is_ok_and(|networks| networks.iter().any(|network| network.encrypted));
-    if works && !encrypted {
+    if nat_works && !encrypted {
         return Ok(());
     }
 
-    let effect = if works {
+    let effect = if nat_works {
         ", which encrypted overlay networks cannot cross"
     } else {
         ""
@@ -80,12 +83,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!(
         "this node advertises {advertised} but has the local address {local}, so it is behind 1:1 NAT{effect}"
     );
-    let ports = step!(
+    let check_forwarding = step!(
         "swarm/check-nat-forwarding",
         Target::Described("another node"),
         advertised
     );
-    let connect = step!("swarm/list-addresses", host);
+    let list_addresses = step!("swarm/list-addresses", host);
+    let steps = if nat_works {
+        vec![list_addresses]
+    } else {
+        vec![check_forwarding, list_addresses]
+    };
 
     out.report(
         host,
@@ -101,11 +109,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         format!("an interface with {advertised}"),
     ))
     .confidence(Confidence::Medium)
-    .remedy(remedy!("swarm/connect-without-nat", host).then(if works {
-        vec![connect]
-    } else {
-        vec![ports, connect]
-    }));
+    .remedy(remedy!("swarm/connect-without-nat", host).then(steps));
     Ok(())
 }
 
@@ -175,8 +179,10 @@ fn report_private_address(
     {
         return Ok(());
     }
+    // Silence proves something only if at least one overlay was examined.
     let overlays = host.overlays.get()?;
-    if has_answering_peer(overlays) || overlays.iter().all(|overlay| overlay.data_plane.is_err()) {
+    let is_any_examined = overlays.iter().any(|overlay| overlay.data_plane.is_ok());
+    if has_answering_peer(overlays) || !is_any_examined {
         return Ok(());
     }
 

@@ -54,15 +54,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
 
-    // A certificate issued since then means that the node left and joined again.
+    // A certificate issued after the refusal means that the node left and joined again.
+    // Its validity starts an hour before it was issued, so the comparison allows for that.
     let certificate = host.certificate.get().ok();
-    let issued = certificate
+    let valid_from = certificate
         .and_then(|seen| seen.value.as_ref())
         .map(|certificate| certificate.not_before);
-    if issued.is_some_and(|issued| refused.at.duration_since(issued) < CERTIFICATE_BACKDATING) {
+    if valid_from
+        .is_some_and(|valid_from| refused.at.duration_since(valid_from) < CERTIFICATE_BACKDATING)
+    {
         return Ok(());
     }
 
+    // Only a manager reports the swarm's ID, but every node has it as the organisation of its certificate.
     let swarm_id = swarm
         .cluster_id
         .clone()
@@ -82,10 +86,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(host, summary, Evidence::log(log, refused.line));
     finding.with(Evidence::value(log, refused.reason));
     finding.with(Evidence::value(info, describe_state(info)));
-    if let (Some(seen), Some(issued)) = (certificate, issued) {
+    if let (Some(seen), Some(valid_from)) = (certificate, valid_from) {
         let shown = format!(
             "the node certificate is valid from {}",
-            issued.strftime("%Y-%m-%d %H:%M UTC")
+            valid_from.strftime("%Y-%m-%d %H:%M UTC")
         );
         finding.with(Evidence::value(seen, shown));
     }

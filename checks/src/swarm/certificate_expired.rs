@@ -43,22 +43,24 @@ enum CertificateKind {
     RootCa,
 }
 
+/// Judges the dates of the two certificates. Without the certificates, the engine's error or a copied log decides.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let certificates = [
         (CertificateKind::Node, host.certificate.get()),
         (CertificateKind::RootCa, host.root_certificate.get()),
     ];
-    let mut gap = None;
+    let mut certificate_gap = None;
     let mut is_reported = false;
     for (kind, certificate) in certificates {
         match certificate {
             // A wrong clock affects both certificates; one finding is enough.
             Ok(_) if is_reported => {}
             Ok(seen) => is_reported = report_if_invalid(kind, seen, ctx, host, out),
-            Err(why) => gap = Some(why),
+            Err(why) => certificate_gap = Some(why),
         }
     }
 
+    // `is_copy` means that the facts come from files copied off the node, so there is no engine to ask.
     if !is_reported
         && let Err(info_gap) = host.info.get()
         && is_copy(host, &info_gap)
@@ -69,8 +71,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         return report_from_log(host, info_gap, out);
     }
-    match gap {
-        Some(gap) => report_from_engine(host, gap, ctx, out),
+    match certificate_gap {
+        Some(certificate_gap) => report_from_engine(host, certificate_gap, ctx, out),
         None => Ok(()),
     }
 }
@@ -78,12 +80,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// Only root can read the certificates, but the engine tells every user why its swarm component does not run.
 fn report_from_engine(
     host: &Host,
-    gap: Gap,
+    certificate_gap: Gap,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let info = match host.info.get() {
-        Err(info_gap) if is_copy(host, &info_gap) => return Err(gap),
+        Err(info_gap) if is_copy(host, &info_gap) => return Err(certificate_gap),
         info => info?,
     };
 
@@ -103,16 +105,17 @@ fn report_from_engine(
         return Ok(());
     }
     match info.swarm.state {
+        // A host outside a swarm has no certificate that could expire.
         LocalState::Inactive => Ok(()),
-        _ => Err(gap),
+        _ => Err(certificate_gap),
     }
 }
 
 /// If a log was copied without the certificate, the error of the swarm component is the only source.
-fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+fn report_from_log(host: &Host, info_gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else {
-        return Err(gap);
+        return Err(info_gap);
     };
 
     let summary = if error.contains("not valid after") {

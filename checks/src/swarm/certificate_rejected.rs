@@ -38,11 +38,13 @@ const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(5);
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 /// The number of rejections that a renewed certificate does not explain.
 const MIN_REJECTIONS: u32 = 3;
+/// The first major version of the engine that no longer logs rejections.
+const FIRST_SILENT_MAJOR: u16 = 23;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => Some(nodes.as_slice()),
-        // Only managers write these lines, so the log of a copy is enough.
+        // Files copied off a node have no node list. Only managers log rejections, so the log is enough.
         Err(gap) if is_copy(host, &gap) => None,
         Err(gap) => return Err(gap),
     };
@@ -50,7 +52,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let by_peer = count_rejections(log, now);
-    if by_peer.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
+    if by_peer.is_empty()
+        && EngineVersion::of_host(host).is_some_and(|version| version.0 >= FIRST_SILENT_MAJOR)
+    {
         return Err(log
             .not_applicable("engines from 23.0 do not log that a host rejects their certificate"));
     }
@@ -60,11 +64,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|(_, (times, _))| *times >= MIN_REJECTIONS)
     {
         let node = nodes
-            .into_iter()
-            .flatten()
+            .unwrap_or_default()
+            .iter()
             .find(|node| node.addresses().any(|listed| listed == addr));
         let has_stopped = seconds_ago(line, now) > MAX_RETRY_INTERVAL.as_secs_f64();
         if has_stopped && node.is_some_and(|node| has_connected_since(node, line, log)) {
+            // The node has accepted the certificate since, so the problem is over.
             continue;
         }
 

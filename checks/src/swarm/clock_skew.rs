@@ -43,40 +43,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let skewed: Vec<_> = answers
         .iter()
-        .filter(|(_, ahead)| ahead.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS)
+        .filter(|(_, ahead_ms)| ahead_ms.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS)
         .collect();
-    let Some((_, first)) = skewed.first() else {
+    let Some((_, first_skew_ms)) = skewed.first() else {
         return Ok(());
     };
 
     let others_agree = answers
         .iter()
-        .all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
+        .all(|(_, ahead_ms)| (ahead_ms - first_skew_ms).abs() <= AGREEMENT_MS);
     if answers.len() > 1 && others_agree {
         // All others agree, so the clock of this node is wrong.
         let summary = format!(
             "the clock of {} is {} the clocks of {} other nodes",
             host.name,
-            describe_relation(-first),
+            describe_relation(-first_skew_ms),
             answers.len()
         );
-        let shown = answers
-            .iter()
-            .map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), describe_offset(*ahead)));
+        let shown = answers.iter().map(|(addr, ahead_ms)| {
+            format!("{}: {}", ctx.name_of(*addr), describe_offset(*ahead_ms))
+        });
         let evidence = Evidence::value(clocks, shown.collect::<Vec<_>>().join(", "));
-        report(host.name.clone(), summary, evidence, *first, out);
+        report(host.name.clone(), summary, evidence, *first_skew_ms, out);
         return Ok(());
     }
 
-    for (addr, ahead) in skewed {
+    for (addr, ahead_ms) in skewed {
         let name = ctx.name_of(*addr);
         let summary = format!(
             "the clock of {name} is {} the clock of {}",
-            describe_relation(*ahead),
+            describe_relation(*ahead_ms),
             host.name
         );
-        let evidence = Evidence::value(clocks, format!("{addr}: {}", describe_offset(*ahead)));
-        report(name, summary, evidence, *ahead, out).also_affects(host);
+        let evidence = Evidence::value(clocks, format!("{addr}: {}", describe_offset(*ahead_ms)));
+        report(name, summary, evidence, *ahead_ms, out).also_affects(host);
     }
     Ok(())
 }
@@ -85,11 +85,11 @@ fn report<'f>(
     node: NodeName,
     summary: String,
     evidence: Evidence,
-    ahead: i64,
+    ahead_ms: i64,
     out: &'f mut Findings<'_>,
 ) -> &'f mut swarm_model::Finding {
     let finding = out.report(Subject::Node(node.clone()), summary, evidence);
-    if ahead.abs() >= ERROR_MS {
+    if ahead_ms.abs() >= ERROR_MS {
         finding.severity(Severity::Error);
     }
     finding
@@ -98,14 +98,14 @@ fn report<'f>(
 }
 
 /// `90.0 s ahead of`.
-fn describe_relation(ahead: i64) -> String {
-    let word = if ahead < 0 { "behind" } else { "ahead of" };
-    format!("{} {word}", format_seconds(ahead))
+fn describe_relation(ahead_ms: i64) -> String {
+    let word = if ahead_ms < 0 { "behind" } else { "ahead of" };
+    format!("{} {word}", format_seconds(ahead_ms))
 }
 
-fn describe_offset(ahead: i64) -> String {
-    let word = if ahead < 0 { "behind" } else { "ahead" };
-    format!("{} {word}", format_seconds(ahead))
+fn describe_offset(ahead_ms: i64) -> String {
+    let word = if ahead_ms < 0 { "behind" } else { "ahead" };
+    format!("{} {word}", format_seconds(ahead_ms))
 }
 
 fn format_seconds(ms: i64) -> String {

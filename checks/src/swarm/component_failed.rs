@@ -35,6 +35,8 @@ check! {
     for each Host: run
 }
 
+/// Three causes get their own wording: a failed command, a wrong clock at startup, and an address that came too late.
+/// Any other error is looked up in the catalogue of known errors, unless another check explains it.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = match host.info.get() {
         Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, ctx, out),
@@ -50,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if shows(Kind::CertificateDates, error) {
         return report_start_with_wrong_clock(host, info, ctx, out);
     }
-    if has_own_check(error, host, ctx) {
+    if is_left_to_other_check(error, host, ctx) {
         return Ok(());
     }
     if error.contains("bind: cannot assign requested address")
@@ -83,13 +85,13 @@ fn report_from_log(
         return Err(gap);
     };
 
-    let joining =
+    let is_failed_join =
         JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
-    let has_own_check = shows(Kind::CertificateDates, error)
-        || joining
+    let is_left_to_other_check = shows(Kind::CertificateDates, error)
+        || is_failed_join
         || is_locked(error)
-        || is_about_state(error, host);
-    if !has_own_check {
+        || is_leaderless_or_damaged(error, host);
+    if !is_left_to_other_check {
         report(host, error, Evidence::log(log, line), ctx, out);
     }
     Ok(())
@@ -266,20 +268,18 @@ fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
     )])
 }
 
-/// Whether another check explains this error.
-fn has_own_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let joining = host
+fn is_left_to_other_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let saved_state = host
         .swarm_state
         .get()
         .ok()
         .and_then(|state| state.value.as_ref());
-    let join_in_progress = joining.is_some_and(|state| state.join_in_progress);
-    is_about_state(error, host)
+    let join_in_progress = saved_state.is_some_and(|state| state.join_in_progress);
+    is_leaderless_or_damaged(error, host)
         || ((join_in_progress || is_about_raft(error))
             && join_failure(error, None, ctx.errors).is_some())
 }
 
-/// Whether the managers have no leader, or a state file is damaged.
-fn is_about_state(error: &str, host: &Host) -> bool {
+fn is_leaderless_or_damaged(error: &str, host: &Host) -> bool {
     shows(Kind::Leaderless, error) || damaged_file(error, host).is_ok_and(|file| file.is_some())
 }

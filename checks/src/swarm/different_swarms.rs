@@ -65,7 +65,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let finding = out.report(*host, summary, evidence.clone());
             finding.remedy(rejoin(host));
 
-            // Nobody can join a swarm without a leader, so a lost quorum has to be repaired first.
+            // No host can join a swarm without a leader. So rank this finding as a symptom, and let the lost quorum come first.
             if is_leaderless(members) {
                 finding.role = Role::showing(&[Condition::Join]);
             }
@@ -91,6 +91,7 @@ fn read_membership(host: &Host, out: &mut Findings<'_>) -> Option<Membership> {
         return None;
     }
 
+    // The engine's answer wins. A source that could not be read makes the check incomplete, unless it does not apply to this host.
     let mut known = None;
     for seen in [by_engine, by_certificate] {
         match seen {

@@ -39,6 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let (id, addr) = match host.info.get() {
         Ok(info) => (info.swarm.node_id.as_str(), info.swarm.node_addr),
+        // Files copied off a node have no `docker info`, but the log names the node's ID.
         Err(gap) if is_copy(host, &gap) => match agent_id(log) {
             Some(id) => (id, None),
             None => return Err(gap),
@@ -50,7 +51,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let (lost, rejected): (Vec<_>, Vec<_>) = recent_failures(log, id, now)
         .into_iter()
         .partition(Failure::is_lost_session);
-    let times = count_lines(&lost);
 
     // Both kinds together show that the two hosts compete: one is rate limited, and the other loses one session after another.
     let throttled = if lost.is_empty() {
@@ -58,7 +58,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         rejected.last()
     };
-    if times < MIN_FAILURES && throttled.is_none() && count_lines(&rejected) < MIN_FAILURES {
+    let fails_often = count_lines(&lost) >= MIN_FAILURES || count_lines(&rejected) >= MIN_FAILURES;
+    if !fails_often && throttled.is_none() {
         return Ok(());
     }
     let Some(last) = lost.last().or(rejected.last()) else {
@@ -66,7 +67,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     // Of the two hosts, the clone is the one that lacks the advertised address.
-    let clone = match addr {
+    let missing_address = match addr {
         Some(addr) => {
             let interfaces = host.interfaces.get()?;
             let held = interfaces.iter().any(|interface| interface.holds(addr));
@@ -74,7 +75,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         None => None,
     };
-    let summary = match clone {
+    let summary = match missing_address {
         Some((addr, _)) => format!(
             "this host uses the identity of node {id} and does not have its address {addr}: it is a clone"
         ),
@@ -90,22 +91,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         finding.confidence(Confidence::Medium);
     }
-    if let Some((addr, interfaces)) = clone {
+    if let Some((addr, interfaces)) = missing_address {
         finding.with(Evidence::absent(
             interfaces,
             format!("an interface with {addr}, which the node advertises"),
         ));
     }
 
-    let other_site = match ctx.roster().clone_of(id) {
-        _ if clone.is_some() => host.into(),
+    let cloned_host = match ctx.roster().clone_of(id) {
+        _ if missing_address.is_some() => host.into(),
         Some(other) => Target::Node(other.name.clone()),
         None => Target::Described("the cloned host"),
     };
     finding.remedy(remedy!(
         "swarm/reset-clone",
         Target::Described("both hosts"),
-        other_site = other_site
+        other_site = cloned_host
     ));
     Ok(())
 }
@@ -179,13 +180,16 @@ fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     const STARTS: usize = 3;
     const MAX_TIME_AFTER_START: SignedDuration = SignedDuration::from_secs(45);
 
-    let Some(at) = line.at else { return false };
-    let first = starts
-        .partition_point(|start| *start <= at)
-        .checked_sub(STARTS);
-    first
-        .and_then(|first| starts.get(first))
-        .is_some_and(|start| at.duration_since(*start).as_secs() <= MAX_TIME_AFTER_START.as_secs())
+    let Some(rejected_at) = line.at else {
+        return false;
+    };
+    let earlier_starts = starts.partition_point(|start| *start <= rejected_at);
+    if earlier_starts < STARTS {
+        return false;
+    }
+
+    let first_of_series = starts[earlier_starts - STARTS];
+    rejected_at.duration_since(first_of_series).as_secs() <= MAX_TIME_AFTER_START.as_secs()
 }
 
 /// The error with which this node lost its session.

@@ -72,6 +72,8 @@ struct FailedJoin<'a> {
     has_port_opened: bool,
 }
 
+/// Takes the error of the last join from the engine or its log, looks it up in the catalogue of known errors,
+/// and narrows its cause with what the host shows now.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let state = &info.swarm.state;
@@ -90,9 +92,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let target = manager
         .as_ref()
         .and_then(|addr| addr.parse::<SocketAddr>().ok());
+
+    // `when` picks the catalogue's more specific explanation for a circumstance, if that circumstance holds.
     let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
     let failure = narrow_by_address(failure, reason, target, host);
-    let has_port_opened =
+    let is_blocked_port_open =
         !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
     let has_given_up = *state == LocalState::Error;
     let join = FailedJoin {
@@ -103,7 +107,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         manager,
         target,
         is_promotion: has_given_up && unfinished_join.is_none(),
-        has_port_opened: has_given_up && has_port_opened,
+        has_port_opened: has_given_up && is_blocked_port_open,
     };
 
     let finding = out.report(host, join.summary(), evidence);
@@ -183,8 +187,8 @@ impl FailedJoin<'_> {
 
     fn remedy(self, ctx: &CheckContext<'_>) -> Remedy {
         let Self { host, failure, .. } = self;
-        let known = join_target(&host.name, ctx);
-        if let Some(manager) = known
+        let known_manager = join_target(&host.name, ctx);
+        if let Some(manager) = known_manager
             && let Some(addr) = nearer_address(manager, &failure, host)
         {
             return remedy!("swarm/join-with-near-address", host, addr, manager);
@@ -194,13 +198,14 @@ impl FailedJoin<'_> {
             return promotion_remedy(host, &failure);
         }
         if self.has_port_opened {
-            let steps = join_again(host, true, self.target, failure.as_manager);
+            let must_leave_first = true;
+            let steps = join_again(host, must_leave_first, self.target, failure.as_manager);
             return remedy!("swarm/repeat-join", host).then(steps);
         }
 
         let manager = if is_about_raft(self.reason) {
             // The node that the failed join went through may no longer be a manager, so suggest another one.
-            known
+            known_manager
                 .map(|addr| addr.to_string())
                 .filter(|addr| failure.addr.as_ref() != Some(addr))
         } else {
@@ -229,13 +234,15 @@ fn recognise_failure(
     let is_refusal = |line: &Line| {
         request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
     };
-    let was_asked = host
+    let answered_join_request = host
         .log
         .get()
         .is_ok_and(|log| log.lines.iter().any(is_refusal));
 
     match join_failure(reason, manager, ctx.errors) {
-        None if was_asked && !is_about_raft(reason) => unknown_failure(reason, ctx.errors),
+        None if answered_join_request && !is_about_raft(reason) => {
+            unknown_failure(reason, ctx.errors)
+        }
         known => known,
     }
 }
@@ -250,15 +257,16 @@ fn narrow_by_address(
     let target = target.map(|target| target.ip());
     let is_itself =
         own_addresses(host).any(|address| Some(address.addr) == target) && !failure.as_manager;
-    let answers = host.neighbours.items().iter().any(|neighbour| {
+    let answers_arp = host.neighbours.items().iter().any(|neighbour| {
         Some(neighbour.addr) == target
             && neighbour.state != NeighbourState::Failed
             && !neighbour.mac.is_empty()
     });
 
-    failure
-        .when(When::OwnAddress, is_itself)
-        .when(When::NeighbourAnswers, answers && !is_about_raft(reason))
+    failure.when(When::OwnAddress, is_itself).when(
+        When::NeighbourAnswers,
+        answers_arp && !is_about_raft(reason),
+    )
 }
 
 fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
@@ -314,6 +322,7 @@ fn last_attempt<'a>(
         .rev()
         .filter(|line| line.program == Program::Engine)
     {
+        // The search runs backwards, so a session with a manager means that a join succeeded after any failure.
         if line
             .message
             .starts_with("manager selected by agent for new session")

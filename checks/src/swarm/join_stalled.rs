@@ -40,6 +40,8 @@ check! {
 /// The time after which a step counts as stalled.
 const MAX_STEP_DURATION: SignedDuration = SignedDuration::from_mins(1);
 
+/// Follows the last join through the log: `join.reached` is its last step, and `join.missing` the step that did not follow.
+/// The join has stalled if it logged an error, or if the next step is overdue.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if !may_be_joining(host)? {
         return Ok(());
@@ -51,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let info = host.info.get();
     let is_copied_log = info.is_err();
-    let error = info.ok().filter(|info| !info.swarm.error.is_empty());
+    let info_with_error = info.ok().filter(|info| !info.swarm.error.is_empty());
     if join.missing.is_none() && join.error.is_none() {
         return Ok(());
     }
@@ -59,7 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     // An error after a completed join is not a stalled join.
-    if join.missing.is_none() && error.is_some() {
+    if join.missing.is_none() && info_with_error.is_some() {
         return Ok(());
     }
 
@@ -68,14 +70,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|(line, _)| is_copied_log && join.error == Some(*line))
         .and_then(|(_, error)| join_failure(error, None, ctx.errors));
 
-    let last = join
+    let last_line = join
         .error
         .or(join.reached.map(|(_, line)| line))
         .or(join.response);
-    let Some(last) = last else { return Ok(()) };
+    let Some(last_line) = last_line else {
+        return Ok(());
+    };
     if join.error.is_none() {
         let now = ctx.snapshot.taken.as_second();
-        let is_under_way = last
+        let is_under_way = last_line
             .at
             .is_some_and(|at| now - at.as_second() < MAX_STEP_DURATION.as_secs());
         if is_under_way {
@@ -86,9 +90,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let summary = summarize(&join, failure.as_ref());
-    let finding = out.report(host, summary, Evidence::log(log, last));
+    let finding = out.report(host, summary, Evidence::log(log, last_line));
     add_evidence(&join, log, finding);
-    if let Some(info) = error {
+    if let Some(info) = info_with_error {
         finding.with(Evidence::value(
             info,
             format!("Swarm.Error: {}", info.swarm.error),
@@ -98,7 +102,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let remedy = match failure {
         Some(failure) => {
-            let manager = if is_about_raft(&last.message) {
+            // After an error of raft, the address in the error may not be a manager to join through.
+            let manager = if is_about_raft(&last_line.message) {
                 None
             } else {
                 failure.addr.clone()
@@ -144,23 +149,19 @@ fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
 }
 
 fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
-    let trouble = match failure {
-        Some(failure) => Some(format!(": {}", failure.story)),
-        None => join
-            .error
-            .map(|line| format!(": {}", message_with_error(line))),
-    };
-    let without = match join.reached {
+    let progress = describe_join_progress(join);
+    let consequence = match join.reached {
         Some((step, _)) if step >= JoinStep::CertificateReceived => {
             ", so it has no ingress network"
         }
         _ => "",
     };
-    format!(
-        "{}{without}{}",
-        describe_join_progress(join),
-        trouble.unwrap_or_default()
-    )
+
+    match (failure, join.error) {
+        (Some(failure), _) => format!("{progress}{consequence}: {}", failure.story),
+        (None, Some(line)) => format!("{progress}{consequence}: {}", message_with_error(line)),
+        (None, None) => format!("{progress}{consequence}"),
+    }
 }
 
 /// Whether the last join of the node ended well.

@@ -33,7 +33,7 @@ check! {
 const MIN_ELECTIONS: usize = 5;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // Only managers write these lines, so the log of a copy is enough.
+    // Only managers log elections. A log that was copied off a node does not show the role, so it is searched too.
     if !may_be_manager(host)? {
         return Ok(());
     }
@@ -48,23 +48,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .collect();
     let elections = find_elections(&recent);
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
-    let wedged = recent
+    let store_locked = recent
         .iter()
         .rfind(|line| line.message.starts_with("data store lock held too long"));
 
-    let (summary, line) = match (elections.last(), wedged) {
+    let (summary, line) = match (elections.last(), store_locked) {
         (Some((_, last)), _) if terms.len() >= MIN_ELECTIONS => {
             (summarize_elections(&terms), *last)
         }
-        (_, Some(wedged)) => (
+        (_, Some(store_locked)) => (
             "the leader transferred leadership because its data store was locked too long"
                 .to_owned(),
-            *wedged,
+            *store_locked,
         ),
         _ => return Ok(()),
     };
 
     let finding = out.report(Subject::Cluster, summary, Evidence::log(log, line));
+    // Raft logs this when it ignores a call for an election, because it still hears from its leader.
     if let Some(line) = recent
         .iter()
         .rfind(|line| line.message.contains("lease is not expired"))

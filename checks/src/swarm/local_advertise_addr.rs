@@ -49,8 +49,9 @@ check! {
     for each Host: run
 }
 
+/// Looks at the workers, then at the other managers, and then at three ways in which this node's own address can be wrong.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // A worker has no node list.
+    // This part needs the node list. A worker has none, which must not stop the other parts.
     if let Err(gap) = report_lost_workers(host, ctx, out)
         && gap.why.is_inconclusive()
     {
@@ -74,14 +75,15 @@ fn report_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
 
     let interfaces = host.interfaces.get()?;
     let holder = interfaces.iter().find(|interface| interface.holds(addr));
-    let what = match holder.filter(|interface| is_docker_bridge(interface)) {
+    let address_kind = match holder.filter(|interface| is_docker_bridge(interface)) {
         Some(interface) => format!("the address of {}", interface.name),
         None if addr.is_loopback() => "a loopback address".to_owned(),
         None if !is_routable(addr) && !addr.is_unspecified() => "a link-local address".to_owned(),
         None => return Ok(()),
     };
 
-    let summary = format!("this node advertises {addr}, {what}, which other nodes cannot reach");
+    let summary =
+        format!("this node advertises {addr}, {address_kind}, which other nodes cannot reach");
     let is_only_node = info.swarm.managers.len() <= 1
         && info.swarm.control_available
         && info.swarm.node_count <= 1;
@@ -130,7 +132,9 @@ fn report_separate_network(
         return Ok(());
     };
 
-    let Some((path, manager)) = find_other_path(info, advertised, interfaces) else {
+    let Some((interface_to_manager, manager)) =
+        find_other_interface_to_managers(info, advertised, interfaces)
+    else {
         return Ok(());
     };
 
@@ -145,7 +149,7 @@ fn report_separate_network(
 
     let summary = format!(
         "gossip to this node gets no answer because it advertises {addr} of {} but reaches manager {manager} through {}",
-        advertised.name, path.name
+        advertised.name, interface_to_manager.name
     );
     out.report(
         host,
@@ -160,14 +164,14 @@ fn report_separate_network(
     .remedy(advertise_other_address(
         host,
         info.swarm.control_available,
-        Some(path),
+        Some(interface_to_manager),
         ctx,
     ));
     Ok(())
 }
 
 /// If every other manager is on the network of another interface than `advertised`, returns the first with its interface.
-fn find_other_path<'a>(
+fn find_other_interface_to_managers<'a>(
     info: &Info,
     advertised: &Interface,
     interfaces: &'a [Interface],
@@ -182,13 +186,13 @@ fn find_other_path<'a>(
     for manager in managers {
         let addr = manager.addr.ip();
         // A manager behind a router, or in the advertised network, may well reach the advertised address.
-        let path = interfaces
+        let interface_to_manager = interfaces
             .iter()
             .find(|interface| interface.addresses.iter().any(|local| local.covers(addr)))?;
-        if path.name == advertised.name {
+        if interface_to_manager.name == advertised.name {
             return None;
         }
-        first.get_or_insert((path, addr));
+        first.get_or_insert((interface_to_manager, addr));
     }
     first
 }
@@ -207,7 +211,7 @@ fn report_other_managers(
         .filter(|manager| manager.node_id != info.swarm.node_id)
     {
         let addr = manager.addr.ip();
-        if has_other_check(manager, host, ctx)? {
+        if is_left_to_other_check(manager, host, ctx)? {
             continue;
         }
         let Some(holder) = local_holder(host, addr) else {
@@ -250,7 +254,7 @@ fn report_other_managers(
     Ok(())
 }
 
-fn has_other_check(
+fn is_left_to_other_check(
     manager: &RemoteManager,
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -288,10 +292,10 @@ fn report_default_vm_address(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    const OF_EVERY_GUEST: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
+    const DEFAULT_VM_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 
     let info = host.info.get()?;
-    if info.swarm.node_addr != Some(OF_EVERY_GUEST) || info.swarm.managers.len() != 1 {
+    if info.swarm.node_addr != Some(DEFAULT_VM_ADDRESS) || info.swarm.managers.len() != 1 {
         return Ok(());
     }
 
@@ -308,28 +312,31 @@ fn report_default_vm_address(
         .iter()
         .filter(|node| node.state == NodeState::Down)
     {
-        let facing = local
+        // The address of this host in the lost node's network is the one that it should advertise.
+        let shared_network = local
             .iter()
             .find(|address| node.addr.is_some_and(|addr| address.covers(addr)));
-        let Some(facing) = facing.filter(|address| address.addr != OF_EVERY_GUEST) else {
+        let Some(shared_network) =
+            shared_network.filter(|address| address.addr != DEFAULT_VM_ADDRESS)
+        else {
             continue;
         };
 
         let summary = format!(
-            "{} advertises {OF_EVERY_GUEST}, the NAT address of every virtual machine, but {} reaches it at {}",
-            host.name, node.name, facing.addr
+            "{} advertises {DEFAULT_VM_ADDRESS}, the NAT address of every virtual machine, but {} reaches it at {}",
+            host.name, node.name, shared_network.addr
         );
         out.report(
             host,
             summary,
-            Evidence::value(info, format!("Swarm.NodeAddr: {OF_EVERY_GUEST}")),
+            Evidence::value(info, format!("Swarm.NodeAddr: {DEFAULT_VM_ADDRESS}")),
         )
         .confidence(Confidence::Medium)
         .also_affects(node)
         .remedy(move_swarm(
             &host.name,
-            OF_EVERY_GUEST,
-            &facing.addr.to_string(),
+            DEFAULT_VM_ADDRESS,
+            &shared_network.addr.to_string(),
         ));
         break;
     }
@@ -370,16 +377,16 @@ fn report_lost_workers(
     Ok(())
 }
 
-/// `path` is the interface that leads to the managers, if it is known.
+/// Proposes the address of the interface that leads to the managers, or else that of the uplink.
 fn advertise_other_address(
     host: &Host,
     is_manager: bool,
-    path: Option<&Interface>,
+    interface_to_manager: Option<&Interface>,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let interfaces = host.interfaces.items();
-    let address = match path {
-        Some(path) => routable_address(path),
+    let address = match interface_to_manager {
+        Some(interface_to_manager) => routable_address(interface_to_manager),
         None => uplink_address(interfaces).map(|(_, address)| address),
     };
     let new = address.map_or_else(|| "ADDRESS".to_owned(), |address| address.addr.to_string());

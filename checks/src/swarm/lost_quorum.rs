@@ -47,10 +47,14 @@ check! {
     for each Host: run
 }
 
+/// What the examined host itself adds to the count of managers that answer.
+const OWN_VOTE_OF_MANAGER: usize = 1;
+const OWN_VOTE_OF_WORKER: usize = 0;
+
+/// The sign of a missing leader is, in order: the engine's error, a failed request for the node list, or else the log or a
+/// worker's probes. The `standing` of each other manager, which is what probing it showed, then decides the wording and remedy.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let before = out.found.len();
-    report_if_leaderless(host, ctx, out)?;
-    if let Some(finding) = out.found.get_mut(before) {
+    if let Some(finding) = report_if_leaderless(host, ctx, out)? {
         name_departed_managers(finding, host, ctx);
     }
     Ok(())
@@ -58,7 +62,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Names the managers that have left, and offers a new cluster if too few others can come back.
 fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
-    let Ok(mut managers) = Managers::seen_from(host, 1) else {
+    let Ok(mut managers) = Managers::seen_from(host, OWN_VOTE_OF_MANAGER) else {
         return;
     };
     if host.certified_manager() != Ok(true) {
@@ -66,6 +70,7 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
     }
 
     // Two facts show that a manager has left: its port does not answer for this swarm, and its own engine is no member.
+    // The second fact comes from the roster, which says what each examined host belongs to.
     let roster = ctx.roster();
     let mut departed = Vec::new();
     let mut removals = Vec::new();
@@ -100,6 +105,7 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
         return;
     }
 
+    // All other managers have left, so only a new cluster helps.
     let force = Step::ForceNewCluster {
         node: host.into(),
         lost: departed,
@@ -125,28 +131,26 @@ fn evidence_of_departure(outsider: &Identity) -> Evidence {
     Evidence::Value { source, shown }
 }
 
-fn report_if_leaderless(
+fn report_if_leaderless<'f>(
     host: &Host,
     ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) -> CheckResult {
+    out: &'f mut Findings<'_>,
+) -> Result<Option<&'f mut Finding>, Gap> {
     match host.info.get() {
         Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
-            report(
-                host,
-                Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)),
-                out,
-            );
-            return Ok(());
+            let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
+            return Ok(Some(report(host, evidence, out)));
         }
-        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, None, out),
+        // Files copied off a node have no engine to ask.
+        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, None, out).map(Some),
         _ => {}
     }
 
+    // Listing the nodes needs a leader. If that failed, the `gap` says how.
     let Err(gap) = ctx.snapshot.nodes.get() else {
-        return Ok(());
+        return Ok(None);
     };
-    match &gap.why {
+    let finding = match &gap.why {
         GapReason::Refused { what, .. } if shows(Kind::Leaderless, what) => {
             report(host, Evidence::gap(&gap), out)
         }
@@ -158,15 +162,13 @@ fn report_if_leaderless(
         GapReason::TimedOut { .. } if host.ping.get().is_ok() => match host.certified_manager() {
             Ok(true) => report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium),
             Ok(false) => return Err(gap),
-            Err(unread) => return report_from_log(host, unread, Some(ctx.snapshot.taken), out),
+            Err(unread) => report_from_log(host, unread, Some(ctx.snapshot.taken), out)?,
         },
-        GapReason::Denied { .. } => {
-            return report_from_log(host, gap, Some(ctx.snapshot.taken), out);
-        }
-        GapReason::NotApplicable { .. } => return report_from_worker(host, gap, out),
+        GapReason::Denied { .. } => report_from_log(host, gap, Some(ctx.snapshot.taken), out)?,
+        GapReason::NotApplicable { .. } => report_from_worker(host, gap, out)?,
         _ => return Err(gap),
     };
-    Ok(())
+    Ok(Some(finding))
 }
 
 /// How far back from its end a log is searched. Managers without a leader start an election every 10 to 20 s.
@@ -178,18 +180,18 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Reports a log that ends without a leader, and returns `gap` otherwise. The log is the only source for a user who is not
 /// root, and for a copied log, which has no `now`.
-fn report_from_log(
+fn report_from_log<'f>(
     host: &Host,
     gap: Gap,
     now: Option<Timestamp>,
-    out: &mut Findings<'_>,
-) -> CheckResult {
+    out: &'f mut Findings<'_>,
+) -> Result<&'f mut Finding, Gap> {
     let log = host.log.get()?;
     let lines = recent_leaderless_lines(log, now);
-    let Some(last) = lines.first() else {
+    let Some(newest) = lines.first() else {
         return Err(gap);
     };
-    if now.is_some_and(|now| last.age(now) > MAX_LINE_AGE.as_secs()) {
+    if now.is_some_and(|now| newest.age(now) > MAX_LINE_AGE.as_secs()) {
         return Err(gap);
     }
 
@@ -214,13 +216,14 @@ fn report_from_log(
     };
 
     let summary = format!("the managers have no leader{when}{others}");
-    out.report(Subject::Cluster, summary, Evidence::log(log, last))
+    let finding = out
+        .report(Subject::Cluster, summary, Evidence::log(log, newest))
         .confidence(Confidence::Medium)
         .remedy(remedy!(
             "swarm/restore-other-managers",
             Target::OtherManager
         ));
-    Ok(())
+    Ok(finding)
 }
 
 /// Collects the recent signs of a missing leader, newest first: elections, refusals and failed connections to other managers.
@@ -246,13 +249,8 @@ fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
             .any(|line| line.message.contains(" lost leader "))
         && lines.iter().any(|line| unreachable_manager(line).is_some());
     // Failed connections alone prove nothing, because a worker whose session fails logs them too.
-    if !is_just_lost
-        && lines
-            .iter()
-            .filter(|line| shows_missing_leader(line))
-            .count()
-            < MIN_LEADERLESS_LINES
-    {
+    let leaderless_lines = lines.iter().filter(|line| shows_missing_leader(line));
+    if !is_just_lost && leaderless_lines.count() < MIN_LEADERLESS_LINES {
         return Vec::new();
     }
     lines
@@ -276,8 +274,12 @@ fn unreachable_manager(line: &Line) -> Option<String> {
 
 /// A worker's engine does not report that the managers have no leader. The worker sees that most managers are unreachable
 /// while another answers, so it is not the worker that is cut off.
-fn report_from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
-    let managers = Managers::seen_from(host, 0)?;
+fn report_from_worker<'f>(
+    host: &Host,
+    gap: Gap,
+    out: &'f mut Findings<'_>,
+) -> Result<&'f mut Finding, Gap> {
+    let managers = Managers::seen_from(host, OWN_VOTE_OF_WORKER)?;
     if managers.present() == 0 || has_majority(&managers) {
         return Err(gap);
     }
@@ -287,10 +289,11 @@ fn report_from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckRes
         "the managers have no quorum because only {}",
         managers.count()
     );
-    out.report(Subject::Cluster, summary, evidence)
+    let finding = out
+        .report(Subject::Cluster, summary, evidence)
         .confidence(Confidence::Medium)
         .remedy(restore_managers(&managers, None));
-    Ok(())
+    Ok(finding)
 }
 
 /// Restores the unreachable managers. If too few hosts are up for a quorum, the last step forces a new cluster on `survivor`.
@@ -374,7 +377,7 @@ fn report<'f>(host: &Host, evidence: Evidence, out: &'f mut Findings<'_>) -> &'f
             ));
     }
 
-    let managers = Managers::seen_from(host, 1);
+    let managers = Managers::seen_from(host, OWN_VOTE_OF_MANAGER);
     let (subject, summary) = match &managers {
         Ok(managers) if has_majority(managers) => (
             Subject::Node(host.name.clone()),

@@ -40,21 +40,21 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let all = nodes.iter().filter(|node| node.manager.is_some()).count();
-    let left = nodes
+    let managers = nodes.iter().filter(|node| node.manager.is_some()).count();
+    let reachable = nodes
         .iter()
         .filter_map(|node| node.manager.as_ref())
         .filter(|manager| manager.reachable || manager.leader)
         .count();
-    let needed = all / 2 + 1;
-    let margin = match left.saturating_sub(needed) {
-        0 if left < needed => "the swarm has no quorum".to_owned(),
-        0 => "one more failure will leave the swarm without a leader".to_owned(),
-        1 => "only one more failure is tolerated".to_owned(),
-        more => format!("only {more} more failures are tolerated"),
+    let needed = managers / 2 + 1;
+    let margin = match reachable.checked_sub(needed) {
+        None => "the swarm has no quorum".to_owned(),
+        Some(0) => "one more failure will leave the swarm without a leader".to_owned(),
+        Some(1) => "only one more failure is tolerated".to_owned(),
+        Some(more) => format!("only {more} more failures are tolerated"),
     };
     let summary = format!(
-        "the leader cannot reach {}, so {margin} ({left} of {all} managers are reachable and {needed} are needed)",
+        "the leader cannot reach {}, so {margin} ({reachable} of {managers} managers are reachable and {needed} are needed)",
         node.name
     );
 
@@ -72,7 +72,8 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let advice = add_probe_results(finding, node, ctx);
 
     let mut steps = vec![advice];
-    if left >= needed {
+    // Replacing a manager needs a quorum.
+    if reachable >= needed {
         steps.push(step!(
             "swarm/replace-lost-manager",
             ctx.manager()
@@ -85,11 +86,12 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Adds what the examined hosts saw when they probed the manager, and returns the step that fits the last result.
+/// Adds the manager's `standing`, which is what probing it showed, from each examined host. Returns the step that fits the last.
 fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>) -> Step {
     let mut advice = step!("swarm/check-host", &node.name);
     for host in &ctx.snapshot.hosts {
-        let Ok(managers) = Managers::seen_from(host, 1) else {
+        let own_votes = 1;
+        let Ok(managers) = Managers::seen_from(host, own_votes) else {
             continue;
         };
         let Some(seen) = managers

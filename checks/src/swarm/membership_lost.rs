@@ -35,6 +35,8 @@ check! {
     for each Host: run
 }
 
+/// If the engine has no swarm state at all, its log decides: either it was a member until its last stop and lost the state,
+/// or it left on purpose, which matters only if that left other nodes without a manager.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Inactive {
@@ -133,6 +135,7 @@ fn restore_data_root(host: &Host, root: &str, id: &str, manager: Target) -> Reme
     remedy
 }
 
+/// Reports a manager that recently left other nodes behind. `managers` is `None` if the log does not show how many there were.
 fn report_departure(
     host: &Host,
     log: &Sourced<Log>,
@@ -147,8 +150,10 @@ fn report_departure(
     else {
         return;
     };
-    // The past of a host does not keep it from joining another swarm.
-    if managers > Some(1) || ctx.age_of(line.at) > freshness::EVENT || host.join.peek().is_some() {
+    let had_other_managers = managers.is_some_and(|count| count > 1);
+    let is_old = ctx.age_of(line.at) > freshness::EVENT;
+    // `host.join` is set by `preflight --join`, and the past of a host does not keep it from joining another swarm.
+    if had_other_managers || is_old || host.join.peek().is_some() {
         return;
     }
 
@@ -171,6 +176,7 @@ fn report_departure(
         .severity(severity)
         .remedy(remedy!("swarm/replace-departed-manager", host));
     if managers.is_some() {
+        // The only manager took the quorum with it.
         finding.role.shows = &[Condition::Membership, Condition::Quorum];
     }
 }
@@ -202,7 +208,8 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
         return None;
     }
 
-    let previous_run = past.get(past.iter().rposition(Line::is_engine_start).unwrap_or(0)..)?;
+    let previous_start = past.iter().rposition(Line::is_engine_start).unwrap_or(0);
+    let previous_run = &past[previous_start..];
     let line = previous_run.iter().rfind(|line| is_from_swarm_node(line))?;
     if has_left_on_purpose(previous_run, line) {
         return None;

@@ -1,4 +1,7 @@
 //! Stale addresses that no node can repair alone: nodes have swapped theirs, or the whole network has new ones.
+//!
+//! The [`Roster`] has an [`Identity`] for each known node: the address that it `joined` with, its `present` address, and its
+//! `uplink` interface. The uplink is known only if the node itself was examined.
 
 use swarm_facts::engine::{EngineAction, EngineService};
 use swarm_facts::host::Address;
@@ -184,8 +187,11 @@ fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step 
 
 /// Where a node was found, and how.
 fn evidence_of_move(node: &Identity, host: &Host) -> Result<Evidence, Gap> {
-    let [old, present] = [node.joined, node.present]
-        .map(|addr| addr.map(|addr| addr.to_string()).unwrap_or_default());
+    let old = node.joined.map(|addr| addr.to_string()).unwrap_or_default();
+    let present = node
+        .present
+        .map(|addr| addr.to_string())
+        .unwrap_or_default();
     let joined = format!("{} joined with {old}", node.name);
     Ok(match &node.uplink {
         Some(uplink) => Evidence::value(

@@ -35,6 +35,8 @@ check! {
     for each Node: run
 }
 
+/// Tells four cases apart, in order: a join that never finished, an entry that a rejoined node left behind,
+/// an engine that runs without a session, and a node that is simply down.
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     if never_connected(node) {
@@ -51,10 +53,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         node.name, node.id, node.message
     );
     let evidence = Evidence::value(nodes, shown);
-    if let Some(present) = replacing_entry(node, nodes) {
+    if let Some(new_entry) = replacing_entry(node, nodes) {
         // stale-manager-entry reports a manager's entry.
         if node.manager.is_none() {
-            report_stale_entry(node, present, nodes, evidence, ctx, out);
+            report_stale_entry(node, new_entry, nodes, evidence, ctx, out);
         }
         return Ok(());
     }
@@ -66,7 +68,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     if let Some(host) = find_examined_host(node, ctx) {
         report_without_session(role, host, evidence, out)
-            .also_affects_all(cut_off_manager(nodes, ctx).map(Subject::Node));
+            .also_affects_all(manager_to_blame(nodes, ctx).map(Subject::Node));
         return Ok(());
     }
 
@@ -78,7 +80,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!("{role} {} is down: {message}", node.name);
     let finding = out.report(Subject::Node(node.name.clone()), summary, evidence);
     // Naming the manager lets one of its own problems explain this finding.
-    if let Some(manager) = cut_off_manager(nodes, ctx) {
+    if let Some(manager) = manager_to_blame(nodes, ctx) {
         finding.also_affects(Subject::Node(manager));
     }
     let steps = add_probe_results(finding, node, ctx);
@@ -86,10 +88,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Reports the entry that a worker left behind when it joined again as `present`.
+/// Reports the entry that a worker left behind when it joined again.
 fn report_stale_entry(
     node: &Node,
-    present: &Node,
+    new_entry: &Node,
     nodes: &Sourced<Vec<Node>>,
     evidence: Evidence,
     ctx: &CheckContext<'_>,
@@ -98,16 +100,16 @@ fn report_stale_entry(
     let subject = Subject::Node(node.name.clone());
     let summary = format!(
         "{} is listed twice: entry {} is ready, entry {} is down and stale",
-        node.name, present.id, node.id
+        node.name, new_entry.id, node.id
     );
     // Only a manager lists nodes, so the host that was examined is one.
-    let here = ctx
+    let examined_manager = ctx
         .snapshot
         .hosts
         .first()
         .map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
 
-    let labels = lost_labels(node, present);
+    let labels = lost_labels(node, new_entry);
     let finding = out
         .report(subject, summary, evidence)
         .severity(Severity::Warning)
@@ -116,14 +118,14 @@ fn report_stale_entry(
         let shown = format!(
             "labels of {} that {} lacks: {}",
             node.id,
-            present.id,
+            new_entry.id,
             labels.join(", ")
         );
         finding.with(Evidence::value(nodes, shown));
     }
 
-    // The forecast of the removal hands the labels over.
-    let mut steps = vec![remove_node(here, node, present)];
+    // No step copies the labels here, because `forecast` adds those commands to any removal that would lose them.
+    let mut steps = vec![remove_node(examined_manager, node, new_entry)];
     steps.extend(read_logs_by_task(node, ctx));
     finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
 }
@@ -195,6 +197,7 @@ fn read_logs_by_task(gone: &Node, ctx: &CheckContext<'_>) -> Option<Step> {
 
 /// Whether a host received a certificate and began no session since. manager-unreachable reports a manager.
 fn never_connected(node: &Node) -> bool {
+    // A node reports its hostname in its first session. Until then, its ID stands in as its name.
     node.name.as_str() == node.id.as_str()
         && node.state != NodeState::Ready
         && node.manager.is_none()
@@ -239,17 +242,17 @@ fn report_without_session<'f>(
 }
 
 /// The labels of the stale entry that the present entry does not have, as `key=value`.
-fn lost_labels(old: &Node, present: &Node) -> Vec<String> {
+fn lost_labels(old: &Node, new_entry: &Node) -> Vec<String> {
     let lost = old
         .labels
         .iter()
-        .filter(|(key, _)| !present.labels.contains_key(*key));
+        .filter(|(key, _)| !new_entry.labels.contains_key(*key));
     lost.map(|(key, value)| format!("{key}={value}")).collect()
 }
 
 /// Names the examined manager if it is the likely cause: all other nodes are down, and either they all accept connections or
 /// the manager has lost the address that they dial.
-fn cut_off_manager(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
+fn manager_to_blame(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
     let (host, manager) = ctx.snapshot.hosts.iter().find_map(|host| {
         let node = ctx.node_of(host).ok()??;
         node.manager.is_some().then_some((host, node))
@@ -265,6 +268,7 @@ fn cut_off_manager(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
             .iter()
             .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && is_accepted(probe))
     };
+    // With a single worker, the fault may be on either side.
     let cut_off = nodes.len() > 2 && others().all(answers);
     (cut_off || has_lost_address(host)).then(|| host.name.clone())
 }

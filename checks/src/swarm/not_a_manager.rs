@@ -80,14 +80,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     finding.with(Evidence::value(info, shown));
 
     let node = match managers.first() {
-        Some(first) => Target::Peer(
-            first
-                .rsplit_once(':')
-                .map_or(first.as_str(), |(addr, _)| addr)
-                .into(),
-        ),
+        Some(first) => Target::Peer(without_port(first).into()),
         None => Target::AnyManager,
     };
     finding.remedy(remedy!("swarm/run-on-manager", node));
     Ok(())
+}
+
+fn without_port(addr: &str) -> &str {
+    addr.rsplit_once(':').map_or(addr, |(host, _)| host)
 }

@@ -34,26 +34,31 @@ check! {
 const MIN_SLOW_WRITES: u64 = 3;
 /// A single stall is reported if it lasts this long.
 const MIN_LONG_STALL: SignedDuration = SignedDuration::from_secs(5);
+/// The first major version of the engine that no longer logs slow writes.
+const FIRST_SILENT_MAJOR: u16 = 23;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // Only managers write the lines of etcd, so the log of a copy is enough for them.
+    // Only managers log etcd's warnings. A log that was copied off a node does not show the role, so it is searched too.
     if !may_be_manager(host)? {
         return Ok(());
     }
 
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    // A copied log may come from a worker, so its kernel lines prove nothing about raft.
-    let is_manager = host.info.get().is_ok();
+    // An engine that answers has shown above that it is a manager. A copied log may come from a worker,
+    // so its kernel lines prove nothing about raft.
+    let is_known_manager = host.info.get().is_ok();
     // The raw line of etcd has no timestamp; journald and syslog add one.
     let slow: Vec<(&Line, f64)> = log
         .lines
         .iter()
         .filter(|line| is_recent(line, now, freshness::EVENT))
-        .filter(|line| is_manager || line.program != Program::Kernel)
+        .filter(|line| is_known_manager || line.program != Program::Kernel)
         .filter_map(|line| Some((line, stall_seconds(line)?)))
         .collect();
-    if slow.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
+    if slow.is_empty()
+        && EngineVersion::of_host(host).is_some_and(|version| version.0 >= FIRST_SILENT_MAJOR)
+    {
         return Err(log.not_applicable("engines from 23.0 do not log slow writes of the raft log"));
     }
     let Some((last, _)) = slow.last() else {

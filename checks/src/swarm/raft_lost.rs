@@ -47,21 +47,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     // A swarm that is younger than its manager's certificate must have been created a second time.
-    let seconds_until_creation = |time: Timestamp| created.duration_since(time).as_secs();
-    let issued = Timestamp::from_second(
-        node_certificate
-            .not_before
-            .as_second()
-            .saturating_add(CERTIFICATE_BACKDATING.as_secs()),
-    )
-    .unwrap_or(Timestamp::MAX);
-    let certified_at = match node_certificate
-        .written
-        .filter(|written| seconds_until_creation(*written) > FILE_TIME_TOLERANCE.as_secs())
-    {
-        Some(written) => written,
-        None if seconds_until_creation(issued) > ISSUE_TIME_TOLERANCE.as_secs() => issued,
-        None => return Ok(()),
+    // Either the time of the certificate's file or its issue time can show that.
+    let issued = issue_time(node_certificate.not_before);
+    let certified_at = match node_certificate.written {
+        Some(written) if precedes(written, created, FILE_TIME_TOLERANCE) => written,
+        _ if precedes(issued, created, ISSUE_TIME_TOLERANCE) => issued,
+        _ => return Ok(()),
     };
 
     let summary = format!(
@@ -91,4 +82,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     ))
     .remedy(remedy!("swarm/restore-raft", host));
     Ok(())
+}
+
+fn issue_time(valid_from: Timestamp) -> Timestamp {
+    let second = valid_from
+        .as_second()
+        .saturating_add(CERTIFICATE_BACKDATING.as_secs());
+    Timestamp::from_second(second).unwrap_or(Timestamp::MAX)
+}
+
+fn precedes(earlier: Timestamp, later: Timestamp, tolerance: SignedDuration) -> bool {
+    later.duration_since(earlier).as_secs() > tolerance.as_secs()
 }

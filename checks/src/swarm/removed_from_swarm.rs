@@ -82,6 +82,7 @@ fn find_node_id(host: &Host) -> Result<Option<&str>, Gap> {
         return Ok(Some(&certificate.common_name));
     }
 
+    // Files copied off a node may lack the certificate too, but the log names the ID.
     match info {
         Err(gap) if is_copy(host, &gap) => Ok(agent_id(host.log.get()?)),
         _ => Ok(None),

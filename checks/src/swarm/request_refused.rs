@@ -30,6 +30,7 @@ check! {
     for each Host: run
 }
 
+/// Reports the last refusal in the log, unless it is over: the node has reached the requested state, or the refusal is old.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = match host.info.get() {
         Ok(info) => Some(&info.swarm.state),
@@ -53,9 +54,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let is_member = matches!(state, Some(LocalState::Active | LocalState::Locked));
-    let is_old = line
+    let is_recent = line
         .at
-        .is_none_or(|at| !is_no_older(at, now, freshness::EVENT));
+        .is_some_and(|at| is_no_older(at, now, freshness::EVENT));
+    let is_old = !is_recent;
+
     // Refusals to leave, demote or remove protect a working swarm, so they are only information.
     let (failed, is_over, severity) = match error.row.kind {
         Some(Kind::Enter) => (

@@ -75,7 +75,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
     let due_within = next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
     let has_recovered = seconds_ago(last, now) > due_within;
-    if log.shows_less(times, MIN_FAILURES) || has_recovered {
+    let are_too_few = log.shows_less(times, MIN_FAILURES);
+    if are_too_few || has_recovered {
         return Ok(());
     }
 
@@ -97,19 +98,21 @@ fn report(
         Err(_) => &[],
     };
     let names = describe_managers(managers);
-    let is_one = managers.len() == 1;
+    let has_one_manager = managers.len() == 1;
 
     let (summary, remedy, confidence) = match first_sign(&REFUSALS, error) {
-        Some((kind, mut found)) => {
+        Some((kind, mut known_error)) => {
+            // The catalogue words a known error as a template, whose placeholders include the verbs.
             for (plural, singular) in VERBS {
-                found = found.with(plural, if is_one { singular } else { plural });
+                known_error =
+                    known_error.with(plural, if has_one_manager { singular } else { plural });
             }
-            let found = found
+            let known_error = known_error
                 .with("managers", names)
                 .with("times", times.to_string())
                 .with("why", innermost_error(error));
             (
-                found.cause(),
+                known_error.cause(),
                 remedy_for_refusal(kind, host, ctx),
                 Confidence::High,
             )
@@ -128,7 +131,10 @@ fn report(
     };
 
     let finding = out.report(host, summary, evidence);
-    if first_sign(&REFUSALS, error).is_none_or(|(_, found)| found.row.cause.contains("{times}")) {
+    // A count of failures makes no sense if `explain` is asked about a single line, so give it the bare error to print instead.
+    if first_sign(&REFUSALS, error)
+        .is_none_or(|(_, known_error)| known_error.row.cause.contains("{times}"))
+    {
         finding.counts_lines(innermost_error(error));
     }
     finding
@@ -255,20 +261,25 @@ fn step_to_test_mtu(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
 /// The time in seconds after the last failure within which the next one is due: the pause that the last failure announces,
 /// and the duration of the slowest attempt so far.
 fn next_failure_within(failures: &[&Line]) -> f64 {
-    let pause = |line: &Line| {
-        line.fields
-            .get("backoff")
-            .and_then(|text| parse_go_duration(text))
-    };
-    let Some(next) = failures.last().and_then(|line| pause(line)) else {
+    let Some(next_pause) = failures.last().and_then(|line| backoff_seconds(line)) else {
         return MAX_RETRY_INTERVAL.as_secs_f64();
     };
 
-    let attempts = failures.windows(2).filter_map(|pair| {
-        let [before, after] = pair else { return None };
-        Some(after.at?.duration_since(before.at?).as_secs_f64() - pause(before)?)
-    });
-    next + attempts.fold(0.0, f64::max) + ATTEMPT_TOLERANCE.as_secs_f64()
+    let slowest_attempt = failures
+        .windows(2)
+        .filter_map(|pair| attempt_seconds(pair[0], pair[1]))
+        .fold(0.0, f64::max);
+    next_pause + slowest_attempt + ATTEMPT_TOLERANCE.as_secs_f64()
+}
+
+fn backoff_seconds(failure: &Line) -> Option<f64> {
+    parse_go_duration(failure.fields.get("backoff")?)
+}
+
+/// The time between two failures, without the pause that the first one announced.
+fn attempt_seconds(previous: &Line, failure: &Line) -> Option<f64> {
+    let interval = failure.at?.duration_since(previous.at?).as_secs_f64();
+    Some(interval - backoff_seconds(previous)?)
 }
 
 /// The seconds of a Go duration such as `100ms`, `7.9s` or `1m2s`; `log-format: json` writes nanoseconds.

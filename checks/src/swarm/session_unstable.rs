@@ -37,16 +37,13 @@ const MAX_GAP_WITHIN_LOSS: SignedDuration = SignedDuration::from_mins(1);
 const MIN_LOSSES: usize = 4;
 const MIN_SPAN_OF_LOSSES: SignedDuration = SignedDuration::from_hours(2);
 
+/// Looks for this node's own missed heartbeats first. Otherwise, on a manager, looks for nodes that keep registering again.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let lines = || {
-        log.lines.iter().filter(|line| {
-            line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs()
-        })
-    };
 
-    let own_losses = Losses::new(lines().filter(|line| is_missed_heartbeat(line)));
+    let own_losses =
+        Losses::new(recent_engine_lines(log, now).filter(|line| is_missed_heartbeat(line)));
     if own_losses.are_many() {
         let summary = format!(
             "{} missed its heartbeats to the managers {}: the host, a manager or the path between them pauses",
@@ -67,13 +64,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     // All nodes register again with a new leader, so those registrations do not count.
-    let elected: Vec<Timestamp> = lines()
+    let elected: Vec<Timestamp> = recent_engine_lines(log, now)
         .filter(|line| line.message == "dispatcher starting")
         .filter_map(|line| line.at)
         .collect();
     for node in nodes.iter() {
         let registered = Losses::new(
-            lines()
+            recent_engine_lines(log, now)
                 .filter(|line| is_registration_of(line, node))
                 .filter(|line| !follows_election(line, &elected)),
         );
@@ -90,6 +87,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     Ok(())
+}
+
+fn recent_engine_lines(log: &Log, now: Timestamp) -> impl Iterator<Item = &Line> {
+    log.lines.iter().filter(move |line| {
+        line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs()
+    })
 }
 
 fn follows_election(line: &Line, elections: &[Timestamp]) -> bool {
@@ -126,7 +129,7 @@ impl<'a> Losses<'a> {
         self.0.len() >= MIN_LOSSES && seconds_between(first, last) >= MIN_SPAN_OF_LOSSES.as_secs()
     }
 
-    /// `14 times in the last 4 h`.
+    /// `14 times in the last 4 h`. The hours are rounded up.
     fn describe_frequency(&self, now: Timestamp) -> String {
         let hours = self
             .0

@@ -59,6 +59,8 @@ check! {
     for each Host: run
 }
 
+/// Looks first for nodes that have swapped addresses. Otherwise, a manager's node list shows which other nodes have moved.
+/// Last comes this host's own address. The "roster" lists each known node with its old and its present address.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let roster = ctx.roster();
     let swapped = roster.swapped();
@@ -147,20 +149,20 @@ fn report_worker(
     let MovedWorker {
         node, old, present, ..
     } = worker;
-    let summary = match host
+    let was_in_own_network = host
         .interfaces
         .get()
-        .ok()
-        .filter(|interfaces| is_in_own_network(*old, interfaces))
-    {
-        Some(_) => format!(
+        .is_ok_and(|interfaces| is_in_own_network(*old, interfaces));
+    let summary = if was_in_own_network {
+        format!(
             "{}'s address changed from {old} to {present}, but gossip still uses the old one",
             node.name
-        ),
-        None => format!(
+        )
+    } else {
+        format!(
             "{} advertises {old} and connects from {present}: it is behind NAT, or its address changed",
             node.name
-        ),
+        )
     };
     let finding = out.report(*node, summary, Evidence::value(nodes, worker.entry()));
     worker
@@ -177,14 +179,16 @@ struct StaleAddress<'a> {
     local: Option<IpAddr>,
 }
 
+/// Reports an advertised address that no interface has, unless NAT explains it. If the whole subnet has changed,
+/// one finding covers all nodes.
 fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get();
     let info = host.info.get();
     let saved = state.as_ref().ok().and_then(|state| state.value.as_ref());
     // The engine knows the address while the node is a member; the file has it otherwise.
-    let by_engine = info.as_ref().ok().and_then(|info| info.swarm.node_addr);
+    let reported_by_engine = info.as_ref().ok().and_then(|info| info.swarm.node_addr);
     let Some(advertised) =
-        by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
+        reported_by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
     else {
         return check_without_address(host, out);
     };
@@ -206,14 +210,14 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
         advertised,
         local,
     };
-    if by_engine.is_some() && stale.looks_like_nat() {
+    if reported_by_engine.is_some() && stale.looks_like_nat() {
         // `swarm/advertise-addr-behind-nat` reports it.
         return Ok(());
     }
 
     let roster = ctx.roster();
     if let Some(old) = lost_network(&roster, host)
-        && !stale.has_local()
+        && !stale.has_saved_local_address()
     {
         if let Some(remedy) =
             report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
@@ -224,7 +228,7 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
     }
 
     let evidence = match (&info, &state) {
-        (Ok(info), _) if by_engine.is_some() => {
+        (Ok(info), _) if reported_by_engine.is_some() => {
             Evidence::value(info, format!("Swarm.NodeAddr: {advertised}"))
         }
         (_, Ok(state)) => Evidence::value(state, format!("AdvertiseAddr: {advertised}")),
@@ -250,7 +254,7 @@ fn check_without_address(host: &Host, out: &mut Findings<'_>) -> CheckResult {
 }
 
 impl StaleAddress<'_> {
-    fn has_local(&self) -> bool {
+    fn has_saved_local_address(&self) -> bool {
         self.local
             .is_some_and(|local| has_address(self.interfaces, local))
     }
@@ -261,7 +265,7 @@ impl StaleAddress<'_> {
 
     fn looks_like_nat(&self) -> bool {
         let has_private_side = match self.local {
-            Some(_) => self.has_local(),
+            Some(_) => self.has_saved_local_address(),
             None => private_side_of(self.advertised, self.interfaces).is_some(),
         };
         has_private_side && !self.is_in_own_network()
@@ -307,7 +311,7 @@ impl StaleAddress<'_> {
 
         // An address outside the host's network may belong to NAT, above all if the host still has its local address.
         if !self.is_in_own_network() {
-            if self.has_local() {
+            if self.has_saved_local_address() {
                 finding
                     .confidence(Confidence::Low)
                     .severity(Severity::Warning);
@@ -322,7 +326,9 @@ impl StaleAddress<'_> {
         let state = self.host.swarm_state.get().ok()?;
         let saved = state.value.as_ref()?;
         let local = match self.local {
-            Some(local) if self.has_local() => format!("; LocalAddr: {local}, on an interface"),
+            Some(local) if self.has_saved_local_address() => {
+                format!("; LocalAddr: {local}, on an interface")
+            }
             Some(local) => format!("; LocalAddr: {local}, on no interface"),
             None => String::new(),
         };
@@ -347,7 +353,7 @@ impl StaleAddress<'_> {
         } = *self;
         let stopped = self.stopped_interface();
         let is_manager = host.is_manager().unwrap_or(false);
-        let cut_off = !another_manager_answers(host, is_manager, ctx);
+        let cut_off = !can_rejoin(host, is_manager, ctx);
         let role = match (is_manager, cut_off) {
             (true, true) => Role::OnlyManager,
             (true, false) => Role::Manager,
@@ -539,12 +545,14 @@ fn check_raft_address(
     Ok(())
 }
 
-/// Whether a manager is known that could demote this one and take it back.
-fn another_manager_answers(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
-    let too_few_answer = Managers::seen_from(host, 1).is_ok_and(|managers| {
-        // To demote a manager, the others need a quorum without it.
-        let wanted = if is_manager { managers.needed() } else { 1 };
-        !managers.others.is_empty() && managers.present() <= wanted
+/// Whether enough other managers answer for this node to leave and join again.
+fn can_rejoin(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
+    // This node counts itself among those present, so `present() <= others_needed` means that too few others answer.
+    let this_node = 1;
+    let too_few_answer = Managers::seen_from(host, this_node).is_ok_and(|managers| {
+        // To demote a manager, the others need a quorum without it. A worker needs only one manager.
+        let others_needed = if is_manager { managers.needed() } else { 1 };
+        !managers.others.is_empty() && managers.present() <= others_needed
     });
     join_target(&host.name, ctx).is_some() && !too_few_answer
 }

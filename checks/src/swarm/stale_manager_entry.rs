@@ -46,17 +46,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     for node in nodes.iter().filter(|node| node.manager.is_some()) {
-        let Some(present) = replacing_entry(node, nodes) else {
+        let Some(new_entry) = replacing_entry(node, nodes) else {
             continue;
         };
 
         let summary = format!(
             "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
-            node.name, node.id, present.id
+            node.name, node.id, new_entry.id
         );
         let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
         let evidence = Evidence::value(nodes, shown);
-        let step = remove_node(host.name.clone().into(), node, present);
+        let step = remove_node(host.name.clone().into(), node, new_entry);
         out.report(node, summary, evidence)
             .of_object(&node.id)
             .remedy(remove_old_manager(node.name.as_str(), step));

@@ -63,7 +63,8 @@ fn report_component_error(
     Ok(())
 }
 
-/// If the engine cannot be asked, its log may name the file that stopped it.
+/// If the engine cannot be asked, its log may name the damaged file: in a crash, in an error at startup, or in an error of the
+/// swarm component. In a log that was copied off a node, a startup error is ignored if the engine went on to serve requests.
 fn report_from_log(
     host: &Host,
     gap: Gap,
@@ -71,6 +72,7 @@ fn report_from_log(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let is_copied_log = is_copy(host, &gap);
+    // A dockerd that runs but does not answer was not stopped by a file.
     if !is_copied_log && host.engine.get()?.running().is_some() {
         return Err(gap);
     }
