@@ -40,7 +40,7 @@ pub(super) static STAYS_DOWN: Hazard = Hazard {
     run: check_next_start,
 };
 
-pub(super) static BREAKS: Hazard = Hazard {
+pub(super) static UPGRADE_BREAKS: Hazard = Hazard {
     meta: meta(
         "change/upgrade-breaks",
         Severity::Error,
@@ -76,12 +76,12 @@ fn check_quorum(
         .map(|node| &node.name)
         .collect();
 
-    let gap = prediction
+    let quorum_loss = prediction
         .change
         .losses(node, ctx)
         .into_iter()
         .find(|loss| loss.kind == LossKind::QuorumGap);
-    let (summary, text) = match gap {
+    let (summary, text) = match quorum_loss {
         Some(loss) if down.is_empty() => (
             loss.summary,
             "promote a further manager, and save the swarm state".to_owned(),
@@ -123,6 +123,7 @@ fn check_next_start(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
+    // Without the swarm's settings, the forecast would miss autolock, so the check cannot pass.
     ctx.snapshot.cluster.get()?;
 
     for node in prediction.change.nodes(ctx)? {
@@ -207,6 +208,8 @@ fn check_new_version(
     let Change::Upgrade(version) = prediction.change else {
         return Ok(());
     };
+
+    // Without these facts the checks would find nothing, which must not pass for a safe upgrade.
     ctx.snapshot.services.get()?;
     for host in &ctx.snapshot.hosts {
         host.version.get()?;
@@ -218,15 +221,17 @@ fn check_new_version(
         ..CheckContext::new(&upgraded)
     };
 
+    // A `remaining` check reports only what other checks leave unexplained, so it cannot run alone.
     for check in built_in()
         .filter(|check| check.meta.needs.contains(&FactGroup::Version) && !check.meta.remaining)
     {
-        let before = findings_of(check, ctx);
-        let after = findings_of(check, &upgraded_ctx);
-        for finding in after
-            .iter()
-            .filter(|new| before.iter().all(|old| old.subject != new.subject))
-        {
+        let present_findings = findings_of(check, ctx);
+        let upgraded_findings = findings_of(check, &upgraded_ctx);
+        for finding in upgraded_findings.iter().filter(|new| {
+            present_findings
+                .iter()
+                .all(|old| old.subject != new.subject)
+        }) {
             report_copy(finding, &format!("after the upgrade to {version}"), out);
         }
     }

@@ -1,4 +1,6 @@
 //! Presents the [forecast](crate::forecast) of a drain, a reboot or an upgrade as findings with remedies.
+//!
+//! Each [`Change`] has a list of hazards, the ways in which it can go wrong. A [`Prediction`] runs one hazard as a check.
 
 mod engine;
 mod order;
@@ -44,7 +46,7 @@ impl Change {
                 &services::NO_NODE,
                 &services::DATA,
                 &services::IMAGE,
-                &services::GAP,
+                &services::INTERRUPTION,
             ],
             Self::Reboot(_) => &[
                 &engine::QUORUM,
@@ -53,9 +55,13 @@ impl Change {
                 &services::NO_NODE,
                 &services::DATA,
                 &services::IMAGE,
-                &services::GAP,
+                &services::INTERRUPTION,
             ],
-            Self::Upgrade(_) => &[&engine::QUORUM, &engine::STAYS_DOWN, &engine::BREAKS],
+            Self::Upgrade(_) => &[
+                &engine::QUORUM,
+                &engine::STAYS_DOWN,
+                &engine::UPGRADE_BREAKS,
+            ],
         };
         hazards
             .iter()
@@ -143,11 +149,11 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
         &services::NO_NODE,
         &services::DATA,
         &services::IMAGE,
-        &services::GAP,
+        &services::INTERRUPTION,
         &services::CONTAINER,
         &engine::QUORUM,
         &engine::STAYS_DOWN,
-        &engine::BREAKS,
+        &engine::UPGRADE_BREAKS,
     ]
     .into_iter()
     .map(|hazard| &hazard.meta)

@@ -1,4 +1,7 @@
 //! Predicts what the services lose when a node is drained or rebooted.
+//!
+//! Each hazard picks one kind of loss from the forecast, and adds a remedy. The losses come from a [`Fate`], which says how many
+//! tasks of a service move, find no node (`stranded`) or run `elsewhere`, or from the inventory of a node's containers.
 
 use super::{Hazard, Prediction, examined_host, meta};
 use crate::forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
@@ -52,7 +55,13 @@ pub(super) static DATA: Hazard = Hazard {
             Some(LossKind::LocalData),
             advise_on_data,
         )?;
-        report_inventory(prediction, ctx, out, LossKind::AnonymousVolume, name_volume)
+        report_inventory(
+            prediction,
+            ctx,
+            out,
+            LossKind::AnonymousVolume,
+            remedy_for_anonymous_volume,
+        )
     },
 };
 
@@ -73,7 +82,7 @@ pub(super) static IMAGE: Hazard = Hazard {
     },
 };
 
-pub(super) static GAP: Hazard = Hazard {
+pub(super) static INTERRUPTION: Hazard = Hazard {
     meta: meta(
         "change/service-interrupted",
         Severity::Warning,
@@ -86,7 +95,7 @@ pub(super) static GAP: Hazard = Hazard {
     ),
     run: |prediction, ctx, out| {
         report_services(prediction, ctx, out, None, advise_on_interruption)?;
-        report_inventory(prediction, ctx, out, LossKind::Start, check_start)
+        report_inventory(prediction, ctx, out, LossKind::Start, remedy_for_start)
     },
 };
 
@@ -102,7 +111,13 @@ pub(super) static CONTAINER: Hazard = Hazard {
         ],
     ),
     run: |prediction, ctx, out| {
-        report_inventory(prediction, ctx, out, LossKind::Container, keep_container)
+        report_inventory(
+            prediction,
+            ctx,
+            out,
+            LossKind::Container,
+            remedy_for_container,
+        )
     },
 };
 
@@ -115,6 +130,7 @@ fn report_inventory(
     remedy: fn(&Loss, &Node) -> Remedy,
 ) -> CheckResult {
     for node in prediction.change.nodes(ctx)? {
+        // Only an examined node has an inventory.
         let host = examined_host(node, ctx);
         let Some(Ok(inventory)) = host.map(|host| host.inventory.get()) else {
             continue;
@@ -135,11 +151,11 @@ fn report_inventory(
     Ok(())
 }
 
-fn keep_container(loss: &Loss, node: &Node) -> Remedy {
+fn remedy_for_container(loss: &Loss, node: &Node) -> Remedy {
     remedy!("what-if/keep-container", &node.name, name = loss.object)
 }
 
-fn check_start(loss: &Loss, _: &Node) -> Remedy {
+fn remedy_for_start(loss: &Loss, _: &Node) -> Remedy {
     remedy!(
         "what-if/check-start",
         Target::AnyManager,
@@ -147,14 +163,15 @@ fn check_start(loss: &Loss, _: &Node) -> Remedy {
     )
 }
 
-fn name_volume(loss: &Loss, node: &Node) -> Remedy {
+fn remedy_for_anonymous_volume(loss: &Loss, node: &Node) -> Remedy {
     remedy!("what-if/name-volume", &node.name, name = loss.object).running(loss.commands.clone())
 }
 
 /// What happens to one service, and what prevents it.
 struct Advice {
     summary: String,
-    is_certain: bool,
+    /// If false, the finding is only a warning. Otherwise it has the severity of its hazard.
+    is_severe: bool,
     remedy: Remedy,
 }
 
@@ -167,6 +184,7 @@ fn report_services(
     advise: fn(&Fate<'_>, &Node) -> Option<Advice>,
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
+    // Without the services the forecast is empty, which must not pass for a safe change.
     ctx.snapshot.services.get()?;
 
     for node in prediction.change.nodes(ctx)? {
@@ -184,16 +202,16 @@ fn report_services(
             }
             let Some(Advice {
                 summary,
-                is_certain,
+                is_severe,
                 remedy,
             }) = advise(&fate, node)
             else {
                 continue;
             };
 
-            let here = fate.moved.len() + fate.stranded.len();
+            let on_node = fate.moved.len() + fate.stranded.len();
             let shown = format!(
-                "tasks of {name}: {here} on {}, {} on other nodes",
+                "tasks of {name}: {on_node} on {}, {} on other nodes",
                 node.name, fate.elsewhere
             );
             let finding = out.report(
@@ -202,7 +220,7 @@ fn report_services(
                 Evidence::value(tasks, shown),
             );
             finding.remedy(remedy);
-            if !is_certain {
+            if !is_severe {
                 finding.severity(Severity::Warning);
             }
         }
@@ -264,7 +282,7 @@ fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Ad
     );
     Advice {
         summary,
-        is_certain: left == 0,
+        is_severe: left == 0,
         remedy,
     }
 }
@@ -297,9 +315,9 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
 
 /// A constraint holds for all replicas, so a pin is offered only if all of them are on the node already.
 fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<String> {
-    let here = (fate.moved.len() + fate.stranded.len()) as u64;
+    let on_node = (fate.moved.len() + fate.stranded.len()) as u64;
     let constraint = shell_quote(&format!("node.hostname=={}", node.name));
-    (fate.service.replicas == Some(here)).then(|| format!("--constraint-add {constraint}"))
+    (fate.service.replicas == Some(on_node)).then(|| format!("--constraint-add {constraint}"))
 }
 
 fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
@@ -331,7 +349,7 @@ fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     Some(Advice {
         summary,
         // A path may be shared storage, and replicas copy their data from each other.
-        is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
+        is_severe: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
         remedy: remedy.then([update_step(fate, &text, pin)]),
     })
 }
@@ -345,7 +363,7 @@ fn advise_on_image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
             "{} would move to {to}, which may be unable to get its image {image}",
             service.name
         ),
-        is_certain: false,
+        is_severe: false,
         remedy: remedy!(
             "what-if/distribute-image",
             to,
@@ -377,7 +395,7 @@ fn advise_on_interruption(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
         summary: format!(
             "{name} would be down until its task has started on {to}, because it runs only on {from}"
         ),
-        is_certain: true,
+        is_severe: true,
         remedy: remedy!("what-if/move-without-gap", Target::AnyManager, name).then([step]),
     })
 }
