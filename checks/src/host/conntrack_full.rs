@@ -35,7 +35,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         problem = find_logged_drop(host, ctx)?;
     }
     let Some((summary, evidence)) = problem else {
-        // A quiet log alone does not show that the table has room.
+        // A quiet log alone does not show that the table has room, so the check passes only if the counters were read.
         host.sysctls.get()?;
         host.sandboxes.listed()?;
         return Ok(());

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel_lines;
 use swarm_catalogue::{Kind, shows};
-use swarm_facts::Host;
-use swarm_facts::log::Line;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::counted;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity,
@@ -44,54 +44,77 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
 
-    if let Some(first) = errors.first() {
-        let on = parse_device(first)
-            .map(|device| format!(" on {device}"))
-            .unwrap_or_default();
-        let summary = format!(
-            "the kernel of {} logged {}{on} in the last 24 hours",
-            host.name,
-            counted(errors.len(), "disk error")
-        );
-
-        let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(
-            errors
-                .iter()
-                .skip(1)
-                .chain(&hung)
-                .take(3)
-                .map(|line| Evidence::log(log, line)),
-        );
-        if let Ok(disk) = host.disk.get() {
-            let kind = disk.file_system.as_deref().unwrap_or("unknown file system");
-            finding.with(Evidence::value(
-                disk,
-                format!("data root {} ({kind})", disk.path),
-            ));
-        }
-        finding.remedy(check_disks(host));
-    } else if let Some(first) = hung.first() {
-        let blocked = describe_blocked(first, hung.len());
-        let summary = format!(
-            "{blocked} blocked for minutes on {}, which usually means a stalled disk",
-            host.name
-        );
-
-        let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(
-            hung.iter()
-                .skip(1)
-                .take(3)
-                .map(|line| Evidence::log(log, line)),
-        );
-        finding
-            .severity(Severity::Warning)
-            .confidence(Confidence::Medium)
-            .remedy(check_disks(host));
-        finding.rests_on(Condition::DiskIo);
+    if errors.is_empty() {
+        report_hung_processes(host, log, &hung, out);
+    } else {
+        report_errors(host, log, &errors, &hung, out);
     }
     Ok(())
+}
+
+fn report_errors(
+    host: &Host,
+    log: &Sourced<Log>,
+    errors: &[&Line],
+    hung: &[&Line],
+    out: &mut Findings<'_>,
+) {
+    let Some(first) = errors.first() else {
+        return;
+    };
+
+    let on_device = parse_device(first)
+        .map(|device| format!(" on {device}"))
+        .unwrap_or_default();
+    let summary = format!(
+        "the kernel of {} logged {}{on_device} in the last 24 hours",
+        host.name,
+        counted(errors.len(), "disk error")
+    );
+
+    let finding = out.report(host, summary, Evidence::log(log, first));
+    finding.with_all(
+        errors
+            .iter()
+            .skip(1)
+            .chain(hung)
+            .take(3)
+            .map(|line| Evidence::log(log, line)),
+    );
+    if let Ok(disk) = host.disk.get() {
+        let kind = disk.file_system.as_deref().unwrap_or("unknown file system");
+        finding.with(Evidence::value(
+            disk,
+            format!("data root {} ({kind})", disk.path),
+        ));
+    }
+    finding.remedy(check_disks(host));
+}
+
+/// Without a disk error, hung processes only suggest a stalled disk, so they are a warning.
+fn report_hung_processes(host: &Host, log: &Sourced<Log>, hung: &[&Line], out: &mut Findings<'_>) {
+    let Some(first) = hung.first() else {
+        return;
+    };
+
+    let blocked = describe_blocked(first, hung.len());
+    let summary = format!(
+        "{blocked} blocked for minutes on {}, which usually means a stalled disk",
+        host.name
+    );
+
+    let finding = out.report(host, summary, Evidence::log(log, first));
+    finding.with_all(
+        hung.iter()
+            .skip(1)
+            .take(3)
+            .map(|line| Evidence::log(log, line)),
+    );
+    finding
+        .severity(Severity::Warning)
+        .confidence(Confidence::Medium)
+        .remedy(check_disks(host));
+    finding.rests_on(Condition::DiskIo);
 }
 
 /// Reads the device from `dev sda`, `(device sda1)` or `XFS (dm-0)`.

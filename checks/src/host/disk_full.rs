@@ -42,6 +42,15 @@ const CONTAINERD_ROOT: &str = "/var/lib/containerd";
 /// The size of a new segment of the raft log, in bytes.
 const RAFT_SEGMENT_BYTES: u64 = 64 << 20;
 
+/// The files that fill the disk of the data root.
+enum Culprit<'a> {
+    /// Container logs that each take more than a tenth of the disk.
+    Logs(Vec<&'a ContainerLog>),
+    /// The largest file or folder.
+    Path(&'a Bulk),
+    Unknown,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = match host.disk.get() {
         Ok(disk) => disk,
@@ -57,29 +66,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         shown.push_str(", mounted read-only");
     }
 
-    // A container log is to blame if it takes more than a tenth of the disk.
-    let logs = disk
-        .largest_logs
-        .iter()
-        .filter(|log| !disk.read_only && log.bytes > disk.size_bytes / 10);
-    let logs: Vec<&ContainerLog> = logs.collect();
-    let of_log = logs.first().map(|log| {
-        format!(
-            "; the log of {} takes {}",
-            service_of_log(log, host).unwrap_or(log.container.get(..12).unwrap_or(&log.container)),
-            mebibytes(log.bytes)
-        )
-    });
-    let bulk = if logs.is_empty() {
-        disk.largest.first()
-    } else {
-        None
-    };
-    let of_bulk = bulk.map(|bulk| format!("; {} takes {}", bulk.path, mebibytes(bulk.bytes)));
+    let culprit = find_culprit(disk);
     let summary = format!(
         "the data root {} {state}{}",
         disk.path,
-        of_log.or(of_bulk).unwrap_or_default()
+        describe_culprit(&culprit, host).unwrap_or_default()
     );
 
     let finding = out.report(host, summary, Evidence::value(disk, shown));
@@ -95,8 +86,39 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(choose_remedy(host, disk, &logs, bulk));
+    finding.remedy(choose_remedy(host, disk, &culprit));
     Ok(())
+}
+
+fn find_culprit(disk: &Disk) -> Culprit<'_> {
+    let large_logs: Vec<_> = disk
+        .largest_logs
+        .iter()
+        .filter(|log| log.bytes > disk.size_bytes / 10)
+        .collect();
+    // Logs on a read-only disk cannot be emptied.
+    if large_logs.is_empty() || disk.read_only {
+        disk.largest.first().map_or(Culprit::Unknown, Culprit::Path)
+    } else {
+        Culprit::Logs(large_logs)
+    }
+}
+
+/// The clause that ends the summary.
+fn describe_culprit(culprit: &Culprit<'_>, host: &Host) -> Option<String> {
+    match culprit {
+        Culprit::Logs(logs) => {
+            let log = logs.first()?;
+            let short_id = log.container.get(..12).unwrap_or(&log.container);
+            let writer = service_of_log(log, host).unwrap_or(short_id);
+            Some(format!(
+                "; the log of {writer} takes {}",
+                mebibytes(log.bytes)
+            ))
+        }
+        Culprit::Path(bulk) => Some(format!("; {} takes {}", bulk.path, mebibytes(bulk.bytes))),
+        Culprit::Unknown => None,
+    }
 }
 
 fn describe_usage(disk: &Disk) -> String {
@@ -110,20 +132,22 @@ fn describe_usage(disk: &Disk) -> String {
     )
 }
 
-fn choose_remedy(host: &Host, disk: &Disk, logs: &[&ContainerLog], bulk: Option<&Bulk>) -> Remedy {
-    if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
-        // The journal of a database also ends in .log and must not be emptied, so require a log folder too.
-        let is_log_file =
-            bulk.is_file && bulk.path.ends_with(".log") && bulk.path.contains("/log/");
-        if is_log_file && !bulk.is_inside {
-            remedy!("host/empty-other-log", host, path = bulk.path)
-        } else {
-            remedy!("host/shrink-bulk", host, path = bulk.path)
+fn choose_remedy(host: &Host, disk: &Disk, culprit: &Culprit<'_>) -> Remedy {
+    match culprit {
+        Culprit::Logs(logs) => limit_logs(host, disk, logs),
+        Culprit::Path(bulk) if !can_be_pruned(bulk) => {
+            // The journal of a database also ends in .log and must not be emptied, so require a log folder too.
+            let is_log_file =
+                bulk.is_file && bulk.path.ends_with(".log") && bulk.path.contains("/log/");
+            if is_log_file && !bulk.is_inside {
+                remedy!("host/empty-other-log", host, path = bulk.path)
+            } else {
+                remedy!("host/shrink-bulk", host, path = bulk.path)
+            }
         }
-    } else if logs.is_empty() {
-        with_step_to_make_room(restore_writes(host, &disk.path, disk.read_only), host, disk)
-    } else {
-        limit_logs(host, disk, logs)
+        Culprit::Path(_) | Culprit::Unknown => {
+            with_step_to_make_room(restore_writes(host, &disk.path, disk.read_only), host, disk)
+        }
     }
 }
 
@@ -212,6 +236,7 @@ fn restore_writes(host: &Host, folder: &str, read_only: bool) -> Remedy {
 const MIN_FAILED_WRITES: u32 = 2;
 
 /// If the file system cannot be inspected, as with a copied log, looks for recent failed writes of the engine.
+/// Without enough of them the check stays undecided, and returns `gap`: the reason why the disk was not read.
 fn report_from_log(
     host: &Host,
     gap: Gap,
@@ -233,10 +258,8 @@ fn report_from_log(
     let Some((last, FailedWrite { folder, read_only })) = failed.last() else {
         return Err(gap);
     };
-    if log.shows_less(
-        failed.iter().map(|(line, _)| line.repeated).sum(),
-        MIN_FAILED_WRITES,
-    ) {
+    let failure_count = failed.iter().map(|(line, _)| line.repeated).sum();
+    if log.shows_less(failure_count, MIN_FAILED_WRITES) {
         return Err(gap);
     }
 
@@ -298,13 +321,13 @@ fn report_other_disks(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
             continue;
         };
 
-        let (use_of, severity) = match disk.path.as_str() {
+        let (impact, severity) = match disk.path.as_str() {
             CONTAINERD_ROOT => ("containerd cannot store images and containers", severity),
             "/run" => ("the engine cannot start containers", severity),
             // A full log disk stops the log, and mostly nothing else.
             _ => ("log lines are lost", Severity::Warning),
         };
-        let summary = format!("{} {state}: {use_of}", disk.path);
+        let summary = format!("{} {state}: {impact}", disk.path);
         let shown = describe_usage(disk);
         let remedy = match disk.path.as_str() {
             CONTAINERD_ROOT => restore_writes(host, CONTAINERD_ROOT, disk.read_only),
@@ -316,9 +339,9 @@ fn report_other_disks(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
     }
 }
 
-/// The severity and the state, as a phrase that follows the path.
+/// Returns the severity and a phrase such as "is full", or `None` for a healthy disk.
 fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
-    // Small file systems in memory need no segment of the raft log.
+    // /run is small and holds no raft log, so 2% of free space is enough there.
     if disk.path == "/run" && !disk.read_only && disk.available_bytes > disk.size_bytes / 50 {
         return None;
     }
@@ -345,6 +368,7 @@ fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)
 
     let low = match thresholds.disk_free_percent {
         Some(percent) => disk.available_bytes < disk.size_bytes / 100 * u64::from(percent),
+        // The default is less than 2% and less than 1 GiB.
         None => disk.available_bytes < disk.size_bytes / 50 && disk.available_bytes < 1 << 30,
     };
     if low {

@@ -4,6 +4,8 @@ use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::rule_owner::{RuleOwner, removal_command, render_rule};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
+use swarm_facts::firewall::Location;
 use swarm_facts::firewall::{
     Direction, Flow, Outcome, Packet, Ruleset, evaluate, evaluate_on_bridge,
 };
@@ -46,6 +48,8 @@ check! {
     for each Host: run
 }
 
+/// Runs sample packets through the rules: first a connection from any container to the outside, then the same connection
+/// from each task's own address, and last a connection to each published port.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some(forwarding) = Forwarding::of(host)? else {
         return Ok(());
@@ -123,7 +127,7 @@ fn report_outgoing_block(
     let shown = Evidence::value(firewall, format!("{traffic}: {rule}"));
     let remedy = obstacle.let_out(packet.flow);
 
-    // That remedy leaves the published ports closed, so they are a problem of their own.
+    // A new rule for outgoing traffic leaves the published ports closed, so they get their own finding.
     let ports = match obstacle.chain() {
         Some(_) => report_published_ports(host, ctx, forwarding, firewall, out),
         None => Ok(()),
@@ -205,7 +209,7 @@ fn as_policy_change(mut remedy: Remedy, host: &Host) -> Remedy {
     remedy
 }
 
-/// Whether a container has failed to connect to a server outside the swarm.
+/// Whether a container has failed to connect to a server outside the swarm. A name without a dot counts as a service.
 fn has_failed_outside_connection(host: &Host) -> bool {
     let mut dependencies = host
         .clients
@@ -249,14 +253,10 @@ fn report_single_tasks(
             continue;
         };
 
-        for packet in &forwarding.with_container(addr).outward() {
-            let Outcome::Blocked { location, .. } = evaluate(&firewall.value, packet) else {
-                continue;
-            };
-            if !reported.insert(&container.service_name) {
-                break;
-            }
-
+        // The tasks of a service share one finding.
+        if let Some(location) = find_outgoing_block(addr, forwarding, firewall)
+            && reported.insert(&container.service_name)
+        {
             let owner = RuleOwner::on(host, &location);
             let rule = render_rule(&location);
             let summary = format!(
@@ -270,6 +270,12 @@ fn report_single_tasks(
             } else {
                 Severity::Warning
             };
+            let obstacle = Obstacle {
+                host,
+                location: &location,
+                ruleset: firewall,
+            };
+
             out.report(subject.clone(), summary, Evidence::value(firewall, rule))
                 .with(Evidence::value(
                     netns,
@@ -277,17 +283,23 @@ fn report_single_tasks(
                 ))
                 .on_nodes([host.name.clone()])
                 .severity(severity)
-                .remedy(
-                    Obstacle {
-                        host,
-                        location: &location,
-                        ruleset: firewall,
-                    }
-                    .let_task_out(addr),
-                );
+                .remedy(obstacle.let_task_out(addr));
         }
     }
     Ok(())
+}
+
+fn find_outgoing_block<'a>(
+    task: IpAddr,
+    forwarding: &Forwarding,
+    ruleset: &'a Ruleset,
+) -> Option<Location<'a>> {
+    for packet in &forwarding.with_container(task).outward() {
+        if let Outcome::Blocked { location, .. } = evaluate(ruleset, packet) {
+            return Some(location);
+        }
+    }
+    None
 }
 
 /// Reports blocked published ports, with one finding for each rule.
@@ -301,10 +313,13 @@ fn report_published_ports(
     let mut blocked: Vec<(Block<'_>, Vec<Published<'_>>)> = Vec::new();
     let mut undetermined = None;
     for port in published_ports(host, ctx)? {
-        match port.blocked(host, forwarding, firewall) {
-            Ok(Some(block)) => match blocked.iter_mut().find(|(other, _)| other.is_like(&block)) {
+        match port.find_block(host, forwarding, firewall) {
+            Ok(Some(block)) => match blocked
+                .iter_mut()
+                .find(|(other, _)| other.has_same_cause(&block))
+            {
                 Some((other, ports)) => {
-                    other.for_all |= block.for_all;
+                    other.stops_all_clients |= block.stops_all_clients;
                     ports.push(port);
                 }
                 None => blocked.push((block, vec![port])),
@@ -336,7 +351,7 @@ fn report_block(
         location,
         rejects,
         lacks_engine_rule,
-        for_all,
+        stops_all_clients,
         diverts,
     } = block;
     let owner = RuleOwner::on(host, &location);
@@ -371,7 +386,7 @@ fn report_block(
     };
 
     let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
-    let severity = if for_all {
+    let severity = if stops_all_clients {
         Severity::Error
     } else {
         Severity::Warning

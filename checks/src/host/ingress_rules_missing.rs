@@ -49,13 +49,13 @@ check! {
 /// How many ports a summary names.
 const MAX_NAMED: usize = 2;
 /// The release whose rule for docker_gwbridge drops the packets before another one accepts them.
-const WRONG_ORDER: EngineVersion = EngineVersion(28, 0, 0);
+const VERSION_WITH_WRONG_RULE_ORDER: EngineVersion = EngineVersion(28, 0, 0);
 
 /// Why published ports do not work.
 enum Cause<'a> {
     Rules(Obstacle<'a>),
     /// A program has a port of the service, so the engine has published none of them.
-    Held {
+    PortTaken {
         listener: &'a Listener,
         pid: u32,
         program: &'a str,
@@ -74,6 +74,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !attached || ports.is_empty() || !has_ipvs(host)? {
         return Ok(());
     }
+
+    // An unreadable firewall leaves the check undecided, whichever backend the engine uses.
     host.firewall.get()?;
     if rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
@@ -91,11 +93,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             }
             Ok(None) => continue,
             Err(gap) => {
+                // One undecidable port must not hide the findings about the others.
                 outcome = Err(gap);
                 continue;
             }
         };
-        match broken.iter_mut().find(|(other, _)| other.is_like(&cause)) {
+        match broken
+            .iter_mut()
+            .find(|(other, _)| other.is_same_fault(&cause))
+        {
             Some((_, affected)) => affected.push(port),
             None => broken.push((cause, vec![port])),
         }
@@ -128,7 +134,7 @@ fn report(
         cause.reason()
     );
     let evidence = match cause {
-        Cause::Held {
+        Cause::PortTaken {
             listener, program, ..
         } => Evidence::value(
             host.listeners.get()?,
@@ -161,6 +167,7 @@ fn report(
     }
 
     match cause {
+        // The operator's own DNAT rule may take the port on purpose.
         Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
             finding.severity(Severity::Warning);
         }
@@ -193,7 +200,7 @@ fn find_port_holder<'a>(
     let Owner::Process { pid, name } = &listener.owner else {
         return None;
     };
-    Some(Cause::Held {
+    Some(Cause::PortTaken {
         listener,
         pid: *pid,
         program: name,
@@ -234,11 +241,11 @@ fn describe_obstacle(obstacle: &Obstacle<'_>, port: &str) -> String {
 }
 
 impl Cause<'_> {
-    /// Whether one finding covers both.
-    fn is_like(&self, other: &Self) -> bool {
+    /// Whether the two causes are the same fault, so that one finding covers both.
+    fn is_same_fault(&self, other: &Self) -> bool {
         use Obstacle::{Diverted, Dropped, NoRule, RuleNotReached};
         match (self, other) {
-            (Self::Held { pid, .. }, Self::Held { pid: other, .. }) => pid == other,
+            (Self::PortTaken { pid, .. }, Self::PortTaken { pid: other, .. }) => pid == other,
             (Self::Rules(this), Self::Rules(other)) => match (this, other) {
                 (NoRule, NoRule) | (RuleNotReached(_), RuleNotReached(_)) => true,
                 (Diverted(this, addr), Diverted(other, other_addr)) => {
@@ -258,7 +265,7 @@ impl Cause<'_> {
     /// The part of the summary after "because".
     fn reason(&self) -> String {
         match self {
-            Self::Held {
+            Self::PortTaken {
                 listener,
                 pid,
                 program,
@@ -293,7 +300,7 @@ impl Cause<'_> {
             .and_then(|version| EngineVersion::parse(&version.engine));
 
         match self {
-            Self::Held {
+            Self::PortTaken {
                 listener,
                 pid,
                 program,
@@ -312,7 +319,7 @@ impl Cause<'_> {
                 remedy!("host/remove-diverting-rule", host)
                     .running([removal_command(location, rules)])
             }
-            Self::Rules(Obstacle::Dropped(_)) if engine == Some(WRONG_ORDER) => {
+            Self::Rules(Obstacle::Dropped(_)) if engine == Some(VERSION_WITH_WRONG_RULE_ORDER) => {
                 let text = "upgrade the engine to 28.0.1 or later";
                 let show_version = ["docker version --format '{{.Server.Version}}'".into()];
                 restore.then([

@@ -56,34 +56,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .iter()
         .rev()
         .find_map(|line| Some((line, parse_failure(line)?)));
-    let Some((
-        line,
-        Failure {
-            module,
-            effect,
-            rejects_tasks,
-        },
-    )) = found
-    else {
-        return networks.map(drop);
+    let Some((line, failure)) = found else {
+        // The check passes only if the networks were read too.
+        networks?;
+        return Ok(());
     };
+    let Failure {
+        module,
+        rejects_tasks,
+        ..
+    } = failure;
+
     // The error is over if no encrypted network is left. But a network whose task was rejected is never listed.
     if networks.is_ok() && encrypted.is_empty() && !rejects_tasks {
         return Ok(());
     }
 
-    // Newer engines refuse the network when they cannot install the rule (moby#45686).
-    let effect = if contains(line, "sandbox join failed") {
-        REJECTED
-    } else {
-        effect
-    };
-    let of = if encrypted.is_empty() {
-        String::new()
-    } else {
-        format!(" ({})", encrypted.join(", "))
-    };
-    let summary = format!("kernel module {module} is not available: {effect}{of}");
+    let summary = summarize(line, &failure, &encrypted);
     let finding = out.report(host, summary, Evidence::log(log, line));
     if let Ok(networks) = &networks
         && !encrypted.is_empty()
@@ -94,6 +83,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ));
     }
 
+    // The package to install depends on the distribution, so there is no remedy without it.
     host.os.get()?;
     let mut steps = missing_module_steps(host, module);
     if !rejects_tasks {
@@ -101,6 +91,24 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     finding.remedy(remedy!("host/install-ipsec-module", host, module).then(steps));
     Ok(())
+}
+
+fn summarize(line: &Line, failure: &Failure, encrypted_networks: &[&str]) -> String {
+    // Newer engines refuse the network when they cannot install the rule (moby#45686).
+    let effect = if contains(line, "sandbox join failed") {
+        REJECTED
+    } else {
+        failure.effect
+    };
+    let summary = format!(
+        "kernel module {} is not available: {effect}",
+        failure.module
+    );
+    if encrypted_networks.is_empty() {
+        summary
+    } else {
+        format!("{summary} ({})", encrypted_networks.join(", "))
+    }
 }
 
 fn parse_failure(line: &Line) -> Option<Failure> {
@@ -134,16 +142,16 @@ fn missing_match_module(line: &Line) -> Option<&'static str> {
     let failed = line_shows(line, Kind::NoExtension) || line_shows(line, Kind::NoChain);
     if !failed {
         None
-    } else if names_match(line, "u32") {
+    } else if mentions_extension(line, "u32") {
         Some("xt_u32")
-    } else if names_match(line, "bpf") {
+    } else if mentions_extension(line, "bpf") {
         Some("xt_bpf")
     } else {
         None
     }
 }
 
-fn names_match(line: &Line, name: &str) -> bool {
+fn mentions_extension(line: &Line, name: &str) -> bool {
     ["`", "'", "extension ", "-m "]
         .iter()
         .any(|before| contains(line, &format!("{before}{name}")))

@@ -33,7 +33,14 @@ check! {
 }
 
 /// Connection tracking for IPVS is a build option of the kernel, so no module can add it.
-const CONNTRACK: &str = "/proc/sys/net/ipv4/vs/conntrack: no such file";
+const NO_CONNTRACK_ERROR: &str = "/proc/sys/net/ipv4/vs/conntrack: no such file";
+
+/// Why the engine could not set up a VIP.
+struct Cause<'a> {
+    line: &'a Line,
+    reason: String,
+    steps: Vec<Step>,
+}
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
@@ -44,54 +51,61 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let failed =
         |line: &&Line| line.level >= Level::Warning && shows(Kind::VipFailed, &line.message);
-    let Some(last) = lines.iter().rfind(failed) else {
+    let Some(last_failure) = lines.iter().rfind(failed) else {
         return Ok(());
     };
 
-    let missing_match = lines.iter().rfind(|line| shows_missing_match(line));
-    let conntrack = lines.iter().rfind(|line| contains(line, CONNTRACK));
+    // The package to install depends on the distribution, so that must be known.
     host.os.get()?;
-
-    let (cause, what, mut steps) = if let Some(line) = missing_match {
-        let module = "xt_ipvs";
-        (
-            line,
-            format!("kernel module {module} is not available"),
-            missing_module_steps(host, module),
-        )
-    } else if let Some(line) = conntrack {
-        (
-            line,
-            "this kernel's IPVS has no connection tracking".to_owned(),
-            vec![step!("host/kernel-with-ipvs-conntrack", host)],
-        )
-    } else if contains(last, "operation not permitted") {
-        (
-            last,
-            "the engine may not change IPVS".to_owned(),
-            vec![step!("host/privileged-engine", host)],
-        )
-    } else {
-        (
-            last,
-            "the engine cannot program IPVS".to_owned(),
-            vec![step!("host/load-ipvs-modules", host)],
-        )
-    };
-    steps.push(Step::restart_engine(host));
+    let cause = find_cause(host, lines, last_failure);
 
     let summary = format!(
-        "VIPs and published ports do not work on {} because {what}",
-        host.name
+        "VIPs and published ports do not work on {} because {}",
+        host.name, cause.reason
     );
-    let finding = out.report(host, summary, Evidence::log(log, cause));
-    if !std::ptr::eq(cause, last) {
-        finding.with(Evidence::log(log, last));
+    let remedy = remedy!("host/install-ipvs-kernel", host)
+        .then(cause.steps)
+        .then([Step::restart_engine(host)]);
+    let finding = out.report(host, summary, Evidence::log(log, cause.line));
+    let is_already_quoted = std::ptr::eq(cause.line, last_failure);
+    if !is_already_quoted {
+        finding.with(Evidence::log(log, last_failure));
     }
-    finding
-        .infers(Outage::of_mesh(&host.name))
-        .remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
+    finding.infers(Outage::of_mesh(&host.name)).remedy(remedy);
     Ok(())
+}
+
+/// Picks the most specific cause that the log shows.
+fn find_cause<'a>(host: &Host, lines: &'a [Line], last_failure: &'a Line) -> Cause<'a> {
+    if let Some(line) = lines.iter().rfind(|line| shows_missing_match(line)) {
+        let module = "xt_ipvs";
+        Cause {
+            line,
+            reason: format!("kernel module {module} is not available"),
+            steps: missing_module_steps(host, module),
+        }
+    } else if let Some(line) = lines
+        .iter()
+        .rfind(|line| contains(line, NO_CONNTRACK_ERROR))
+    {
+        Cause {
+            line,
+            reason: "this kernel's IPVS has no connection tracking".to_owned(),
+            steps: vec![step!("host/kernel-with-ipvs-conntrack", host)],
+        }
+    } else if contains(last_failure, "operation not permitted") {
+        Cause {
+            line: last_failure,
+            reason: "the engine may not change IPVS".to_owned(),
+            steps: vec![step!("host/privileged-engine", host)],
+        }
+    } else {
+        Cause {
+            line: last_failure,
+            reason: "the engine cannot program IPVS".to_owned(),
+            steps: vec![step!("host/load-ipvs-modules", host)],
+        }
+    }
 }
 
 fn shows_missing_match(line: &Line) -> bool {

@@ -58,6 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let summary = "service VIPs and published ports do not work on this node because kernel module ip_vs is not installed";
     let mut steps = missing_module_steps(host, "ip_vs");
+    // dockerd looks for IPVS only once, so it must restart after the module is loaded.
     if steps
         .iter()
         .any(|step| matches!(step, Step::LoadModule { .. }))
@@ -80,7 +81,7 @@ fn load_before_dockerd(host: &Host) -> Remedy {
     ])
 }
 
-/// If the kernel's modules are unknown, as with a copied log, the engine's own error decides.
+/// If the kernel's modules are unknown, as with a copied log, the engine's error about an unknown netlink family decides.
 fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else {

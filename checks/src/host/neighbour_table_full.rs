@@ -30,6 +30,7 @@ check! {
 
 /// How long a log line counts as current.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(30);
+const ALMOST_FULL_TENTHS: u64 = 9;
 /// The limits that the engine sets.
 const LIMITS: [(&str, u64); 3] = [
     ("gc_thresh1", 8192),
@@ -41,16 +42,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let sysctls = host.sysctls.get();
     let limit = read_limit(host, "gc_thresh3").filter(|limit| *limit > 0);
     let stats = host.kernel_stats.get().ok();
-    let table = stats.and_then(|stats| stats.neighbours);
-    let is_almost_full = table
-        .zip(limit)
-        .is_some_and(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
-    let size = match (table, limit, &sysctls) {
-        (Some(table), Some(limit), _) => format!("{} of {limit} entries used", table.entries),
-        (None, Some(limit), _) => format!("gc_thresh3 is {limit}"),
-        (_, None, Ok(_)) => "its size is not visible in this network namespace".to_owned(),
-        (_, None, Err(_)) => "its size is unknown".to_owned(),
-    };
+    let entries = stats
+        .and_then(|stats| stats.neighbours)
+        .map(|table| table.entries);
+    let size = describe_size(host, entries, limit);
 
     let log = host.log.get();
     let mut logged = match &log {
@@ -63,7 +58,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "connections to nodes and tasks fail because the kernel's neighbour table overflowed ({size})"
         );
         out.report(host, summary, logged.remove(0)).with_all(logged)
-    } else if is_almost_full && let Some(stats) = stats {
+    } else if is_almost_full(entries, limit)
+        && let Some(stats) = stats
+    {
         let summary = format!("the kernel's neighbour table is almost full ({size})");
         let finding = out.report(host, summary, Evidence::value(stats, &size));
         finding.severity(Severity::Warning)
@@ -73,6 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         sysctls?;
         return Ok(());
     };
+
     if let (Some(limit), Ok(sysctls)) = (limit, &sysctls) {
         finding.with(Evidence::value(
             sysctls,
@@ -81,6 +79,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     finding.remedy(remedy!("host/raise-neighbour-limits", host).then(steps_to_raise_limits(host)));
     Ok(())
+}
+
+fn is_almost_full(entries: Option<u64>, limit: Option<u64>) -> bool {
+    let (Some(entries), Some(limit)) = (entries, limit) else {
+        return false;
+    };
+    entries.saturating_mul(10) >= limit.saturating_mul(ALMOST_FULL_TENTHS)
+}
+
+fn describe_size(host: &Host, entries: Option<u64>, limit: Option<u64>) -> String {
+    match (entries, limit) {
+        (Some(entries), Some(limit)) => format!("{entries} of {limit} entries used"),
+        (None, Some(limit)) => format!("gc_thresh3 is {limit}"),
+        (_, None) if host.sysctls.get().is_ok() => {
+            "its size is not visible in this network namespace".to_owned()
+        }
+        (_, None) => "its size is unknown".to_owned(),
+    }
 }
 
 fn read_limit(host: &Host, name: &str) -> Option<u64> {

@@ -60,15 +60,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     else {
         return Ok(());
     };
-    // Only 28.0.0 needs this set, and `engine/unreachable` names the upgrade.
+    // Only 28.0.0 needs the ipset docker-ext-bridges. If it stops dockerd, `engine/unreachable` recommends the upgrade.
     if contains(line, "docker-ext-bridges") && engine.running().is_none() {
         return Ok(());
     }
 
-    let no_backend = lines
+    // A missing table points to that table's own module, unless all of ip_tables is missing.
+    let lacks_ip_tables = lines
         .iter()
         .any(|line| contains(line, "Module ip_tables not found"));
-    let module = if no_backend {
+    let module = if lacks_ip_tables {
         module
     } else {
         table_module(line).unwrap_or(module)
@@ -80,6 +81,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
     let summary = format!("{effect} because kernel module {module} is not available");
 
+    // The package to install depends on the distribution, so that must be known.
     host.os.get()?;
     let mut steps = missing_module_steps(host, &module);
     if let Some(program) = other_backend {
@@ -150,7 +152,7 @@ fn parse_extension_module(text: &str) -> Option<String> {
     let (before, _) = text.split_once(" revision 0 not supported, missing kernel module")?;
     let name = before.rsplit("Extension ").next()?.trim();
     // The match `ipvs` is a part of IPVS: host/ipvs-incomplete reports it.
-    let plain =
+    let is_reportable =
         !matches!(name, "" | "ipvs") && name.chars().all(|char| char.is_ascii_alphanumeric());
-    plain.then(|| format!("xt_{name}"))
+    is_reportable.then(|| format!("xt_{name}"))
 }

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel_lines;
 use std::collections::BTreeMap;
-use swarm_facts::Host;
-use swarm_facts::log::Line;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, freshness};
 
@@ -40,6 +40,7 @@ enum KillKind {
 
 /// A process that was killed.
 struct Killed<'a> {
+    line: &'a Line,
     pid: &'a str,
     name: &'a str,
     /// Whether the limit of a control group was reached, as opposed to the memory of the host.
@@ -56,7 +57,9 @@ impl<'a> Killed<'a> {
         let (pid, rest) = rest.split_once(" (")?;
         let name = rest.split(')').next()?;
         let by_limit = message.contains("Memory cgroup out of memory");
+        // The first letter is left out to match both "Out" and "out".
         (by_limit || message.contains("ut of memory")).then_some(Self {
+            line,
             pid,
             name,
             by_limit,
@@ -91,8 +94,8 @@ pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel_lines(log, ctx, freshness::EVENT)
-        .filter_map(|line| Some((line, Killed::find(line)?)))
+    let kills: Vec<_> = recent_kernel_lines(log, ctx, freshness::EVENT)
+        .filter_map(Killed::find)
         .collect();
 
     for kind in [
@@ -100,52 +103,70 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         KillKind::HostOutOfMemory,
         KillKind::ContainerLimit,
     ] {
-        let lines: Vec<_> = kills
+        let kills_of_kind: Vec<_> = kills
             .iter()
-            .filter(|(_, killed)| killed.kind() == kind)
+            .filter(|killed| killed.kind() == kind)
             .collect();
-        let Some((first, newest)) = lines.first() else {
-            continue;
-        };
-
-        let names = count_by_name(lines.iter().map(|(_, killed)| killed.name));
-        let summary = summarize(newest, &names, host);
-        let finding = out.report(host, summary, Evidence::log(log, first));
-        finding.with_all(
-            lines
-                .iter()
-                .skip(1)
-                .take(3)
-                .map(|(line, _)| Evidence::log(log, line)),
-        );
-
-        // A kill of the engine is an error only while it is recent. If the engine stays down, `engine/unreachable` reports that.
-        let mut of_this_boot = recent_kernel_lines(log, ctx, freshness::RECENT)
-            .take_while(|line| !line.message.contains("Linux version "));
-        if kind == KillKind::Engine && of_this_boot.any(|line| line == *first) {
-            finding.severity(Severity::Error);
-        }
-        if let Ok(memory) = host.memory.get()
-            && !newest.by_limit
-        {
-            let mib = |bytes: u64| bytes >> 20;
-            let shown = format!(
-                "{} MiB of {} MiB memory available now",
-                mib(memory.available_bytes),
-                mib(memory.total_bytes)
-            );
-            finding.with(Evidence::value(memory, shown));
-        }
-
-        finding.remedy(if let Some(remedy) = raise_unit_limit(first, host) {
-            remedy
-        } else if kind == KillKind::ContainerLimit {
-            remedy!("host/raise-memory-limit", host)
-        } else {
-            remedy!("host/reserve-memory", host)
-        });
+        report_kills(host, log, &kills_of_kind, ctx, out);
     }
     Ok(())
+}
+
+/// Reports kills of one kind, which are ordered newest first.
+fn report_kills(
+    host: &Host,
+    log: &Sourced<Log>,
+    kills: &[&Killed<'_>],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let [newest, older @ ..] = kills else {
+        return;
+    };
+
+    let names = count_by_name(kills.iter().map(|killed| killed.name));
+    let summary = summarize(newest, &names, host);
+    let finding = out.report(host, summary, Evidence::log(log, newest.line));
+    finding.with_all(
+        older
+            .iter()
+            .take(3)
+            .map(|killed| Evidence::log(log, killed.line)),
+    );
+
+    // A kill of the engine is an error only while it is recent. If the engine stays down, `engine/unreachable` reports that.
+    if newest.is_engine() && is_recent_and_since_boot(newest.line, log, ctx) {
+        finding.severity(Severity::Error);
+    }
+    if let Ok(memory) = host.memory.get()
+        && !newest.by_limit
+    {
+        let mib = |bytes: u64| bytes >> 20;
+        let shown = format!(
+            "{} MiB of {} MiB memory available now",
+            mib(memory.available_bytes),
+            mib(memory.total_bytes)
+        );
+        finding.with(Evidence::value(memory, shown));
+    }
+    finding.remedy(choose_remedy(newest, host));
+}
+
+/// The kernel logs its version when it boots, so the search goes back only to that line.
+fn is_recent_and_since_boot(kill: &Line, log: &Sourced<Log>, ctx: &CheckContext<'_>) -> bool {
+    recent_kernel_lines(log, ctx, freshness::RECENT)
+        .take_while(|line| !line.message.contains("Linux version "))
+        .any(|line| line == kill)
+}
+
+fn choose_remedy(killed: &Killed<'_>, host: &Host) -> Remedy {
+    if let Some(remedy) = raise_unit_limit(killed.line, host) {
+        remedy
+    } else if killed.kind() == KillKind::ContainerLimit {
+        remedy!("host/raise-memory-limit", host)
+    } else {
+        remedy!("host/reserve-memory", host)
+    }
 }
 
 /// Lists each program with its number of kills: `java (2), node (1)`.

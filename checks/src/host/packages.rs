@@ -12,9 +12,10 @@ pub(super) fn install_command(manager: PackageManager, packages: &[&str]) -> Opt
         .iter()
         .map(|package| shell_quote(package))
         .collect();
+    let is_upgrade = false;
     Some(format!(
         "{} {}",
-        manager.command(false)?,
+        manager.command(is_upgrade)?,
         packages.join(" ")
     ))
 }

@@ -1,5 +1,5 @@
 use std::collections::BTreeSet;
-use swarm_facts::host::Route;
+use swarm_facts::host::{Route, Sysctls};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, NodeName, peers_of};
 use swarm_model::phrase::joined;
@@ -32,30 +32,31 @@ check! {
 }
 
 const STRICT: &str = "1";
+const LOOSE: u8 = 2;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
     let info = host.info.get()?;
-    // The list of peers is built from these two.
+    // The list of peers is built from these two facts, so the check is undecided without them.
     host.networks.get()?;
     host.swarm_state.get()?;
     if info.swarm.state != LocalState::Active {
         return Ok(());
     }
 
-    let Some(own) = info.swarm.node_addr else {
+    let Some(node_addr) = info.swarm.node_addr else {
         return Ok(());
     };
-    let Some(arrival) = interfaces.iter().find(|interface| interface.holds(own)) else {
+    let Some(arrival) = interfaces
+        .iter()
+        .find(|interface| interface.holds(node_addr))
+    else {
         return Ok(());
     };
 
-    // The kernel uses the larger of both values: 2 (loose) wins over 1 (strict).
-    let rp_filter = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.rp_filter"));
-    let effective = rp_filter("all").max(rp_filter(&arrival.name));
-    if effective != Some(STRICT) {
+    if !is_strict(sysctls, &arrival.name) {
         return Ok(());
     }
 
@@ -67,14 +68,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
 
-    let Some((affected, leaves)) = find_peers_routed_elsewhere(&arrival.name, routes, ctx) else {
+    let Some((affected, return_interface)) =
+        find_peers_routed_elsewhere(&arrival.name, routes, ctx)
+    else {
         return Ok(());
     };
 
     let names = joined(affected.iter().map(ToString::to_string));
     let key = format!("net.ipv4.conf.{}.rp_filter", arrival.name);
     let summary = format!(
-        "the strict reverse path filter on {} ({own}) drops packets from {names} because the route back uses {leaves} ({drops} drops since boot)",
+        "the strict reverse path filter on {} ({node_addr}) drops packets from {names} because the route back uses {return_interface} ({drops} drops since boot)",
         arrival.name
     );
     let evidence = Evidence::value(
@@ -89,7 +92,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ))
         .with(Evidence::value(
             routes,
-            format!("route to {names}: {leaves}"),
+            format!("route to {names}: {return_interface}"),
         ))
         .infers(Outage::Link {
             node: host.name.clone(),
@@ -103,9 +106,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 host,
                 arrival = arrival.name
             )
-            .then([Step::set_sysctl(host, &key, 2)]),
+            .then([Step::set_sysctl(host, &key, LOOSE)]),
         );
     Ok(())
+}
+
+/// The kernel uses the larger of the interface's value and the value for `all`, so loose wins over strict.
+fn is_strict(sysctls: &Sysctls, interface: &str) -> bool {
+    let rp_filter = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.rp_filter"));
+    rp_filter("all").max(rp_filter(interface)) == Some(STRICT)
 }
 
 /// Finds the peers whose route does not use the interface `arrival`, and the interface that the first of them uses.
@@ -115,7 +124,7 @@ fn find_peers_routed_elsewhere<'a>(
     ctx: &CheckContext<'_>,
 ) -> Option<(BTreeSet<NodeName>, &'a str)> {
     let mut affected = BTreeSet::new();
-    let mut leaves = None;
+    let mut return_interface = None;
     for peer in peers_of(ctx.snapshot) {
         let best = Route::to(peer.addr, routes);
         let Some(device) = best.and_then(|route| route.interface.as_deref()) else {
@@ -123,8 +132,8 @@ fn find_peers_routed_elsewhere<'a>(
         };
         if device != arrival {
             affected.insert(ctx.name_of_peer(&peer));
-            leaves.get_or_insert(device);
+            return_interface.get_or_insert(device);
         }
     }
-    Some((affected, leaves?))
+    Some((affected, return_interface?))
 }

@@ -53,18 +53,19 @@ enum Effect {
 struct Refused {
     effect: Effect,
     reason: Kind,
-    /// What iptables said.
-    words: String,
+    iptables_error: String,
     /// The kernel module of the target of the rule.
     module: Option<&'static str>,
 }
 
 impl Refused {
     fn find(line: &Line) -> Option<Self> {
+        // Every rule has a target, so a line without `-j` quotes no rule.
         if !contains(line, "-j ") {
             return None;
         }
         let text = line.text();
+        // `RuleElsewhere` covers failed deletions, and the rules for IPVS and IPsec, which have their own checks.
         if line.program != Program::Engine || shows(Kind::RuleElsewhere, &text) {
             return None;
         }
@@ -99,7 +100,7 @@ impl Refused {
         Some(Self {
             effect,
             reason,
-            words: found.cause(),
+            iptables_error: found.cause(),
             module,
         })
     }
@@ -143,7 +144,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "{} because iptables on {} refuses dockerd's rules ({})",
         effects.join(" and "),
         host.name,
-        first.words
+        first.iptables_error
     );
     let lines = found.values().map(|(_, line)| Evidence::log(log, line));
     let Some(finding) = out.report_all(host, summary, lines) else {

@@ -4,7 +4,7 @@ use swarm_facts::errno::EADDRNOTAVAIL;
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_model::links::reachability::{Reach, note_untested, probes_by_peer};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 
 check! {
     /// The kernel has no free source port for a connection to another node.
@@ -36,13 +36,30 @@ const FEW_PORTS: usize = 4096;
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let Some(reach) = probes_by_peer(probes).into_iter().find(lacks_port) else {
+        // Peers that were not probed are recorded as undecided.
         note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
         return Ok(());
     };
 
     let sysctls = host.sysctls.get().ok();
     let ports = sysctls.and_then(|sysctls| EphemeralPorts::find(sysctls));
-    let (cause, remedy) = match ports {
+    let (cause, remedy) = explain_shortage(host, ports);
+
+    let summary = format!(
+        "{} cannot get a source port for new connections because {cause}",
+        host.name
+    );
+    let finding = out.report(host, summary, Evidence::value(probes, reach.describe()));
+    if let (Some(sysctls), Some(ports)) = (sysctls, ports) {
+        finding.with(Evidence::value(sysctls, quote_settings(ports)));
+    }
+    finding.remedy(remedy);
+    Ok(())
+}
+
+/// Returns the cause for the summary, and its remedy. `ports` is `None` if the settings are unknown.
+fn explain_shortage(host: &Host, ports: Option<EphemeralPorts<'_>>) -> (String, Remedy) {
+    match ports {
         Some(ports) if ports.size() < FEW_PORTS => (
             format!("{RANGE} has only {} ports", ports.size()),
             remedy!("host/restore-port-range", host),
@@ -63,31 +80,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "the kernel refuses them with EADDRNOTAVAIL".to_owned(),
             remedy!("host/find-port-holder", host),
         ),
-    };
-
-    let summary = format!(
-        "{} cannot get a source port for new connections because {cause}",
-        host.name
-    );
-    let finding = out.report(host, summary, Evidence::value(probes, reach.describe()));
-    if let (Some(sysctls), Some(ports)) = (sysctls, ports) {
-        let EphemeralPorts {
-            start,
-            end,
-            reserved,
-        } = ports;
-        let reserved = if reserved.is_empty() {
-            String::new()
-        } else {
-            format!(", {RESERVED} = {reserved}")
-        };
-        finding.with(Evidence::value(
-            sysctls,
-            format!("{RANGE} = {start} {end}{reserved}"),
-        ));
     }
-    finding.remedy(remedy);
-    Ok(())
+}
+
+fn quote_settings(ports: EphemeralPorts<'_>) -> String {
+    let EphemeralPorts {
+        start,
+        end,
+        reserved,
+    } = ports;
+    let reserved = if reserved.is_empty() {
+        String::new()
+    } else {
+        format!(", {RESERVED} = {reserved}")
+    };
+    format!("{RANGE} = {start} {end}{reserved}")
 }
 
 /// With IPv6, the same error can also mean that the node has no source address. An answer from the peer rules that out.

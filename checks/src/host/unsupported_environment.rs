@@ -60,6 +60,7 @@ fn report_desktop_members(
     for node in nodes.iter() {
         // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
         let is_desktop = node.name.as_str() == "docker-desktop" && !has_open_port(node, probes);
+        // A node that was examined itself is covered by `report_own_environment`.
         if is_desktop && !was_examined(node, ctx) {
             let summary = format!(
                 "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
@@ -120,10 +121,11 @@ fn report_podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
+        // Podman has no swarm mode, so it can only be found outside a swarm.
         return report_podman(host, out);
     }
 
-    // A worker has no node list.
+    // A worker has no node list, so a missing fact must not stop the check of this host's own environment.
     if let Err(gap) = report_desktop_members(host, ctx, out)
         && gap.why.is_inconclusive()
     {

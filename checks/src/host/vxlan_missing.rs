@@ -39,9 +39,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .as_ref()
         .ok()
         .and_then(|modules| modules.0.get("vxlan"));
-    let missing = module.filter(|module| module.state == ModuleState::Missing);
+    let missing_module = module.filter(|module| module.state == ModuleState::Missing);
     let log = host.log.get();
-    let refused = log.as_ref().ok().and_then(|log| {
+    let refusal_line = log.as_ref().ok().and_then(|log| {
         since_start(log)
             .iter()
             .rfind(|line| contains(line, UNSUPPORTED))
@@ -51,9 +51,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let is_loaded = modules
         .as_ref()
         .is_ok_and(|modules| modules.is_active("vxlan"));
-    if is_loaded || (missing.is_none() && refused.is_none()) {
+    if is_loaded || (missing_module.is_none() && refusal_line.is_none()) {
         return ensure_module_state_is_known(host);
     }
+
+    // A host outside a swarm needs no overlay networks.
     if host
         .info
         .get()
@@ -61,9 +63,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         return Ok(());
     }
+    // A list of modules that was collected but cannot be read leaves the check undecided.
     host.modules.if_collected()?;
 
-    let summary = match missing {
+    let summary = match missing_module {
         Some(_) => {
             "Kernel module vxlan is not loaded and not installed: overlay networks do not work on this node"
         }
@@ -71,18 +74,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
     let logged = log
         .ok()
-        .zip(refused)
+        .zip(refusal_line)
         .map(|(log, line)| Evidence::log(log, line));
     let absent = modules
         .ok()
-        .zip(missing)
+        .zip(missing_module)
         .map(|(modules, module)| Evidence::value(modules, &module.source));
 
     let Some(finding) = out.report_all(host, summary, logged.into_iter().chain(absent)) else {
         return Ok(());
     };
     // Without a refused task nothing has failed yet.
-    if refused.is_none() {
+    if refusal_line.is_none() {
         finding.severity(Severity::Warning);
     }
     finding.remedy(
@@ -91,6 +94,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
+/// The check passes if the state of the module is known, or if the list has no entry for it and the log was read.
 fn ensure_module_state_is_known(host: &Host) -> CheckResult {
     let modules = host.modules.get();
     if let Ok(modules) = &modules

@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::firewall::{Chain, Expr, Family, Hook, Rule, Table, Verdict};
-use swarm_facts::host::NeighbourState;
+use swarm_facts::host::{Interface, NeighbourState};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 /// The rule or policy that drops ARP packets.
-struct Dropped<'a> {
+struct ArpDrop<'a> {
     table: &'a Table,
     chain: &'a Chain,
     /// `None` for the policy.
@@ -34,32 +34,24 @@ pub(in crate::host) fn report_dropped_arp(
 
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
-    let local_addresses: Vec<IpAddr> = host
-        .interfaces
-        .get()?
-        .iter()
-        .flat_map(|interface| &interface.addresses)
-        .map(|address| address.addr)
-        .collect();
+    let interfaces = host.interfaces.get()?;
+
     let arp_failed = |addr| {
         neighbours
             .iter()
             .any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
     };
-    let silent: Vec<Reach<'_>> = probes_by_peer(probes)
+    let silent_peers: Vec<Reach<'_>> = probes_by_peer(probes)
         .into_iter()
         .filter(|reach| !reach.host_answers() && arp_failed(reach.peer.addr))
         .collect();
-
-    let Some((first, dropped)) = silent.iter().find_map(|reach| {
-        let addresses = [local_addresses.as_slice(), &[reach.peer.addr]].concat();
-        Some((reach, find_arp_drop(&firewall.tables, &addresses)?))
-    }) else {
+    let Some((first, dropped)) = find_blocked_peer(&silent_peers, &firewall.tables, interfaces)
+    else {
         return Ok(());
     };
 
     let shown = dropped.describe();
-    let names: Vec<_> = silent
+    let names: Vec<_> = silent_peers
         .iter()
         .map(|reach| ctx.name_of_peer(reach.peer))
         .collect();
@@ -84,7 +76,24 @@ pub(in crate::host) fn report_dropped_arp(
     Ok(())
 }
 
-impl Dropped<'_> {
+/// Finds the first peer whose ARP exchange with this host is dropped.
+fn find_blocked_peer<'a>(
+    peers: &'a [Reach<'a>],
+    tables: &'a [Table],
+    interfaces: &[Interface],
+) -> Option<(&'a Reach<'a>, ArpDrop<'a>)> {
+    let local_addresses: Vec<IpAddr> = interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .map(|address| address.addr)
+        .collect();
+    peers.iter().find_map(|reach| {
+        let addresses = [local_addresses.as_slice(), &[reach.peer.addr]].concat();
+        Some((reach, find_arp_drop(tables, &addresses)?))
+    })
+}
+
+impl ArpDrop<'_> {
     fn describe(&self) -> String {
         let Self { table, chain, rule } = self;
         let place = format!("{} {} {}", table.family, table.name, chain.name);
@@ -106,12 +115,13 @@ impl Dropped<'_> {
 }
 
 /// The rule or policy that drops ARP packets between these addresses.
-fn find_arp_drop<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<Dropped<'a>> {
+fn find_arp_drop<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<ArpDrop<'a>> {
     let arp = tables
         .iter()
         .filter(|table| table.family == Family::Arp && !table.dormant);
     for table in arp {
         for chain in &table.chains {
+            // The host's own ARP packets enter only the base chains of the input and output hooks.
             let Some(base) = &chain.base else {
                 continue;
             };
@@ -124,7 +134,7 @@ fn find_arp_drop<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<Dropped<
                 .iter()
                 .find(|rule| drops(rule) && applies_to(rule, between));
             if rule.is_some() || base.drops {
-                return Some(Dropped { table, chain, rule });
+                return Some(ArpDrop { table, chain, rule });
             }
         }
     }

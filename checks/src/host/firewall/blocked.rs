@@ -1,4 +1,8 @@
 //! Reports required flows that the firewall of a node blocks or redirects.
+//!
+//! A flow is one kind of packet that the swarm needs, such as requests to 7946/tcp from one peer. A sample packet of each flow
+//! is run through the rules. A rule that cannot be evaluated is blamed only if probes or overlay echoes (pings inside VXLAN)
+//! were really lost. Each owner of rules (ufw, firewalld ...) gets one finding for each [`Effect`].
 
 use super::policy::{admits_single_hosts, banned_hosts};
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
@@ -22,6 +26,9 @@ use swarm_model::{
     Step, Subject, Target,
 };
 
+/// Selects the echoes of overlays without encryption, which travel as plain VXLAN.
+const UNENCRYPTED: bool = false;
+
 /// What rules do with a flow.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
@@ -29,7 +36,7 @@ enum Effect {
     /// The rule has a match that cannot be evaluated (a rate, a size, the TTL), and some overlay echoes were lost.
     BlockPart,
     /// The rule cannot be evaluated, and the peer answers ARP but no probe.
-    BlockSilent,
+    ProbablyBlock,
     Redirect,
 }
 
@@ -114,57 +121,27 @@ pub(in crate::host) fn report_blocked(
 
     let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
     let mut undetermined = None;
-    // Trying single hosts is expensive, so the answer is cached for each port and subnet.
-    let mut lists_hosts = BTreeMap::new();
+    let mut single_host_cache = BTreeMap::new();
     for flow in flows {
-        let hit = match evaluate(&firewall.value, &flow.packet) {
-            Outcome::Passes => continue,
-            Outcome::Blocked {
-                location, rejected, ..
-            } => Hit {
-                location,
-                effect: Effect::Block,
-                rejects: rejected.is_some(),
-                lost: None,
-            },
-            Outcome::Redirected { location, .. } => Hit {
-                location,
-                effect: Effect::Redirect,
-                rejects: false,
-                lost: None,
-            },
-            Outcome::Undetermined {
+        match find_hit(host, flow, firewall, ctx) {
+            Ok(None) => {}
+            Ok(Some(hit)) => {
+                let sender = sender_to_admit(flow, flows, firewall, &mut single_host_cache);
+                let owner = RuleOwner::on(host, &hit.location);
+                by_owner
+                    .entry((owner, hit.effect))
+                    .or_default()
+                    .add(flow, hit, sender);
+            }
+            Err(UndecidedRule {
                 location,
                 depends_on,
-                blocked_at,
-            } => {
-                let Some(hit) = confirm_by_lost_packets(host, flow, blocked_at, ctx) else {
-                    undetermined.get_or_insert_with(|| {
-                        undetermined_gap(firewall, flow, &location, &depends_on)
-                    });
-                    continue;
-                };
-                hit
+            }) => {
+                undetermined.get_or_insert_with(|| {
+                    undetermined_gap(firewall, flow, &location, &depends_on)
+                });
             }
-        };
-
-        let mut sender = None;
-        if flow.kind == FlowKind::InboundRequest {
-            let is_listed = *lists_hosts
-                .entry((flow.port, flow.sender))
-                .or_insert_with(|| filters_single_hosts(flow, flows, firewall));
-            sender = Some(if is_listed {
-                Sender::Node(flow.peer.addr)
-            } else {
-                flow.sender
-            });
         }
-
-        let owner = RuleOwner::on(host, &hit.location);
-        by_owner
-            .entry((owner, hit.effect))
-            .or_default()
-            .add(flow, hit, sender);
     }
 
     let peer_count = count_peers(flows);
@@ -181,6 +158,69 @@ pub(in crate::host) fn report_blocked(
             host.overlays.get()?;
             Ok(())
         }
+    }
+}
+
+/// A rule that may stop a flow, depending on a match that cannot be evaluated.
+struct UndecidedRule<'a> {
+    location: Location<'a>,
+    depends_on: String,
+}
+
+/// Finds the rule that stops `flow`. Returns `None` if the flow passes.
+fn find_hit<'a>(
+    host: &Host,
+    flow: &'a RequiredFlow,
+    ruleset: &'a Ruleset,
+    ctx: &CheckContext<'_>,
+) -> Result<Option<Hit<'a>>, UndecidedRule<'a>> {
+    let hit = match evaluate(ruleset, &flow.packet) {
+        Outcome::Passes => return Ok(None),
+        Outcome::Blocked {
+            location, rejected, ..
+        } => Hit {
+            location,
+            effect: Effect::Block,
+            rejects: rejected.is_some(),
+            lost: None,
+        },
+        Outcome::Redirected { location, .. } => Hit {
+            location,
+            effect: Effect::Redirect,
+            rejects: false,
+            lost: None,
+        },
+        Outcome::Undetermined {
+            location,
+            depends_on,
+            blocked_at,
+        } => confirm_by_lost_packets(host, flow, blocked_at, ctx).ok_or(UndecidedRule {
+            location,
+            depends_on,
+        })?,
+    };
+    Ok(Some(hit))
+}
+
+/// The source that a new rule must admit, if `flow` is an inbound request.
+fn sender_to_admit(
+    flow: &RequiredFlow,
+    flows: &[RequiredFlow],
+    ruleset: &Ruleset,
+    cache: &mut BTreeMap<(Port, Sender), bool>,
+) -> Option<Sender> {
+    if flow.kind != FlowKind::InboundRequest {
+        return None;
+    }
+
+    // Trying single hosts is expensive, so the answer is cached for each port and subnet.
+    let has_host_rules = *cache
+        .entry((flow.port, flow.sender))
+        .or_insert_with(|| filters_single_hosts(flow, flows, ruleset));
+    if has_host_rules {
+        Some(Sender::Node(flow.peer.addr))
+    } else {
+        Some(flow.sender)
     }
 }
 
@@ -207,7 +247,7 @@ fn confirm_by_lost_packets<'a>(
     let location = suspect?;
     let (effect, lost) = match echo {
         Some(echo) => (Effect::BlockPart, echo),
-        None => (Effect::BlockSilent, find_lost_probes(host, flow)?),
+        None => (Effect::ProbablyBlock, find_lost_probes(host, flow)?),
     };
     Some(Hit {
         location,
@@ -223,12 +263,13 @@ fn find_lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> O
     let nodes = echoes_by_node(overlays);
     let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
     let echo = of_peer
-        .over(false)
+        .over(UNENCRYPTED)
         .find(|echo| flow.port == Port::udp(echo.plane.port) && echo.is_lossy(ctx.thresholds))?;
 
-    let everywhere = nodes
-        .iter()
-        .all(|node| node.over(false).any(|echo| echo.is_lossy(ctx.thresholds)));
+    let everywhere = nodes.iter().all(|node| {
+        node.over(UNENCRYPTED)
+            .any(|echo| echo.is_lossy(ctx.thresholds))
+    });
     everywhere.then(|| Evidence::value(overlays, echo.describe()))
 }
 
@@ -237,7 +278,7 @@ fn echo_passes(host: &Host) -> bool {
     host.overlays.get().is_ok_and(|overlays| {
         echoes_by_node(overlays)
             .iter()
-            .any(|node| node.answers(false))
+            .any(|node| node.answers(UNENCRYPTED))
     })
 }
 
@@ -299,8 +340,8 @@ fn report<'out>(
         (Effect::Redirect, _) => "redirects",
         (Effect::BlockPart, _) if echo_passes(host) => "drops part of the traffic to",
         (Effect::BlockPart, _) => "drops all or part of the traffic to",
-        (Effect::Block | Effect::BlockSilent, true) => "rejects",
-        (Effect::Block | Effect::BlockSilent, false) => "drops",
+        (Effect::Block | Effect::ProbablyBlock, true) => "rejects",
+        (Effect::Block | Effect::ProbablyBlock, false) => "drops",
     };
     let more_rules = match more.len() {
         0 => String::new(),
@@ -316,7 +357,7 @@ fn report<'out>(
 
     let finding = out.report(host, summary, quote_rule(first, firewall));
     finding.with_all(more.iter().map(|rule| quote_rule(rule, firewall)));
-    if matches!(effect, Effect::BlockPart | Effect::BlockSilent) {
+    if matches!(effect, Effect::BlockPart | Effect::ProbablyBlock) {
         finding
             .with_all(blocked.lost.iter().cloned())
             .confidence(Confidence::Medium);
@@ -404,13 +445,16 @@ fn add_affected_links(
 /// If a default policy closes the ports here, suggests opening them on the other nodes too. The hosts of a swarm are usually
 /// set up alike, and this firewall hides theirs.
 fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
-    let is_for_all = |location: &Location<'_>| {
+    let is_unconditional = |location: &Location<'_>| {
         location
             .rule
             .is_none_or(|(_, rule)| conditions(location.table, rule).0.is_empty())
     };
     let is_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
-        || blocked.rules.iter().any(|rule| is_for_all(&rule.location));
+        || blocked
+            .rules
+            .iter()
+            .any(|rule| is_unconditional(&rule.location));
 
     let inbound = blocked
         .flows

@@ -18,6 +18,9 @@ use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, ServiceChan
 /// These ports are often meant to be public even if the firewall has a list of allowed clients.
 const WEB_PORTS: [u16; 2] = [80, 443];
 
+/// Stands in a command for an address that the operator has to fill in.
+const ADDRESS_PLACEHOLDER: &str = "ADDRESS";
+
 /// A rule or policy that stops forwarded packets.
 pub(in crate::host) struct Obstacle<'a> {
     pub(in crate::host) host: &'a Host,
@@ -30,10 +33,10 @@ impl Obstacle<'_> {
     pub(in crate::host) fn let_out(&self, blocked: Flow) -> Remedy {
         let only_replies = blocked == Flow::Answer;
         let Some(chain) = self.chain() else {
-            return self.ask_owner("ADDRESS");
+            return self.remedy_through_owner(ADDRESS_PLACEHOLDER);
         };
 
-        let rules = match chain {
+        let [accept_outgoing, accept_replies] = match chain {
             RuleChain::Iptables { .. } => [
                 format!("-i {GATEWAY} ! -o {GATEWAY} -j {}", self.iptables_verdict()),
                 format!("-o {GATEWAY} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"),
@@ -44,14 +47,17 @@ impl Obstacle<'_> {
             ],
         };
 
-        let (what, rules) = if only_replies {
-            ("replies", &rules[1..])
+        let (traffic, rules) = if only_replies {
+            ("replies", vec![accept_replies])
         } else {
-            ("packets of the bridge", &rules[..])
+            (
+                "packets of the bridge",
+                vec![accept_outgoing, accept_replies],
+            )
         };
         let text =
-            format!("accept {what} now, and in the file that the rules are loaded from at boot");
-        let accept = self.change(
+            format!("accept {traffic} now, and in the file that the rules are loaded from at boot");
+        let accept = self.automatic_remedy(
             text,
             rules
                 .iter()
@@ -70,7 +76,7 @@ impl Obstacle<'_> {
     /// Ends the block of one task.
     pub(in crate::host) fn let_task_out(&self, task: IpAddr) -> Remedy {
         match (self.chain(), self.deletion_step()) {
-            (None, _) => self.ask_owner(&task.to_string()),
+            (None, _) => self.remedy_through_owner(&task.to_string()),
             (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
             (_, None) => self.let_out(Flow::New).not_automatic(true),
         }
@@ -82,7 +88,9 @@ impl Obstacle<'_> {
             return let_in_by_ufw(self.host, ports);
         }
         let Some(chain) = self.chain() else {
-            return self.ask_owner("ADDRESS").not_automatic(true);
+            return self
+                .remedy_through_owner(ADDRESS_PLACEHOLDER)
+                .not_automatic(true);
         };
 
         let has_allow_list = filters_by_client(self.location);
@@ -134,7 +142,7 @@ impl Obstacle<'_> {
             "oifname"
         };
         let text = "accept the frames of containers now, and in the file that the table is loaded from at boot (nft or ebtables)";
-        self.by_hand(
+        self.manual_remedy(
             text,
             format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept"),
         )
@@ -174,13 +182,13 @@ impl Obstacle<'_> {
 
     /// Before routing, a packet still has the published port and no output interface.
     fn is_after_routing(&self) -> bool {
-        let entered = self
+        let entry_chain = self
             .location
             .table
             .chains
             .iter()
             .find(|chain| self.location.path.first() == Some(&chain.name.as_str()));
-        entered
+        entry_chain
             .and_then(|chain| chain.base.as_ref())
             .is_none_or(|base| base.hook > Hook::Prerouting)
     }
@@ -229,33 +237,33 @@ impl Obstacle<'_> {
     }
 
     /// The remedy for rules that another program writes. `banned` is the address to unban, if that program bans addresses.
-    fn ask_owner(&self, banned: &str) -> Remedy {
+    fn remedy_through_owner(&self, banned: &str) -> Remedy {
         match self.owner() {
-            RuleOwner::Firewalld { panic: true, .. } => self.by_hand(
+            RuleOwner::Firewalld { panic: true, .. } => self.manual_remedy(
                 "firewalld is in panic mode and drops all packets: switch panic mode off",
                 "firewall-cmd --panic-off",
             ),
             // With StrictForwardPorts, firewalld filters forwarded ports before zones.
-            RuleOwner::Firewalld { .. } if self.location.chain.name.ends_with("_dnat") => self.by_hand(
+            RuleOwner::Firewalld { .. } if self.location.chain.name.ends_with("_dnat") => self.manual_remedy(
                 "StrictForwardPorts is on, so firewalld accepts only ports that it forwards itself, \
                  and none that Docker publishes; switch it off and restart firewalld",
                 "sed -i 's/^StrictForwardPorts=.*/StrictForwardPorts=no/' /etc/firewalld/firewalld.conf \
                  && systemctl restart firewalld",
             ),
             RuleOwner::Firewalld { .. } => remedy!("host/rejoin-docker-zone", self.host),
-            RuleOwner::Ufw => self.change(
+            RuleOwner::Ufw => self.automatic_remedy(
                 "let ufw route packets from the bridge; the rule persists across restarts".to_owned(),
                 vec![FirewallChange::UfwRoute { interface: GATEWAY }],
             ),
-            RuleOwner::Ban(BanProgram::Fail2ban) => self.by_hand(
+            RuleOwner::Ban(BanProgram::Fail2ban) => self.manual_remedy(
                 "fail2ban banned the address: lift the ban, and add the address to ignoreip",
                 format!("fail2ban-client unban {banned}"),
             ),
-            RuleOwner::Ban(BanProgram::CrowdSec) => self.by_hand(
+            RuleOwner::Ban(BanProgram::CrowdSec) => self.manual_remedy(
                 "CrowdSec banned the address: delete the decision, and add the address to an allowlist",
                 format!("cscli decisions delete --ip {banned}"),
             ),
-            RuleOwner::Tailscale => self.by_hand(
+            RuleOwner::Tailscale => self.manual_remedy(
                 "switch off the stateful filtering of Tailscale, which drops new connections of containers",
                 "tailscale set --stateful-filtering=false",
             ),
@@ -263,7 +271,7 @@ impl Obstacle<'_> {
         }
     }
 
-    fn change(&self, text: String, changes: Vec<FirewallChange>) -> Remedy {
+    fn automatic_remedy(&self, text: String, changes: Vec<FirewallChange>) -> Remedy {
         remedy!("host/allow-forwarding", self.host).then([Step::ChangeFirewall {
             node: self.host.into(),
             text,
@@ -271,7 +279,7 @@ impl Obstacle<'_> {
         }])
     }
 
-    fn by_hand(&self, text: &str, command: impl Into<String>) -> Remedy {
+    fn manual_remedy(&self, text: &str, command: impl Into<String>) -> Remedy {
         let step = Step::manual(self.host, Effect::ChangesTraffic, text, [command.into()]);
         remedy!("host/allow-forwarding", self.host).then([step])
     }
@@ -283,7 +291,7 @@ fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
     (is_iptables && port.port != port.forwarded()).then_some(port.port)
 }
 
-/// The engine writes the rules for a port in host mode when it starts the container.
+/// Restarts the containers behind host-mode ports, because the engine writes their rules when it starts a container.
 pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
     let mut containers = host.clients.peek().into_iter().flatten();
     if let Some(standalone) =

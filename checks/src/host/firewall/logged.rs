@@ -23,7 +23,7 @@ struct Packet {
     port: u16,
     protocol: Protocol,
     /// Whether the sender is in the network of this node, as far as the addresses show.
-    near: bool,
+    is_from_same_subnet: bool,
 }
 
 impl Packet {
@@ -57,7 +57,7 @@ impl Packet {
 
         let from: IpAddr = field("SRC")?.parse().ok()?;
         let to: IpAddr = field("DST")?.parse().ok()?;
-        let near = Address {
+        let is_from_same_subnet = Address {
             addr: to,
             prefix: if to.is_ipv4() { 24 } else { 64 },
         }
@@ -66,7 +66,7 @@ impl Packet {
             from,
             port,
             protocol,
-            near,
+            is_from_same_subnet,
         })
     }
 }
@@ -97,7 +97,10 @@ fn count_blocked_packets<'a>(
             continue;
         };
         // Scanners on the Internet try every port, and blocking them is right.
-        if !(packet.near || is_private(packet.from) || is_node(packet.from, log, ctx)) {
+        if !(packet.is_from_same_subnet
+            || is_private(packet.from)
+            || is_node(packet.from, log, ctx))
+        {
             continue;
         }
 
@@ -202,7 +205,7 @@ mod tests {
             from: "192.0.2.11".parse().unwrap(),
             port: 4789,
             protocol: Protocol::Udp,
-            near: true,
+            is_from_same_subnet: true,
         };
         for prefix in [
             "[UFW BLOCK] ",

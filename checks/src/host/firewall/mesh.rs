@@ -82,6 +82,7 @@ impl<'a> MeshPath<'a> {
         Ok(Some(Obstacle::NoRule))
     }
 
+    /// Follows the packet in three steps: is it redirected, is the target the load balancer, and is it then forwarded?
     fn follow_packet(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
         let mut forwarded = self.forwarding.inward(port.protocol, port.published);
         forwarded.destination = self.balancer.unwrap_or(forwarded.destination);
@@ -161,7 +162,7 @@ pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, G
     Ok(ingress_sandbox(host).and_then(|sandbox| address_on_bridge(&sandbox.interfaces, subnet)))
 }
 
-/// Whether a forwarded packet ends here although the engine's rules could have accepted it before.
+/// Whether the engine's own rules should have accepted a packet that was dropped here, by a policy or past one of its chains.
 pub(in crate::host) fn is_left_to_engine(location: &Location<'_>) -> bool {
     let has_engine_chains = location
         .table

@@ -155,55 +155,39 @@ pub(crate) fn is_egress_policy(
 
 /// Whether a rule blocks by interface, address or port. One that blocks everything may be older than Docker on this host.
 pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
-    let is_selective = |rule: &Rule| !conditions(blocking.table, rule).0.is_empty();
-    let is_for_containers = blocking.path.last() == Some(&"DOCKER-USER");
-    let jumps_to_blocking_chain = |rule: &&Rule| {
-        conditions(blocking.table, rule).1.iter().any(|action| {
-            action
-                .split_once(' ')
-                .is_some_and(|(_, chain)| chain == blocking.chain.name)
-        })
+    let Some((_, blocking_rule)) = blocking.rule else {
+        return false;
     };
-    let mut jumps = blocking
-        .table
+    let table = blocking.table;
+    let is_for_containers = blocking.path.last() == Some(&"DOCKER-USER");
+    if is_for_containers || has_conditions(table, blocking_rule) {
+        return true;
+    }
+
+    // The condition may also be on the jump to the rule's chain.
+    table
         .chains
         .iter()
         .flat_map(|chain| &chain.rules)
-        .filter(jumps_to_blocking_chain);
+        .any(|rule| jumps_to(table, rule, &blocking.chain.name) && has_conditions(table, rule))
+}
 
-    blocking
-        .rule
-        .is_some_and(|(_, rule)| is_for_containers || is_selective(rule) || jumps.any(is_selective))
+fn has_conditions(table: &Table, rule: &Rule) -> bool {
+    let (matches, _) = conditions(table, rule);
+    !matches.is_empty()
+}
+
+fn jumps_to(table: &Table, rule: &Rule, chain: &str) -> bool {
+    let (_, actions) = conditions(table, rule);
+    actions
+        .iter()
+        .filter_map(|action| action.split_once(' '))
+        .any(|(_, target)| target == chain)
 }
 
 /// Tries the destinations and ports that the rules on the packet's path name. If one passes, the rules are an allow list.
 fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Location<'_>) -> bool {
-    let members: Vec<IpAddr> = set_members(ruleset).take(MAX_TRIALS / 8).collect();
-    let chains_on_path = blocking
-        .table
-        .chains
-        .iter()
-        .filter(|chain| blocking.path.contains(&chain.name.as_str()));
-
-    let mut trials = BTreeSet::new();
-    for rule in chains_on_path.flat_map(|chain| &chain.rules) {
-        let port = values_in_rule(blocking.table, rule, &Field::DestinationPort)
-            .pop()
-            .or(outgoing.destination_port);
-        match values_in_rule::<IpAddr>(blocking.table, rule, &Field::Destination).pop() {
-            Some(addr) => {
-                trials.insert((addr, port));
-            }
-            None => trials.extend(
-                members
-                    .iter()
-                    .chain([&outgoing.destination])
-                    .map(|addr| (*addr, port)),
-            ),
-        }
-    }
-
-    let trials = trials
+    let trials = named_destinations(ruleset, outgoing, blocking)
         .into_iter()
         .filter(|(addr, _)| addr.is_ipv4())
         .take(MAX_TRIALS);
@@ -221,4 +205,32 @@ fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Loca
         }
     }
     false
+}
+
+/// The address and port of each rule on the path. A rule without an address may use a set, so it gets a few set members.
+fn named_destinations(
+    ruleset: &Ruleset,
+    outgoing: &Packet,
+    blocking: &Location<'_>,
+) -> BTreeSet<(IpAddr, Option<u16>)> {
+    let mut fallbacks: Vec<IpAddr> = set_members(ruleset).take(MAX_TRIALS / 8).collect();
+    fallbacks.push(outgoing.destination);
+    let chains_on_path = blocking
+        .table
+        .chains
+        .iter()
+        .filter(|chain| blocking.path.contains(&chain.name.as_str()));
+
+    let mut destinations = BTreeSet::new();
+    for rule in chains_on_path.flat_map(|chain| &chain.rules) {
+        let port = values_in_rule(blocking.table, rule, &Field::DestinationPort)
+            .pop()
+            .or(outgoing.destination_port);
+        if let Some(addr) = values_in_rule(blocking.table, rule, &Field::Destination).pop() {
+            destinations.insert((addr, port));
+        } else {
+            destinations.extend(fallbacks.iter().map(|addr| (*addr, port)));
+        }
+    }
+    destinations
 }

@@ -44,7 +44,7 @@ impl Published<'_> {
     }
 
     /// Finds the rule that stops connections from outside. If the rules cannot be evaluated, the error says why.
-    pub(in crate::host) fn blocked<'a>(
+    pub(in crate::host) fn find_block<'a>(
         &self,
         host: &Host,
         forwarding: &Forwarding,
@@ -69,10 +69,9 @@ impl Published<'_> {
                 .iter()
                 .all(|packet| matches!(self.follow(packet, interfaces, rules), Ok(Some(_))))
         };
-        block.for_all = block.lacks_engine_rule
-            || (self.task.is_some()
-                && !filters_by_client(&block.location)
-                && stops_all_neighbours());
+        let is_host_mode = self.task.is_some();
+        block.stops_all_clients = block.lacks_engine_rule
+            || (is_host_mode && !filters_by_client(&block.location) && stops_all_neighbours());
         Ok(Some(block))
     }
 
@@ -115,7 +114,7 @@ impl Published<'_> {
                 let is_at_own_policy = location.rule.is_none() && location.chain.name == "FORWARD";
                 let passed_port_rules = is_at_own_policy || location.path.contains(&"DOCKER");
                 match self.task {
-                    // The chain DOCKER accepts each port in host mode.
+                    // The chain DOCKER should accept each host-mode port, so a redirected packet that gets past it lacks that rule.
                     Some(_) if passed_port_rules => {
                         let block = Block {
                             lacks_engine_rule: true,
@@ -171,6 +170,7 @@ fn packets_from_neighbours(outside: &Packet, interfaces: &[Interface]) -> Vec<Pa
                     index: interface.index,
                 });
                 packets.push(Packet {
+                    // Flipping the last bit gives an adjacent address.
                     source: Ipv4Addr::from(addr.to_bits() ^ 1).into(),
                     link,
                     ..outside.clone()
@@ -190,7 +190,7 @@ pub(in crate::host) struct Block<'a> {
     /// The packet gets there because a rule that the engine writes for the port is missing.
     pub(in crate::host) lacks_engine_rule: bool,
     /// No client gets through. A port of the routing mesh may be closed on purpose on some nodes, and open on others.
-    pub(in crate::host) for_all: bool,
+    pub(in crate::host) stops_all_clients: bool,
 }
 
 impl<'a> Block<'a> {
@@ -200,12 +200,12 @@ impl<'a> Block<'a> {
             rejects: rejected.is_some(),
             diverts: false,
             lacks_engine_rule: false,
-            for_all: false,
+            stops_all_clients: false,
         }
     }
 
-    /// Whether one finding covers both.
-    pub(in crate::host) fn is_like(&self, other: &Self) -> bool {
+    /// Whether both blocks have the same cause, so that one finding covers them.
+    pub(in crate::host) fn has_same_cause(&self, other: &Self) -> bool {
         self.location.rule == other.location.rule
             && self.location.chain == other.location.chain
             && self.lacks_engine_rule == other.lacks_engine_rule

@@ -1,4 +1,6 @@
 //! How to let packets through that a rule blocks, with the commands of the tool that owns the rule.
+//!
+//! A rule that affects only the swarm is deleted. Any other rule stays, and gets an accepting rule in front of it.
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
@@ -163,15 +165,16 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         let is_denied = ["_deny", "_pre"]
             .iter()
             .any(|end| blocker.location.chain.name.ends_with(end));
-        let removed =
+        let rule_to_remove =
             if blocker.location.chain.name.ends_with("_deny") && is_safe_to_delete(blocker) {
                 rich_rule(&blocker.location)
             } else {
                 None
             };
 
+        let needs_priority = is_denied && rule_to_remove.is_none();
         for permanent in [true, false] {
-            if let Some(rule) = removed.clone() {
+            if let Some(rule) = rule_to_remove.clone() {
                 text = "remove the rich rule that blocks the port, and open the port to the nodes"
                     .to_owned();
                 changes.push(Change::Automatic(FirewallChange::FirewalldRichRule {
@@ -181,7 +184,7 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
                 }));
             }
             for &(port, sender) in &blocker.inbound {
-                let rule = sender.rich_rule(port.flow(), is_denied && removed.is_none());
+                let rule = sender.rich_rule(port.flow(), needs_priority);
                 changes.push(Change::accepting(
                     sender,
                     FirewallChange::FirewalldAccept {
@@ -281,7 +284,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
     } else {
         "reject"
     };
-    let first = deny.is_some();
+    let has_deny_rule = deny.is_some();
 
     let mut changes = Vec::new();
     for &(port, sender) in &blocker.inbound {
@@ -295,7 +298,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
             sender,
             FirewallChange::UfwAllowFrom {
                 packets: split_arguments(&packets),
-                first,
+                first: has_deny_rule,
             },
         ));
     }
@@ -311,7 +314,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
             ));
             continue;
         }
-        if first {
+        if has_deny_rule {
             changes.push(Change::Automatic(FirewallChange::UfwDelete {
                 verb,
                 port: port.to_string(),
@@ -321,7 +324,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
         changes.push(Change::Automatic(FirewallChange::UfwAllow {
             port: port.to_string(),
             out: true,
-            first,
+            first: has_deny_rule,
         }));
     }
     changes
@@ -351,6 +354,7 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
         }
         for (kind, port) in &blocker.flows {
             changes.push(Change::Automatic(match kind {
+                // Inbound requests were accepted above, for each sender.
                 FlowKind::InboundRequest => continue,
                 FlowKind::OutboundRequest => insert(&iptables_accept(port.flow())),
                 FlowKind::InboundReply | FlowKind::OutboundReply => {
@@ -461,6 +465,7 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
         }
         for (kind, port) in &blocker.flows {
             changes.push(Change::Automatic(match kind {
+                // Inbound requests were accepted above, for each sender.
                 FlowKind::InboundRequest => continue,
                 FlowKind::OutboundRequest => insert(&nft_accept(port)),
                 FlowKind::InboundReply | FlowKind::OutboundReply => {
@@ -517,6 +522,7 @@ fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
             && !condition.negated
             && condition.values.iter().all(is_peer)
     };
+    // Deleting an inbound rule that is not limited to the nodes would open the port to strangers.
     if !blocker.inbound.is_empty() && !matches.iter().any(names_only_peers) {
         return false;
     }

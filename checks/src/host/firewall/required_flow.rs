@@ -11,6 +11,8 @@ use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState, save
 use swarm_facts::{Gap, Host, Snapshot, peers_of};
 use swarm_model::links::senders::Sender;
 
+const ROOT_UID: u32 = 0;
+
 /// A port with its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::host) struct Port {
@@ -126,7 +128,7 @@ pub(in crate::host) fn required_flows(
 
     let is_manager = host.is_manager().unwrap_or(false);
     let state = saved_state(host);
-    let here = LocalEnd::new(
+    let local = LocalEnd::new(
         host,
         node_addr.or_else(|| state.and_then(|state| saved_ip(&state.advertise_addr))),
     )?;
@@ -135,26 +137,26 @@ pub(in crate::host) fn required_flows(
 
     let mut flows = Vec::new();
     for peer in &peers {
-        flows.extend(control_flows(&here, peer, manager_port));
+        flows.extend(control_flows(&local, peer, manager_port));
     }
 
     let overlays = host.overlays.items();
     // With a separate data-path address, only the overlays know the data-path addresses of the peers.
     let data_path = state
         .and_then(|state| saved_ip(&state.data_path_addr))
-        .filter(|addr| Some(*addr) != here.addr);
+        .filter(|addr| Some(*addr) != local.addr);
     let data_path_peers: BTreeSet<Peer> = match data_path {
         Some(_) => data_planes(overlays)
             .flat_map(|(_, plane)| plane_peers(plane))
             .collect::<BTreeSet<_>>(),
         None => peers.into_iter().collect::<BTreeSet<_>>(),
     };
-    let here = LocalEnd {
-        addr: data_path.or(here.addr),
-        ..here
+    let local = LocalEnd {
+        addr: data_path.or(local.addr),
+        ..local
     };
     for peer in &data_path_peers {
-        flows.extend(overlay_flows(&here, peer, host.data_path_port(), overlays));
+        flows.extend(overlay_flows(&local, peer, host.data_path_port(), overlays));
     }
     Ok(flows)
 }
@@ -164,24 +166,28 @@ fn saved_state(host: &Host) -> Option<&SwarmState> {
 }
 
 /// The manager and gossip traffic with one peer. `manager_port` is this node's port, if it is a manager.
-fn control_flows(here: &LocalEnd<'_>, peer: &Peer, manager_port: Option<u16>) -> Vec<RequiredFlow> {
+fn control_flows(
+    local: &LocalEnd<'_>,
+    peer: &Peer,
+    manager_port: Option<u16>,
+) -> Vec<RequiredFlow> {
     let mut flows = Vec::new();
     if let Some(port) = manager_port {
-        flows.extend(here.flows(AS_SERVER, Port::tcp(port), peer));
+        flows.extend(local.flows(AS_SERVER, Port::tcp(port), peer));
     }
     if let Some(port) = peer.manager_port {
-        flows.extend(here.flows(AS_CLIENT, Port::tcp(port), peer));
+        flows.extend(local.flows(AS_CLIENT, Port::tcp(port), peer));
     }
 
-    flows.extend(here.flows(AS_SERVER, Port::tcp(GOSSIP_PORT), peer));
-    flows.extend(here.flows(AS_CLIENT, Port::tcp(GOSSIP_PORT), peer));
-    flows.extend(here.flows(DATAGRAMS, Port::udp(GOSSIP_PORT), peer));
+    flows.extend(local.flows(AS_SERVER, Port::tcp(GOSSIP_PORT), peer));
+    flows.extend(local.flows(AS_CLIENT, Port::tcp(GOSSIP_PORT), peer));
+    flows.extend(local.flows(DATAGRAMS, Port::udp(GOSSIP_PORT), peer));
     flows
 }
 
 /// The VXLAN and ESP traffic with one peer.
 fn overlay_flows(
-    here: &LocalEnd<'_>,
+    local: &LocalEnd<'_>,
     peer: &Peer,
     data_path_port: u16,
     overlays: &[Overlay],
@@ -191,7 +197,7 @@ fn overlay_flows(
         .filter(|(overlay, _)| !overlay.encrypted)
         .find(|(_, plane)| plane.peers.iter().any(|other| other.node == peer.addr))
         .map(|(_, plane)| plane.vni);
-    let mut flows = here.flows(DATAGRAMS, Port::udp(data_path_port), peer);
+    let mut flows = local.flows(DATAGRAMS, Port::udp(data_path_port), peer);
     for flow in &mut flows {
         flow.packet.vni = vni;
     }
@@ -199,7 +205,7 @@ fn overlay_flows(
     if data_planes(overlays)
         .any(|(overlay, plane)| overlay.encrypted && has_unanswered_echo(plane, peer.addr))
     {
-        flows.extend(here.flows(DATAGRAMS, Port::ESP, peer));
+        flows.extend(local.flows(DATAGRAMS, Port::ESP, peer));
     }
     flows
 }
@@ -247,7 +253,7 @@ pub(in crate::host) fn joining_flows(
 
     let interfaces = &host.interfaces.get()?.value;
     let routes = &host.routes.get()?.value;
-    let here = LocalEnd {
+    let local = LocalEnd {
         addr: Some(local_addr.into()),
         interfaces,
         routes,
@@ -274,7 +280,7 @@ pub(in crate::host) fn joining_flows(
 
     let mut flows: Vec<_> = ports
         .into_iter()
-        .filter_map(|port| here.required_flow(FlowKind::InboundRequest, Flow::New, port, &peer))
+        .filter_map(|port| local.required_flow(FlowKind::InboundRequest, Flow::New, port, &peer))
         .collect();
     for flow in &mut flows {
         // Outside a private subnet, the next address belongs to a stranger, so the remedy must not admit it.
@@ -291,11 +297,11 @@ pub(in crate::host) fn inbound_flows(
     host: &Host,
     ports: &[u16],
 ) -> Result<Vec<RequiredFlow>, Gap> {
-    let here = LocalEnd::new(host, None)?;
+    let local = LocalEnd::new(host, None)?;
     let mut flows = Vec::new();
     for peer in &peers_of(snapshot) {
         for number in ports {
-            flows.extend(here.flows(AS_SERVER, Port::tcp(*number), peer));
+            flows.extend(local.flows(AS_SERVER, Port::tcp(*number), peer));
         }
     }
     Ok(flows)
@@ -326,7 +332,7 @@ fn build_packet(
     };
 
     // The engine runs as root and owns the sockets of all flows except VXLAN and ESP.
-    let of_engine = port.protocol == Protocol::Tcp || port.number == GOSSIP_PORT;
+    let is_engine_socket = port.protocol == Protocol::Tcp || port.number == GOSSIP_PORT;
     Packet {
         direction,
         flow,
@@ -339,7 +345,7 @@ fn build_packet(
         onward: None,
         source_mac: None,
         vni: None,
-        owner: (of_engine && direction == Direction::Out).then_some(0),
+        owner: (is_engine_socket && direction == Direction::Out).then_some(ROOT_UID),
         redirected: false,
     }
 }
@@ -383,7 +389,7 @@ impl<'a> LocalEnd<'a> {
         port: Port,
         peer: &Peer,
     ) -> Option<RequiredFlow> {
-        let (addr, link) = self.towards(peer.addr)?;
+        let (addr, link) = self.local_address_towards(peer.addr)?;
         let mut packet = build_packet(kind, flow, port, addr, link, peer);
         packet.source_mac = if packet.direction == Direction::In {
             self.mac_towards(peer.addr)
@@ -411,7 +417,7 @@ impl<'a> LocalEnd<'a> {
     }
 
     /// The local address that packets to another node use, and the interface if it is known.
-    fn towards(&self, other: IpAddr) -> Option<(IpAddr, Option<Link>)> {
+    fn local_address_towards(&self, other: IpAddr) -> Option<(IpAddr, Option<Link>)> {
         let best_route = Route::to(other, self.routes);
         let direct = || {
             self.interfaces.iter().find(|interface| {
@@ -432,6 +438,7 @@ impl<'a> LocalEnd<'a> {
             .or_else(direct);
 
         let same_family = |addr: &IpAddr| addr.is_ipv4() == other.is_ipv4();
+        // Prefer the advertise address, then the source of the route, then any address of the interface.
         let advertised = self.addr.filter(same_family).filter(|addr| {
             self.interfaces
                 .iter()
