@@ -51,6 +51,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
 
+        // A `Demand` compares the addresses that a network's services need with the size of its subnets.
         let demands: Vec<_> = networks
             .iter()
             .filter(|network| network.driver == "overlay")

@@ -33,7 +33,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let networks = host.networks.get()?;
 
     for container in containers.iter() {
-        // A container on the host network has no interfaces or routes of its own.
+        // A stopped container (pid 0), or one on the host network, has no interfaces or routes of its own.
         if container.pid == 0 || uses_host_network(container) {
             continue;
         }
@@ -79,6 +79,7 @@ struct Damage {
     shown: String,
 }
 
+/// Finds the first fault, looking at interfaces, then addresses, then routes.
 fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Option<Damage> {
     if let Some(interface) = veths(netns).find(|veth| !veth.up) {
         let network = network_of(interface, container, networks).unwrap_or("its network");
@@ -210,7 +211,7 @@ fn network_of<'a>(
         .attachments
         .iter()
         .find(|attachment| attachment.addr.is_some_and(|addr| interface.holds(addr)));
-    let gateway = || {
+    let by_subnet = || {
         networks
             .iter()
             .find(|network| is_on_network(interface, network))
@@ -218,7 +219,7 @@ fn network_of<'a>(
     };
     attached
         .map(|attachment| attachment.name.as_str())
-        .or_else(gateway)
+        .or_else(by_subnet)
 }
 
 /// The engine adds a default route for the interface on docker_gwbridge.

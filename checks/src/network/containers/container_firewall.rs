@@ -1,8 +1,9 @@
 use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use std::net::IpAddr;
 use swarm_facts::Host;
+use swarm_facts::connection::Dependency;
 use swarm_facts::container::{Container, DnsAnswer, Netns, dns_query};
-use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
+use swarm_facts::firewall::{Direction, Link, Location, Outcome, Packet, Ruleset, evaluate};
 use swarm_facts::host::{Protocol, Route};
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::find_listener_mismatch;
@@ -48,25 +49,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
 
+        // Few containers have a firewall, so the services that connect to others are gathered only on demand.
         let client_services = cached_clients.get_or_insert_with(|| client_services(ctx, |_, _| {}));
-        let blocked = expected_packets(container, netns, client_services, ctx)
-            .into_iter()
-            .find_map(|(what, packet)| {
-                let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else {
-                    return None;
-                };
-                Some((what, location))
-            });
-        let Some((what, location)) = blocked else {
+        let packets = expected_packets(container, netns, client_services, ctx);
+        let Some((traffic, location)) = find_first_blocked(packets, firewall) else {
             continue;
         };
-        // Without the connections of the containers, the ports of the clients are only a guess.
+        // Without the containers' connections, the ports are only a guess, so the check stays undecided.
         host.clients.listed()?;
 
         let name = &container.name;
         let rule = render_rule(&location);
         let summary = format!(
-            "a firewall rule inside {name} on {} blocks {what}: {rule}",
+            "a firewall rule inside {name} on {} blocks {traffic}: {rule}",
             host.name
         );
         out.report(subject, summary, Evidence::value(netns, rule))
@@ -74,13 +69,33 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .remedy(remedy!(
                 "network/allow-in-container",
                 host,
-                what,
+                what = traffic,
                 service = container.service_name,
                 pid = container.pid,
                 shell_removal = removal_command(&location, firewall)
             ));
     }
     Ok(())
+}
+
+fn find_first_blocked(
+    packets: Vec<(String, Packet)>,
+    firewall: &Ruleset,
+) -> Option<(String, Location<'_>)> {
+    for (description, packet) in packets {
+        if let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) {
+            return Some((description, location));
+        }
+    }
+    None
+}
+
+/// A TCP connection between a container and a peer.
+struct Connection {
+    description: String,
+    direction: Direction,
+    peer: IpAddr,
+    port: u16,
 }
 
 /// The first packets of the connections to and from a container, each with its description.
@@ -90,66 +105,71 @@ fn expected_packets(
     client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
-    let mut flows = Vec::new();
-    let mut add = |description: String, direction, other: IpAddr, port| {
-        if let Some(packet) = first_packet(netns, direction, other, port)
-            && is_needed(&packet, port, netns)
-        {
-            flows.push((description, packet));
-        }
-    };
-
+    let mut connections = Vec::new();
     for port in &container.ports {
-        add(
-            format!("connections to the published port {}", port.published),
-            Direction::In,
-            OUTSIDE,
-            port.target,
-        );
+        connections.push(Connection {
+            description: format!("connections to the published port {}", port.published),
+            direction: Direction::In,
+            peer: OUTSIDE,
+            port: port.target,
+        });
     }
-
-    for client_service in client_services {
-        for dependency in client_service.dependencies.iter() {
-            let Some(port) = dependency.port else {
-                continue;
-            };
-            let Some(server) = Server::behind(&dependency.host, client_service, ctx) else {
-                continue;
-            };
-            let Some(network) = server.network else {
-                continue;
-            };
-
-            if server.name == container.service_name {
-                if let Some(addr) = client_address(client_service, network, ctx) {
-                    add(
-                        format!("connections from {} to port {port}", client_service.name),
-                        Direction::In,
-                        addr,
-                        port,
-                    );
-                }
-            } else if client_service.name == container.service_name
-                && let Some(addr) = server
-                    .instances
-                    .iter()
-                    .flat_map(|instance| &instance.addrs)
-                    .next()
-            {
-                add(
-                    format!("connections to {dependency}"),
-                    Direction::Out,
-                    *addr,
-                    port,
-                );
-            }
+    for client in client_services {
+        for dependency in client.dependencies.iter() {
+            connections.extend(connection_for(dependency, client, container, ctx));
         }
     }
 
-    if !netns.answers.is_empty() && !netns.answers.iter().any(DnsAnswer::is_answered) {
-        flows.push(("queries to the embedded DNS server".to_owned(), dns_query()));
+    let mut packets = Vec::new();
+    for connection in connections {
+        if let Some(packet) = first_packet(
+            netns,
+            connection.direction,
+            connection.peer,
+            connection.port,
+        ) && is_needed(&packet, connection.port, netns)
+        {
+            packets.push((connection.description, packet));
+        }
     }
-    flows
+
+    let all_lookups_failed =
+        !netns.answers.is_empty() && !netns.answers.iter().any(DnsAnswer::is_answered);
+    if all_lookups_failed {
+        packets.push(("queries to the embedded DNS server".to_owned(), dns_query()));
+    }
+    packets
+}
+
+/// The connection from `client` to a server that it depends on, if `container` is at either end.
+fn connection_for(
+    dependency: &Dependency,
+    client: &ClientService<'_>,
+    container: &Container,
+    ctx: &CheckContext<'_>,
+) -> Option<Connection> {
+    let port = dependency.port?;
+    let server = Server::behind(&dependency.host, client, ctx)?;
+    let network = server.network?;
+
+    if server.name == container.service_name {
+        Some(Connection {
+            description: format!("connections from {} to port {port}", client.name),
+            direction: Direction::In,
+            peer: client_address(client, network, ctx)?,
+            port,
+        })
+    } else if client.name == container.service_name {
+        let mut server_addrs = server.instances.iter().flat_map(|instance| &instance.addrs);
+        Some(Connection {
+            description: format!("connections to {dependency}"),
+            direction: Direction::Out,
+            peer: *server_addrs.next()?,
+            port,
+        })
+    } else {
+        None
+    }
 }
 
 /// An incoming packet matters only if a program listens for it.

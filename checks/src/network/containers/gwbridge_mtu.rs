@@ -35,32 +35,34 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let interfaces = host.interfaces.get()?;
 
     // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.
-    let ports = interfaces
+    let task_veths = interfaces
         .iter()
         .filter(|interface| interface.running && interface.master == Some(bridge.index));
-    let Some(port) = ports.min_by_key(|interface| interface.mtu) else {
+    let Some(task_veth) = task_veths.min_by_key(|interface| interface.mtu) else {
         return Ok(());
     };
 
-    let name = default_route(host.routes.get()?).and_then(|route| route.interface.as_ref());
-    let uplink = interfaces
+    // Outgoing packets pass the bridge and then the interface of the default route, so the smaller MTU of the two counts.
+    let uplink_name = default_route(host.routes.get()?).and_then(|route| route.interface.as_ref());
+    let limiting_uplink = interfaces
         .iter()
-        .find(|interface| Some(&interface.name) == name && interface.mtu <= bridge.mtu);
-    let smallest = uplink.unwrap_or(bridge);
-    if smallest.mtu >= port.mtu || clamps_mss(&host.firewall.get()?.value) {
+        .find(|interface| Some(&interface.name) == uplink_name && interface.mtu <= bridge.mtu);
+    let bottleneck = limiting_uplink.unwrap_or(bridge);
+    if bottleneck.mtu >= task_veth.mtu || clamps_mss(&host.firewall.get()?.value) {
         return Ok(());
     }
 
     let summary = format!(
         "TLS handshakes and large transfers may hang because {} on {} has MTU {}, but tasks use {} for outgoing traffic",
-        smallest.name, host.name, smallest.mtu, port.mtu
+        bottleneck.name, host.name, bottleneck.mtu, task_veth.mtu
     );
     let sizes = format!(
         "{}: mtu {}; {}: mtu {} master {GATEWAY}",
-        smallest.name, smallest.mtu, port.name, port.mtu
+        bottleneck.name, bottleneck.mtu, task_veth.name, task_veth.mtu
     );
     let finding = out.report(host, summary, Evidence::value(interfaces, sizes));
-    if uplink.is_some() {
+    if limiting_uplink.is_some() {
+        // Path MTU discovery may cope with this, and no packet was sent to test it.
         finding
             .severity(Severity::Info)
             .confidence(Confidence::Medium)
@@ -70,7 +72,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "network/set-bridge-mtu",
             host,
             gateway = GATEWAY,
-            mtu = port.mtu
+            mtu = task_veth.mtu
         ));
     }
     Ok(())

@@ -43,7 +43,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(network) = parse_network_name(refused.reason) else {
             continue;
         };
-        if !seen.insert(network) || was_recreated_as_attachable(host, network, refused.at) {
+        let is_newest_refusal = seen.insert(network);
+        if !is_newest_refusal || was_recreated_as_attachable(host, network, refused.at) {
             continue;
         }
 

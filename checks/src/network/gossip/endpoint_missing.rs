@@ -47,6 +47,7 @@ struct Missing<'a> {
     task: &'a Task,
 }
 
+/// Compares each node's discovery records with the tasks that the managers list (`Expected`), and reports once per service.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut missing: BTreeMap<&str, Vec<Missing<'_>>> = BTreeMap::new();
@@ -54,6 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(networks) = out.known(host, host.networks.get()) else {
             continue;
         };
+        // The task list must be recent enough to be compared with this host's records.
         if !expected.covers(host) {
             continue;
         }
@@ -100,15 +102,13 @@ fn report(
         return;
     };
 
-    if let Some(Missing { host, task, .. }) = missing.first() {
+    if let Some(first) = missing.first() {
         let text = format!(
             "task {}: running for {} s",
-            task.id,
-            seconds_lasted(task.since, host)
+            first.task.id,
+            seconds_lasted(first.task.since, first.host)
         );
         finding.with(Evidence::value(expected.tasks, text));
-    }
-    if let Some(first) = missing.first() {
         finding.with_all(describe_missing_peer(first, expected));
     }
 
@@ -154,10 +154,10 @@ fn summarize(service: &str, missing: &[Missing<'_>], expected: &Expected<'_>) ->
         .filter_map(|task| expected.service_of(task))
         .filter(|owner| owner.name == service)
         .count();
-    let on = joined(task_node_names(missing, expected));
+    let task_nodes = joined(task_node_names(missing, expected));
 
     format!(
-        "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
+        "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {task_nodes})",
         tasks.len()
     )
 }
@@ -212,12 +212,12 @@ fn task_node<'a>(missing: &Missing<'_>, expected: &Expected<'a>) -> Option<&'a N
 
 /// The engine removes the record as soon as the container exits, and the managers learn of that a moment later.
 fn has_just_exited(task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let own_host = ctx
+    let task_host = ctx
         .snapshot
         .hosts
         .iter()
         .find(|host| host.own_id() == task.node);
-    let running = own_host.and_then(|host| host.containers.peek());
+    let running = task_host.and_then(|host| host.containers.peek());
     running.is_some_and(|containers| {
         containers
             .iter()

@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::service::Task;
 use swarm_facts::{Gap, Host, NodeName, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::{
     Expected, PROPAGATION_GRACE, is_live, seconds_lasted, settled_overlays,
@@ -39,6 +40,7 @@ check! {
 /// How many records are in the evidence.
 const MAX_SHOWN: usize = 5;
 
+/// Compares each node's discovery records with the tasks that the managers list (`Expected`), and reports once per service.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut ghosts: BTreeMap<&str, Vec<Ghost<'_>>> = BTreeMap::new();
@@ -50,7 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let data_path = expected.data_path_addresses(records);
             for record in records {
                 match judge_record(record, host, network, &data_path, &expected) {
-                    Verdict::Live => {}
+                    Verdict::Harmless => {}
                     Verdict::Ghost(proof, confidence) => {
                         let ghost = Ghost {
                             host,
@@ -88,11 +90,15 @@ struct Ghost<'a> {
 }
 
 enum Verdict {
-    Live,
+    /// The record is valid, may be valid, or does no harm.
+    Harmless,
+    /// The record is stale, and the text says what shows that.
     Ghost(String, Confidence),
+    /// Gossip may not have delivered the latest change yet.
     TooEarly,
 }
 
+/// A record is stale if its task has ended or is no longer listed, and gossip has had time to delete it.
 fn judge_record(
     record: &EndpointRecord,
     host: &Host,
@@ -101,14 +107,11 @@ fn judge_record(
     expected: &Expected<'_>,
 ) -> Verdict {
     let Some(id) = record.task() else {
-        return Verdict::Live;
+        return Verdict::Harmless;
     };
 
     let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path.contains(addr);
     let gone_node = record.host.filter(is_gone);
-    let node = gone_node
-        .map(|addr| format!("; no node has the address {addr}"))
-        .unwrap_or_default();
 
     let service = expected
         .services
@@ -120,42 +123,73 @@ fn judge_record(
             .settled(host)
             .any(|task| task.service == service.id)
     {
-        return Verdict::Live;
+        return Verdict::Harmless;
     }
 
-    let confidence = if gone_node.is_some() {
-        Confidence::High
-    } else {
-        Confidence::Medium
-    };
     if let Some(task) = expected.task(&id) {
-        // A node that is not Ready may still run a task that the managers gave up on. A rejected task never had an endpoint.
-        let is_over = !is_live(task) && task.state != TaskState::Rejected;
-        if !is_over || expected.ready_node(task.node.as_ref()).is_none() {
-            return Verdict::Live;
-        }
-        let seconds = seconds_lasted(task.since, host);
-        if seconds < PROPAGATION_GRACE.as_secs() {
-            return Verdict::TooEarly;
-        }
-        return Verdict::Ghost(
-            format!("task {id} has been {} for {seconds} s{node}", task.state),
-            confidence,
-        );
+        return judge_listed_task(task, gone_node, host, expected);
     }
 
+    // The task is not listed, which proves nothing if the list is outdated.
     if !expected.covers(host) {
         return Verdict::TooEarly;
     }
+    let node_note = describe_gone_node(gone_node);
     match service {
         Some(service) if !expected.is_settled(service, host) => Verdict::TooEarly,
-        Some(_) => Verdict::Ghost(format!("no task {id} in the task list{node}"), confidence),
+        Some(_) => Verdict::Ghost(
+            format!("no task {id} in the task list{node_note}"),
+            confidence_for(gone_node),
+        ),
         // The time of the removal is not known: the containers may still be stopping.
         None if gone_node.is_none() || is_peer(gone_node, network) => Verdict::TooEarly,
         None => {
-            let proof = format!("no service {} and no task {id}{node}", record.service);
+            let proof = format!("no service {} and no task {id}{node_note}", record.service);
             Verdict::Ghost(proof, Confidence::Medium)
         }
+    }
+}
+
+/// `gone_node` is the record's host address, if no node has that address any more.
+fn judge_listed_task(
+    task: &Task,
+    gone_node: Option<IpAddr>,
+    host: &Host,
+    expected: &Expected<'_>,
+) -> Verdict {
+    // A node that is not Ready may still run a task that the managers gave up on. A rejected task never had an endpoint.
+    if is_live(task)
+        || task.state == TaskState::Rejected
+        || expected.ready_node(task.node.as_ref()).is_none()
+    {
+        return Verdict::Harmless;
+    }
+
+    let seconds = seconds_lasted(task.since, host);
+    if seconds < PROPAGATION_GRACE.as_secs() {
+        return Verdict::TooEarly;
+    }
+
+    let node_note = describe_gone_node(gone_node);
+    let proof = format!(
+        "task {} has been {} for {seconds} s{node_note}",
+        task.id, task.state
+    );
+    Verdict::Ghost(proof, confidence_for(gone_node))
+}
+
+fn describe_gone_node(gone_node: Option<IpAddr>) -> String {
+    gone_node
+        .map(|addr| format!("; no node has the address {addr}"))
+        .unwrap_or_default()
+}
+
+/// A node that is gone is a second sign that the record is stale.
+fn confidence_for(gone_node: Option<IpAddr>) -> Confidence {
+    if gone_node.is_some() {
+        Confidence::High
+    } else {
+        Confidence::Medium
     }
 }
 
@@ -182,13 +216,13 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
         .iter()
         .map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name))
         .collect();
-    let what = match addrs.len() {
+    let endpoints = match addrs.len() {
         1 => format!("an endpoint of {service} that no longer exists"),
         many => format!("{many} endpoints of {service} that no longer exist"),
     };
     let addrs = joined(addrs);
     let summary = format!(
-        "service discovery on {} still lists {what} ({addrs})",
+        "service discovery on {} still lists {endpoints} ({addrs})",
         hosts.join(", ")
     );
 
@@ -215,12 +249,12 @@ fn quote_record(ghost: &Ghost<'_>) -> Evidence {
         proof,
         ..
     } = ghost;
-    let on = record
+    let host_ip = record
         .host
         .map(|addr| format!(", Host IP {addr}"))
         .unwrap_or_default();
     let text = format!(
-        "{}: {} on {}: {}{on}: {proof}",
+        "{}: {} on {}: {}{host_ip}: {proof}",
         host.name, record.name, network.name, record.addr
     );
     Evidence::value(ghost.networks, text)

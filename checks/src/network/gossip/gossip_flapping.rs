@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
-use swarm_facts::Host;
-use swarm_facts::log::{Line, Program};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Host, Timestamp};
 use swarm_model::links::gossip::gossip_members::addresses_by_member;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, freshness};
 
@@ -35,17 +35,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
 
-    let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
-    for line in log.within(now, freshness::RECENT.as_secs()) {
-        match parse_state_change(line) {
-            Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),
-            Some((node, Change::Replaced)) => {
-                failures.entry(node).or_default().pop();
-            }
-            None => {}
-        }
-    }
-
+    let failures = failures_by_gossip_name(log, now);
     let addrs = addresses_by_member(host, &log.lines);
     for (gossip_name, lines) in failures {
         if lines.len() < MIN_FAILURES || is_over(&lines, now.as_second()) {
@@ -73,6 +63,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ));
     }
     Ok(())
+}
+
+fn failures_by_gossip_name(log: &Log, now: Timestamp) -> BTreeMap<&str, Vec<&Line>> {
+    let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    for line in log.within(now, freshness::RECENT.as_secs()) {
+        match parse_state_change(line) {
+            Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),
+            // The last failure was only a restart, so it does not count.
+            Some((node, Change::Replaced)) => {
+                failures.entry(node).or_default().pop();
+            }
+            None => {}
+        }
+    }
+    failures
 }
 
 /// The flapping is over once the node has been stable for longer than between any two failures.

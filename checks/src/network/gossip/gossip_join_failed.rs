@@ -67,6 +67,8 @@ const REASONS: [Kind; 6] = [
     Kind::OtherKeys,
 ];
 
+/// Collects the logged failures by peer, and discards those that newer facts overrule. If several peers remain and all fail
+/// for the same reason, this node gets one finding. Otherwise each link gets its own.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
@@ -104,22 +106,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     for (addr, failure) in failed {
-        let to = ctx.name_of(addr);
-        let summary = format!(
-            "gossip on {} failed to reach {to} on {GOSSIP_PORT}/tcp {}: {}",
-            host.name,
-            failure.describe_times(),
-            failure.reason.cause()
-        );
-        let subject = Subject::link(host, to.clone());
-        let finding = out.report(subject, summary, Evidence::log(log, failure.last));
-        finding
-            .severity(severity)
-            .about(Flow::tcp(GOSSIP_PORT))
-            .confidence(Confidence::Medium)
-            .remedy(remedy(to, addr, failure.reason, host));
+        report_link_failure(host, addr, &failure, log, ctx, out).severity(severity);
     }
     Ok(())
+}
+
+fn report_link_failure<'f>(
+    host: &Host,
+    addr: IpAddr,
+    failure: &Failure<'_>,
+    log: &Sourced<Log>,
+    ctx: &CheckContext<'_>,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let peer = ctx.name_of(addr);
+    let summary = format!(
+        "gossip on {} failed to reach {peer} on {GOSSIP_PORT}/tcp {}: {}",
+        host.name,
+        failure.describe_times(),
+        failure.reason.cause()
+    );
+    let subject = Subject::link(host, peer.clone());
+    out.report(subject, summary, Evidence::log(log, failure.last))
+        .about(Flow::tcp(GOSSIP_PORT))
+        .confidence(Confidence::Medium)
+        .remedy(remedy(peer, addr, failure.reason, host))
 }
 
 fn is_fresh(line: &Line, now: Timestamp) -> bool {
@@ -144,7 +155,8 @@ fn find_current_failures<'a>(
             .iter()
             .any(|reach| reach.peer.addr == addr && reach.gossip().is_some())
     };
-    let logged_peers = if log.ends.is_some() {
+    let is_copied_log = log.ends.is_some();
+    let logged_peers = if is_copied_log {
         peers_with_other_keys(log, now)
     } else {
         Vec::new()
@@ -160,6 +172,7 @@ fn find_current_failures<'a>(
             continue;
         }
 
+        // The failure is over if the port has opened since, or if the peer's engine was merely stopped.
         let is_reopened = host
             .gossip_reopened
             .peek()
@@ -243,8 +256,8 @@ fn is_former_address(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool 
 /// After a key rotation, a node may be behind for this long.
 const KEY_ROTATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-/// The nodes that joined gossip and now send messages with other keys, for longer than a rotation takes. A copy has no
-/// probes: only its log shows which senders are nodes of this swarm.
+/// The nodes that joined gossip and now send messages with other keys, for longer than a rotation takes. A copied log comes
+/// without probes, so only its lines show which senders are nodes of this swarm.
 fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     let lines = since_gossip_start(log);
     // The ages of the first and the last undecryptable message from each sender.
@@ -310,19 +323,19 @@ impl Failure<'_> {
     }
 }
 
-fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
+fn remedy(peer: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
     let port = Flow::tcp(GOSSIP_PORT);
     match reason {
         Kind::NotSent => open_port(host.name.clone(), port, Direction::Out, host),
-        Kind::TimedOut | Kind::NoRoute => open_port(to, port, Direction::InOnPeer, host),
-        Kind::OtherKeys => remedy!("network/restore-gossip-keys", &to, port).then([
-            run_on_peer(to.clone()),
-            step!("network/restart-for-keys", to),
+        Kind::TimedOut | Kind::NoRoute => open_port(peer, port, Direction::InOnPeer, host),
+        Kind::OtherKeys => remedy!("network/restore-gossip-keys", &peer, port).then([
+            run_on_peer(peer.clone()),
+            step!("network/restart-for-keys", peer),
         ]),
         _ => {
-            let check = step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT)
+            let check = step!("network/check-gossip-peer", &peer, addr, port = GOSSIP_PORT)
                 .running(allow_port_commands(port, host));
-            remedy!("network/restore-gossip", &to, port).then([run_on_peer(to), check])
+            remedy!("network/restore-gossip", &peer, port).then([run_on_peer(peer), check])
         }
     }
 }
@@ -350,7 +363,7 @@ fn collect_failures(
         // Messages from another swarm cannot be decrypted either, but `swarm/foreign-gossip` reports those.
         let other_keys = undecryptable_sender(&line.message).filter(|addr| is_peer(*addr));
         let found = texts
-            .flat_map(|text| failures(text))
+            .flat_map(|text| parse_failures(text))
             .chain(other_keys.map(|addr| (addr, Kind::OtherKeys)));
         for (addr, reason) in found {
             let failure = failed.entry(addr).or_insert(Failure {
@@ -385,7 +398,8 @@ static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The addresses that a line reports as not reached, with the reason.
-fn failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
+fn parse_failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
+    // A cheap test spares most lines the regex. "ailed" matches both "Failed" and "failed".
     let may_match = text.contains(":7946: ") || text.contains("ailed to join ");
     let mut found = Vec::new();
     if may_match {
@@ -415,7 +429,7 @@ mod tests {
     use super::*;
 
     fn of(text: &str) -> Vec<(String, Kind)> {
-        failures(text)
+        parse_failures(text)
             .map(|(addr, reason)| (addr.to_string(), reason))
             .collect()
     }

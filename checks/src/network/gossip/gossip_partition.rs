@@ -53,34 +53,31 @@ struct Visibility<'a> {
     unknown: Vec<(&'a Network, Vec<&'a Task>)>,
 }
 
+/// Reports the nodes that this host's gossip knows on none of their common networks. `expected` holds the managers' lists.
 fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let own_id = &host.info.get()?.swarm.node_id;
     let version = host.version.get()?;
     // These engines forget a node's networks but not the node itself. Another check reports that, with a better remedy.
-    if forgets_failed_nodes(&version.engine) || !expected.covers(host) {
+    if forgets_failed_nodes(&version.engine) {
+        return Ok(());
+    }
+    // The task list must be recent enough to be compared with this host's records.
+    if !expected.covers(host) {
         return Ok(());
     }
 
     let mut nodes: BTreeMap<&str, (&Node, Visibility<'_>)> = BTreeMap::new();
     for (network, records) in settled_overlays(host, networks) {
         let peers = network.peers.as_deref().unwrap_or_default();
+        // Without peers this node has left the network, or has not joined it yet.
         if peers.is_empty() {
             continue;
         }
 
-        let mut tasks: BTreeMap<&str, (&Node, Vec<&Task>)> = BTreeMap::new();
-        for task in expected.running_on(network, host) {
-            if let Some(node) = expected
-                .ready_node(task.node.as_ref())
-                .filter(|node| node.id != *own_id)
-            {
-                let (_, node_tasks) = tasks.entry(node.id.as_str()).or_insert((node, Vec::new()));
-                node_tasks.push(task);
-            }
-        }
-
-        for (id, (node, tasks)) in tasks {
+        let mut other_nodes = group_by_ready_node(expected.running_on(network, host), expected);
+        other_nodes.remove(own_id.as_str());
+        for (id, (node, tasks)) in other_nodes {
             let (_, visibility) = nodes.entry(id).or_insert((node, Visibility::default()));
             let is_peer =
                 listed_addresses(node).any(|addr| peers.iter().any(|peer| peer.addr == addr));
@@ -98,6 +95,23 @@ fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> C
         }
     }
     Ok(())
+}
+
+/// Groups tasks by the ID of their node, leaving out nodes that are not Ready.
+fn group_by_ready_node<'a>(
+    tasks: impl Iterator<Item = &'a Task>,
+    expected: &Expected<'a>,
+) -> BTreeMap<&'a str, (&'a Node, Vec<&'a Task>)> {
+    let mut by_node = BTreeMap::new();
+    for task in tasks {
+        if let Some(node) = expected.ready_node(task.node.as_ref()) {
+            let (_, node_tasks) = by_node
+                .entry(node.id.as_str())
+                .or_insert((node, Vec::new()));
+            node_tasks.push(task);
+        }
+    }
+    by_node
 }
 
 fn report(

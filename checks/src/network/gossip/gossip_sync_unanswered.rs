@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{BULK_SYNC, Line, Log, Program};
-use swarm_facts::{Host, NodeName, SignedDuration, Timestamp};
+use swarm_facts::{Gap, Host, NodeName, SignedDuration, Timestamp};
 use swarm_model::links::gossip::gossip_members::addresses_by_member;
 use swarm_model::links::open_port::{Direction, open_port, run_on_peer};
 use swarm_model::{
@@ -44,26 +44,18 @@ const MAX_LAST_LINE_AGE: SignedDuration = freshness::PERIODIC;
 /// How often the periodic exchange with one node must fail.
 const MIN_TIMEOUTS: usize = 3;
 /// These versions wait for more answers than are sent, so they log the timeout in healthy swarms too.
-const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> =
+const VERSIONS_WITH_FALSE_TIMEOUTS: std::ops::Range<EngineVersion> =
     EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let silent = find_silent_members(log, now);
-    if silent.is_empty() {
+    if silent.is_empty() || logs_false_timeouts(host, log)? {
         return Ok(());
     }
 
-    // If the engine cannot be asked, use the version that it logged when it started.
-    let version = match host.version.get() {
-        Ok(version) => EngineVersion::parse(&version.engine),
-        Err(gap) => Some(EngineVersion::of_log(log).ok_or(gap)?),
-    };
-    if version.is_some_and(|version| WAITS_FOR_TOO_MANY.contains(&version)) {
-        return Ok(());
-    }
-
+    // Conntrack shows which nodes have connected to 7946/tcp here. A copied log is judged without that.
     let clients = match host.gossip_clients.get() {
         Ok(clients) => Some(clients),
         Err(gap) if gap.why.is_inconclusive() => return Err(gap),
@@ -106,6 +98,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn logs_false_timeouts(host: &Host, log: &Log) -> Result<bool, Gap> {
+    // If the engine cannot be asked, use the version that it logged when it started.
+    let version = match host.version.get() {
+        Ok(version) => EngineVersion::parse(&version.engine),
+        Err(gap) => Some(EngineVersion::of_log(log).ok_or(gap)?),
+    };
+    Ok(version.is_some_and(|version| VERSIONS_WITH_FALSE_TIMEOUTS.contains(&version)))
+}
+
 /// Groups the timeouts by gossip name, and keeps the nodes that still fail regularly.
 fn find_silent_members(log: &Log, now: Timestamp) -> BTreeMap<&str, Vec<&Line>> {
     let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
@@ -141,13 +142,14 @@ fn open_gossip_port(host: &Host, name: NodeName) -> Remedy {
     remedy
 }
 
-/// Whether the periodic exchange fails, or more exchanges than deployments explain.
+/// Whether the timeouts follow the 30 s timer of the periodic exchange, or are too many for deployments to explain.
 ///
 /// Two healthy nodes that join a network together may lose an answer: `bulkSyncNode` keeps one waiting exchange for each node, and
 /// its own answer to that node replaces it. Such lines do not follow the timer.
 fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
     const SYNC_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
 
+    // Two lines are in phase if they are a multiple of the interval apart, with one second of tolerance.
     let is_in_phase = |line: &Line, other: &Line| {
         (other.age(now) - line.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1
     };

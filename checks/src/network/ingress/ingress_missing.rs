@@ -3,7 +3,7 @@ use swarm_facts::join_progress::JoinProgress;
 use swarm_facts::log::Line;
 use swarm_facts::network::Network;
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
-use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced};
 use swarm_model::members::join_evidence::{describe_join_progress, message_with_error};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::gateway_bridge;
@@ -40,6 +40,8 @@ check! {
     for each Host: run
 }
 
+/// Distinguishes three cases: the network is listed but this node has no endpoint on it; a manager does not list it, so the
+/// swarm has none; or a worker does not list it, which is a fault only if its log shows a failed join.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     if let Some(ingress) = networks.iter().find(|network| network.ingress) {
@@ -61,9 +63,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return report_missing_in_swarm(host, ctx, evidence, out);
     }
 
-    let found_before = out.found.len();
-    report_missing_on_worker(host, ctx, evidence, out)?;
-    if out.found.len() > found_before {
+    let was_reported = report_missing_on_worker(host, ctx, evidence, out)?;
+    if was_reported {
         Ok(())
     } else {
         Err(networks.not_applicable(
@@ -172,21 +173,22 @@ fn predates_network(line: &Line, network: &Network) -> bool {
 /// How long a join may take.
 const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
+/// Reports a join that failed or is stuck. Returns whether there was one.
 fn report_missing_on_worker(
     host: &Host,
     ctx: &CheckContext<'_>,
     evidence: Evidence,
     out: &mut Findings<'_>,
-) -> CheckResult {
+) -> Result<bool, Gap> {
     let log = host.log.get()?;
     let Some(join) = JoinProgress::of(log) else {
-        return Ok(());
+        return Ok(false);
     };
     if join
         .error
         .is_some_and(|line| was_ingress_recreated_since(line, ctx))
     {
-        return Ok(());
+        return Ok(false);
     }
     // The engine repeats this error while it keeps failing, so an old line does not show the present state.
     if join
@@ -199,7 +201,7 @@ fn report_missing_on_worker(
     }
 
     let summary = "this worker has no ingress network";
-    // If the log has gaps, the absence of a step proves nothing.
+    // If lines are missing from the log, the absence of a step proves nothing, so the check stays undecided.
     if join.error.is_none() && join.missing.is_some() {
         swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
@@ -210,6 +212,7 @@ fn report_missing_on_worker(
             out.report(host, summary, evidence)
                 .with(Evidence::log(log, line))
         }
+        // The join is stuck: the line of its last step is old, and the line of the next step never came.
         (None, Some((_, words)), Some((_, line))) if is_past_join_grace(line, ctx) => out
             .report(
                 host,
@@ -224,12 +227,12 @@ fn report_missing_on_worker(
             .confidence(Confidence::Medium),
         // The join is under way, or it succeeded and the network was re-created later. In that case the network arrives with
         // the first task that publishes a port.
-        _ => return Ok(()),
+        _ => return Ok(false),
     };
 
-    let words = join.error.map(message_with_error).unwrap_or_default();
-    finding.remedy(remedy_for_error(host, &words));
-    Ok(())
+    let error_text = join.error.map(message_with_error).unwrap_or_default();
+    finding.remedy(remedy_for_error(host, &error_text));
+    Ok(true)
 }
 
 /// Whether any examined node lists an ingress network that is newer than the line.

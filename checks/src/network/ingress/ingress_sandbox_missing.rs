@@ -41,11 +41,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let log = host.log.get();
-    let now = ctx.snapshot.taken.as_second();
-    let logged_error = log
-        .as_ref()
-        .ok()
-        .and_then(|log| Some((*log, find_balancer_error(log, ingress, now)?)));
+    let logged_error = match log {
+        Ok(log) => find_balancer_error(log, ingress, ctx.snapshot.taken.as_second())
+            .map(|line| (log, line)),
+        Err(_) => None,
+    };
 
     match host.engine_namespaces.get() {
         Ok(namespaces) => {
@@ -58,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 finding.with(Evidence::log(log, line));
             }
         }
-        // Bundles of older versions have no list of namespaces.
+        // Bundles of older versions have no list of namespaces, so the log decides. That needs the overlays and the log to be readable.
         Err(gap) if !gap.why.is_inconclusive() => {
             host.overlays.get()?;
             if let Some((log, line)) = logged_error {

@@ -31,6 +31,7 @@ check! {
     for each Host: run
 }
 
+/// Compares the IPVS table in the namespace (sandbox) of each load balancer with the tasks that the engine knows.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sandboxes = host.sandboxes.get()?;
     let networks = host.networks.get()?;
@@ -41,60 +42,74 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let held = services_with_held_ports(host, ctx)?;
             differences.retain(|difference| !held.contains(&difference.server.service.as_str()));
         }
-        let Some(worst) = differences
-            .iter()
-            .max_by_key(|difference| difference.stale.len())
-        else {
-            continue;
-        };
-
-        let flaw = describe_difference(worst);
-        let summary = format!(
-            "the load balancer of {} on {} {flaw}",
-            network.name, host.name
-        );
-        let table: Vec<_> = differences
-            .iter()
-            .map(|difference| describe_backends(sandbox, difference.server))
-            .collect();
-        let records: Vec<_> = differences
-            .iter()
-            .map(|difference| describe_tasks(network, difference.server))
-            .collect();
-        let commands = differences
-            .iter()
-            .flat_map(|difference| repair_commands(host, sandbox, difference));
-
-        let finding = out.report(
-            network,
-            summary,
-            Evidence::value(sandboxes, table.join("; ")),
-        );
-        // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
-        if differences
-            .iter()
-            .all(|difference| difference.stale.is_empty())
-        {
-            for Difference { server, .. } in &differences {
-                finding
-                    .outages
-                    .extend(outages_of(&server.service, network, host, ctx));
-            }
-        }
-        finding
-            .also_affects_all(
-                differences
-                    .iter()
-                    .map(|difference| Subject::workload(&difference.server.service)),
-            )
-            .with(Evidence::value(networks, records.join("; ")))
-            .on_nodes([host.name.clone()])
-            .remedy(
-                remedy!("network/rewrite-backends", host, network = network.name)
-                    .running(commands)
-                    .then([step!("network/or-restart-balancers", host)]),
-            );
+        report(host, sandbox, network, &differences, ctx, out)?;
     }
+    Ok(())
+}
+
+fn report(
+    host: &Host,
+    sandbox: &Sandbox,
+    network: &Network,
+    differences: &[Difference<'_>],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let sandboxes = host.sandboxes.get()?;
+    let networks = host.networks.get()?;
+    let Some(worst) = differences
+        .iter()
+        .max_by_key(|difference| difference.stale.len())
+    else {
+        return Ok(());
+    };
+
+    let flaw = describe_difference(worst);
+    let summary = format!(
+        "the load balancer of {} on {} {flaw}",
+        network.name, host.name
+    );
+    let table: Vec<_> = differences
+        .iter()
+        .map(|difference| describe_backends(sandbox, difference.server))
+        .collect();
+    let records: Vec<_> = differences
+        .iter()
+        .map(|difference| describe_tasks(network, difference.server))
+        .collect();
+    let commands = differences
+        .iter()
+        .flat_map(|difference| repair_commands(host, sandbox, difference));
+
+    let finding = out.report(
+        network,
+        summary,
+        Evidence::value(sandboxes, table.join("; ")),
+    );
+    // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
+    if differences
+        .iter()
+        .all(|difference| difference.stale.is_empty())
+    {
+        for Difference { server, .. } in differences {
+            finding
+                .outages
+                .extend(outages_of(&server.service, network, host, ctx));
+        }
+    }
+    finding
+        .also_affects_all(
+            differences
+                .iter()
+                .map(|difference| Subject::workload(&difference.server.service)),
+        )
+        .with(Evidence::value(networks, records.join("; ")))
+        .on_nodes([host.name.clone()])
+        .remedy(
+            remedy!("network/rewrite-backends", host, network = network.name)
+                .running(commands)
+                .then([step!("network/or-restart-balancers", host)]),
+        );
     Ok(())
 }
 
@@ -144,6 +159,7 @@ fn services_with_held_ports<'a>(
     host: &'a Host,
     ctx: &CheckContext<'_>,
 ) -> Result<Vec<&'a str>, Gap> {
+    // Only the sockets show which program holds a port, so they must have been read.
     host.listeners.get()?;
     let ports = mesh_ports(host, ctx.known_services())?;
     // docker-proxy may hold a port for the mesh itself.

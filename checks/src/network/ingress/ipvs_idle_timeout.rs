@@ -30,9 +30,11 @@ check! {
 const KEEPALIVE: &str = "net.ipv4.tcp_keepalive_time";
 /// The time after which IPVS forgets an idle TCP connection, in seconds.
 const TIMEOUT: u32 = 900;
+const MAX_NAMED_CLIENTS: usize = 8;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
+    // Without the task list, no service would seem to be running.
     ctx.snapshot.tasks.get()?;
 
     for service in services
@@ -84,7 +86,7 @@ fn clients_without_keepalive<'a>(service: &Service, services: &'a [Service]) -> 
                 .any(|network| service.networks.contains(network))
         })
         .map(|other| other.name.as_str())
-        .take(8)
+        .take(MAX_NAMED_CLIENTS)
         .collect()
 }
 

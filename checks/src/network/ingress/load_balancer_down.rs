@@ -31,6 +31,8 @@ check! {
     for each Host: run
 }
 
+/// Checks the namespace (sandbox) of each load balancer. While the engine may still be configuring a new network,
+/// `ensure_set_up` leaves the check undecided.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sandboxes = host.sandboxes.get()?;
     for sandbox in sandboxes.iter() {

@@ -1,9 +1,10 @@
 use super::{outages_of, steady_balancers};
 use swarm_facts::balancer::{Rules, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
-use swarm_facts::{Gap, Host};
+use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::networks::nsenter;
+use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
@@ -42,68 +43,97 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
 
     for (sandbox, network) in steady_balancers(sandboxes, networks) {
-        let Some(rules) = &sandbox.rules else {
-            continue;
-        };
-
-        let mut missing = Vec::new();
-        let mut outages = Vec::new();
-        let for_replies = missing_for_replies(sandbox, network, rules);
-        let ports = if network.ingress {
-            known_mesh_ports(host, ctx)?
-        } else {
-            Vec::new()
-        };
-        for server in network
-            .servers
-            .iter()
-            .filter(|server| sandbox.backends_of(server).next().is_some())
-        {
-            let for_service = if network.ingress {
-                missing_for_ports(server, &ports, rules)
-            } else {
-                missing_for_vip(server, sandbox, rules)
-            };
-            if !for_service.is_empty() || !for_replies.is_empty() {
-                outages.extend(outages_of(&server.service, network, host, ctx));
-            }
-            missing.extend(for_service);
+        if let Some(rules) = &sandbox.rules {
+            let damage = find_damage(host, sandbox, network, rules, ctx)?;
+            report(host, sandbox, network, damage, sandboxes, out);
         }
-        missing.extend(for_replies);
-
-        let Some(first) = missing.first() else {
-            continue;
-        };
-        let more = if missing.len() > 1 {
-            format!(", and {} more", missing.len() - 1)
-        } else {
-            String::new()
-        };
-        let summary = format!(
-            "the load balancer of {} on {} is missing {}{more}",
-            network.name, host.name, first.description
-        );
-        let descriptions: Vec<&str> = missing
-            .iter()
-            .map(|part| part.description.as_str())
-            .collect();
-        let evidence = Evidence::absent(
-            sandboxes,
-            format!("in {}: {}", sandbox.name, descriptions.join("; ")),
-        );
-        let commands = missing
-            .iter()
-            .map(|part| format!("{} {}", nsenter(host, &sandbox.name), part.command));
-
-        let finding = out.report(host, summary, evidence);
-        finding.outages = outages;
-        finding.also_affects(network).remedy(
-            remedy!("network/complete-balancer", host, network = network.name)
-                .running(commands)
-                .then([step!("network/or-restart-balancers", host)]),
-        );
     }
     Ok(())
+}
+
+/// The parts that one load balancer lacks, and the ports or VIPs that fail as a result.
+struct Damage {
+    missing: Vec<MissingPart>,
+    outages: Vec<Outage>,
+}
+
+/// Checks each service that has backends. A part that is missing for replies breaks all of these services.
+fn find_damage(
+    host: &Host,
+    sandbox: &Sandbox,
+    network: &Network,
+    rules: &Rules,
+    ctx: &CheckContext<'_>,
+) -> Result<Damage, Gap> {
+    let mut missing = Vec::new();
+    let mut outages = Vec::new();
+    let for_replies = missing_for_replies(sandbox, network, rules);
+    let ports = if network.ingress {
+        known_mesh_ports(host, ctx)?
+    } else {
+        Vec::new()
+    };
+
+    for server in network
+        .servers
+        .iter()
+        .filter(|server| sandbox.backends_of(server).next().is_some())
+    {
+        let for_service = if network.ingress {
+            missing_for_ports(server, &ports, rules)
+        } else {
+            missing_for_vip(server, sandbox, rules)
+        };
+        if !for_service.is_empty() || !for_replies.is_empty() {
+            outages.extend(outages_of(&server.service, network, host, ctx));
+        }
+        missing.extend(for_service);
+    }
+    missing.extend(for_replies);
+    Ok(Damage { missing, outages })
+}
+
+fn report(
+    host: &Host,
+    sandbox: &Sandbox,
+    network: &Network,
+    damage: Damage,
+    sandboxes: &Sourced<Vec<Sandbox>>,
+    out: &mut Findings<'_>,
+) {
+    let Damage { missing, outages } = damage;
+    let Some(first) = missing.first() else {
+        return;
+    };
+
+    let more = if missing.len() > 1 {
+        format!(", and {} more", missing.len() - 1)
+    } else {
+        String::new()
+    };
+    let summary = format!(
+        "the load balancer of {} on {} is missing {}{more}",
+        network.name, host.name, first.description
+    );
+    let descriptions: Vec<&str> = missing
+        .iter()
+        .map(|part| part.description.as_str())
+        .collect();
+    let evidence = Evidence::absent(
+        sandboxes,
+        format!("in {}: {}", sandbox.name, descriptions.join("; ")),
+    );
+    let commands = missing
+        .iter()
+        .map(|part| format!("{} {}", nsenter(host, &sandbox.name), part.command));
+
+    let finding = out.report(host, summary, evidence);
+    finding.outages = outages;
+    finding.also_affects(network).remedy(
+        remedy!("network/complete-balancer", host, network = network.name)
+            .running(commands)
+            .then([step!("network/or-restart-balancers", host)]),
+    );
 }
 
 fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> Vec<MissingPart> {
@@ -142,11 +172,12 @@ fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> 
     missing
 }
 
-/// The ports whose protocol is known. A worker that has lost the rule of a port knows it only from the socket of the engine.
+/// The published ports whose protocol is known.
 fn known_mesh_ports<'a>(
     host: &'a Host,
     ctx: &CheckContext<'_>,
 ) -> Result<Vec<PortInMesh<'a>>, Gap> {
+    // A worker that has lost the rule of a port knows its protocol only from the engine's socket, so the sockets are required.
     host.listeners.get()?;
     let mut ports = mesh_ports(host, ctx.known_services())?;
     ports.retain(|port| port.certainty == Certainty::Known);
@@ -186,6 +217,7 @@ fn missing_for_replies(sandbox: &Sandbox, network: &Network, rules: &Rules) -> V
         return Vec::new();
     }
 
+    // The /32 addresses are VIPs, so they are skipped to find the balancer's own address.
     let on_network = sandbox
         .interfaces
         .iter()

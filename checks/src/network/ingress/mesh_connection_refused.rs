@@ -56,12 +56,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(mut ports) = out.known(host, mesh_ports(host, ctx.known_services())) else {
             continue;
         };
+        // A `Shared` port number may belong to another service, so a refusal could be blamed on the wrong one.
         ports.retain(|port| port.protocol == Protocol::Tcp && port.certainty != Certainty::Shared);
 
         for (port, Connect { addr, outcome, .. }) in sandboxes
             .iter()
             .flat_map(|sandbox| refused_connections(sandbox, &ports))
         {
+            // Every node's load balancer reaches the same tasks, so one finding for each port is enough.
             if reported.contains(&port) {
                 continue;
             }
@@ -129,7 +131,7 @@ fn report_refusal(
     let age = seconds_lasted(task.since, host);
 
     let subject = Subject::Service(service.to_owned());
-    let Some(examined) = ctx
+    let Some(task_host) = ctx
         .snapshot
         .hosts
         .iter()
@@ -148,7 +150,7 @@ fn report_refusal(
         return Ok(true);
     };
 
-    let containers = examined.containers.get()?;
+    let containers = task_host.containers.get()?;
     let Some(container) = containers
         .iter()
         .find(|container| container.task == task.id)

@@ -49,40 +49,26 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let mut silent = BTreeMap::new();
     for container in &containers.value {
         if let Some(netns) = out.known(container, container.netns.get())
-            && let Some(found) = find_silent_vip(container, netns)
+            && let Some(vip) = find_silent_vip(container, netns)
         {
-            silent.insert(container.service_name.as_str(), found);
+            silent.insert(container.service_name.as_str(), vip);
         }
     }
     if silent.is_empty() {
         return Ok(());
     }
 
-    let names = joined(
-        silent
-            .iter()
-            .map(|(name, found)| format!("{name} ({})", joined(&found.addrs))),
-    );
-    let summary = match silent.len() {
-        1 => format!(
-            "the VIP of the service {names} does not answer from {}, although its tasks do",
-            host.name
-        ),
-        n => format!(
-            "from {} the VIPs of {n} services do not answer, while their tasks do: {names}",
-            host.name
-        ),
-    };
+    let summary = summarize(host, &silent);
     let evidence = silent
         .values()
-        .map(|found| Evidence::value(found.netns, found.describe()));
+        .map(|vip| Evidence::value(vip.netns, vip.describe()));
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
     finding.confidence(
         silent
             .values()
-            .map(|found| found.confidence)
+            .map(|vip| vip.confidence)
             .max()
             .unwrap_or(Confidence::Medium),
     );
@@ -102,6 +88,24 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
+fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip<'_>>) -> String {
+    let names = joined(
+        silent
+            .iter()
+            .map(|(name, vip)| format!("{name} ({})", joined(&vip.addrs))),
+    );
+    match silent.len() {
+        1 => format!(
+            "the VIP of the service {names} does not answer from {}, although its tasks do",
+            host.name
+        ),
+        count => format!(
+            "from {} the VIPs of {count} services do not answer, while their tasks do: {names}",
+            host.name
+        ),
+    }
+}
+
 fn lacks_ipvs(host: &Host) -> bool {
     let Ok(modules) = host.modules.get() else {
         return false;
@@ -112,6 +116,7 @@ fn lacks_ipvs(host: &Host) -> bool {
         .is_some_and(|module| module.state == ModuleState::Missing)
 }
 
+/// Compares the test connections from a container to its own service's VIP with those to the service's tasks.
 fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<SilentVip<'a>> {
     let service = &container.service_name;
     let addrs = netns.vips_of(service, service);
@@ -124,15 +129,11 @@ fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Opti
         return None;
     }
 
-    // A task may refuse or ignore connections itself; then the VIP is not at fault.
+    // If a task fails in the same way as the VIP, the load balancer may only have passed the connection on to that task.
     let is_refused = |connect: &&Connect| matches!(connect.outcome, Outcome::Refused { .. });
-    let is_task_at_fault = if to_vip.iter().any(is_refused) {
-        !to_tasks.iter().all(is_open)
-    } else {
-        !to_tasks
-            .iter()
-            .all(|connect| is_open(connect) || is_refused(connect))
-    };
+    let is_unanswered = |connect: &&Connect| !is_open(connect) && !is_refused(connect);
+    let both_refuse = to_vip.iter().any(is_refused) && to_tasks.iter().any(is_refused);
+    let is_task_at_fault = both_refuse || to_tasks.iter().any(is_unanswered);
     if is_task_at_fault {
         return None;
     }

@@ -31,6 +31,8 @@ check! {
     for each Host: run
 }
 
+/// Looks for an address in the overlays' forwarding tables that answers no ping (echo), inside VXLAN or outside it, and that
+/// no node advertises. If all nodes are up at their advertised addresses, it is the separate data path address of one of them.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = echoes_by_node(overlays);
@@ -42,13 +44,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let reaches = probes_by_peer(host.probes.get()?);
+    let peer_probes = probes_by_peer(host.probes.get()?);
     // A host that is down is another finding.
-    if !reaches.iter().all(is_up) {
+    if !peer_probes.iter().all(is_up) {
         return Ok(());
     }
 
-    let is_advertised = |addr: IpAddr| reaches.iter().any(|reach| reach.peer.addr == addr);
+    let is_advertised = |addr: IpAddr| peer_probes.iter().any(|reach| reach.peer.addr == addr);
     let has_data_path_addr = data_path_addr(host)?.is_some();
     for node in unreached.iter().filter(|node| !is_advertised(node.node)) {
         // On the swarm's own network, an unknown address is just the former address of some node.
@@ -69,11 +71,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let entry_addresses: BTreeSet<IpAddr> =
             echo.plane.peers.iter().map(|peer| peer.node).collect();
-        let unknown = entry_addresses
+        let unknown_address_count = entry_addresses
             .iter()
             .filter(|addr| !is_advertised(**addr))
             .count();
-        if nodes_without_entry.len() < unknown {
+        if nodes_without_entry.len() < unknown_address_count {
             continue;
         }
 

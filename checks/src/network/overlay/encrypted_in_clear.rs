@@ -51,7 +51,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         report(host, overlays, &encrypted, firewall, refused, out);
     }
 
-    // The check cannot pass if this fact could not be read.
+    // An unreadable log does not prevent a finding, but the check cannot pass without it.
     log?;
     Ok(())
 }
@@ -67,6 +67,7 @@ fn passes_packets(overlay: &Overlay) -> bool {
 /// Whether a rule for outgoing packets sets a mark. The value of the mark is not in the facts.
 fn marks_outgoing_packets(firewall: &Ruleset) -> bool {
     let chains = firewall.tables.iter().flat_map(|table| &table.chains);
+    // A chain without a hook may be reached by a jump from the output hook, so it counts too.
     let output = chains.filter(|chain| {
         chain
             .base

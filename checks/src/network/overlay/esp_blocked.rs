@@ -53,6 +53,8 @@ enum Cause {
     Blocked(Option<EchoPath>),
 }
 
+/// Compares the pings (echoes) over encrypted overlays with those over unencrypted ones. If every other node is cut off,
+/// this node gets one finding. Otherwise each link gets its own.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
@@ -74,20 +76,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let reaches = probes_by_peer(probes);
     let cut_off = find_cut_off_nodes(host, &comparable, &reaches, ctx, out);
 
+    // With a single peer, either end may be at fault, unless this node's log shows a key error.
     let affects_all =
         cut_off.len() == comparable.len() && (cut_off.len() > 1 || key_error.is_some());
     for ((node, reach), group) in group_paths(&cut_off, affects_all) {
         let Some(first) = node.over(ENCRYPTED).next() else {
             continue;
         };
-        let common_path = node.path(ENCRYPTED).filter(|path| {
-            group
-                .iter()
-                .all(|(node, _)| node.path(ENCRYPTED) == Some(*path))
-        });
         let (cause, confidence) = match key_error {
             Some(_) => (Cause::KeysRefused, Confidence::High),
-            None => (Cause::Blocked(common_path), Confidence::Medium),
+            None => (Cause::Blocked(common_path(group)), Confidence::Medium),
         };
 
         let to = ctx.name_of_peer(reach.peer);
@@ -119,6 +117,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         log?;
     }
     Ok(())
+}
+
+/// Where the encrypted echoes got lost, if that is the same for all of these nodes.
+fn common_path(nodes: &[(&NodeEchoes<'_>, &Reach<'_>)]) -> Option<EchoPath> {
+    let mut paths = nodes.iter().map(|(node, _)| node.path(ENCRYPTED));
+    let first = paths.next().flatten()?;
+    paths.all(|path| path == Some(first)).then_some(first)
 }
 
 /// Finds the nodes that are up but answer over no encrypted overlay. One that has only just joined is recorded as inconclusive.

@@ -4,7 +4,7 @@ use swarm_catalogue::{Kind, match_signature};
 use swarm_facts::host::mac_bytes;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::link::Outcome;
-use swarm_facts::log::Line;
+use swarm_facts::log::{Line, Log};
 use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::overlay::{DataPlane, Overlay};
 use swarm_facts::{Gap, Host, NodeName, SignedDuration, Sourced};
@@ -49,8 +49,11 @@ check! {
 /// with one other node every 30 s.
 const SYNC_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
+/// Looks in the log for entries that the engine could not add and for endpoints that it does not know. Then looks in each
+/// overlay's forwarding table (`DataPlane`) for missing endpoints, missing nodes and addresses that belong to no node.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
+    // The managers do not know the addresses of a separate data path, so there is nothing to compare the entries with.
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }
@@ -234,29 +237,19 @@ fn report_refused_entries(
     };
 
     let lines = since_start(log);
-    let mut reported = BTreeSet::new();
+    let mut judged = BTreeSet::new();
     for (index, line) in lines.iter().enumerate() {
-        let needs_probe = line.error().contains(REFUSED_IN_29);
-        if !needs_probe && !line.error().contains(REFUSED) {
-            continue;
-        }
-
-        // The previous line names the MAC address, which contains the address of the endpoint.
-        let mac = lines[..index]
-            .last()
-            .and_then(|line| line.fields.get("mac"));
-        let Some(endpoint) = mac.and_then(|mac| address_in_mac(mac)) else {
+        let Some(endpoint) = parse_refused_endpoint(line, lines[..index].last()) else {
             continue;
         };
+        // The error matters only while gossip still lists the endpoint on some node.
         let Some((network, record)) = find_record(networks, endpoint) else {
             continue;
         };
         let Some(node) = record.host else { continue };
-        if !reported.insert(endpoint) {
-            continue;
-        }
-        if needs_probe && !(has_unanswered_probe(host, endpoint) && answers_on_overlay(host, node))
-        {
+
+        let is_first_error = judged.insert(endpoint);
+        if !is_first_error || !is_refusal_confirmed(line, endpoint, node, host) {
             continue;
         }
 
@@ -277,6 +270,20 @@ fn report_refused_entries(
                 service = record.service
             ));
     }
+}
+
+/// The endpoint whose entry was refused. The previous line names its MAC address, which contains its IP address.
+fn parse_refused_endpoint(line: &Line, previous: Option<&Line>) -> Option<Ipv4Addr> {
+    let is_refusal = line.error().contains(REFUSED_IN_29) || line.error().contains(REFUSED);
+    if !is_refusal {
+        return None;
+    }
+    address_in_mac(previous?.fields.get("mac")?)
+}
+
+fn is_refusal_confirmed(line: &Line, endpoint: Ipv4Addr, node: IpAddr, host: &Host) -> bool {
+    let needs_probe = line.error().contains(REFUSED_IN_29);
+    !needs_probe || (has_unanswered_probe(host, endpoint) && answers_on_overlay(host, node))
 }
 
 fn find_record(networks: &[Network], addr: Ipv4Addr) -> Option<(&Network, &EndpointRecord)> {
@@ -322,15 +329,8 @@ const COUNTING_WINDOW: SignedDuration = freshness::PERIODIC;
 /// The last report must not be older than this: the kernel asks again with each connection.
 const MAX_LAST_MISS_AGE: SignedDuration = freshness::CONTINUOUS;
 
-/// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
-/// log them.
-fn report_unknown_endpoints(
-    host: &Host,
-    ctx: &CheckContext<'_>,
-    networks: &Sourced<Vec<Network>>,
-    out: &mut Findings<'_>,
-) {
-    let Ok(log) = host.log.get() else { return };
+/// The addresses that the engine keeps logging as unknown, each with its last line. Lines without a time do not count.
+fn find_repeated_misses<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Vec<(Ipv4Addr, &'a Line)> {
     let now = log.now(ctx.snapshot.taken);
     let age = |line: &Line| {
         line.at
@@ -354,7 +354,20 @@ fn report_unknown_endpoints(
     let lasting = missed.into_iter().filter(|(_, (count, last))| {
         *count >= MIN_MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs()
     });
-    for (addr, (_, last)) in lasting {
+    lasting.map(|(addr, (_, last))| (addr, last)).collect()
+}
+
+/// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
+/// log them.
+fn report_unknown_endpoints(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
+    out: &mut Findings<'_>,
+) {
+    let Ok(log) = host.log.get() else { return };
+
+    for (addr, last) in find_repeated_misses(log, ctx) {
         let network = networks.iter().find(|network| {
             network.driver == "overlay" && network.subnet_of(addr.into()).is_some()
         });

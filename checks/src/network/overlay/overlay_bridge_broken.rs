@@ -1,9 +1,9 @@
 use crate::host::firewall::rule_owner::{removal_command, render_rule};
-use swarm_facts::Host;
 use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::Protocol;
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{EngineNamespaces, IdleInterface};
+use swarm_facts::{Host, Sourced};
 use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
@@ -39,9 +39,10 @@ struct Damage<'a> {
     namespace: &'a str,
     /// An interface, or the firewall.
     part: &'a str,
+    /// What is wrong with the part, such as "is down".
     state: String,
     effect: &'static str,
-    shown: String,
+    evidence_text: String,
     /// The repair commands to run inside the namespace. Empty if only the engine can repair the damage.
     commands: Vec<String>,
 }
@@ -57,42 +58,55 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let found = find_idle_interface(network, namespaces)
             .or_else(|| find_dropping_rule(network, namespaces))
             .or_else(|| find_small_mtu(network, namespaces));
-        let Some(Damage {
-            namespace,
-            part,
-            state,
-            effect,
-            shown,
-            commands,
-        }) = found
-        else {
+        let Some(damage) = found else {
             continue;
         };
-        if part.starts_with("veth") && has_starting_or_stopping_task(network, host) {
-            continue;
-        }
 
-        let name = &network.name;
-        let summary = format!(
-            "{effect} because {part} of the overlay network {name} {state} on {}",
-            host.name
-        );
-        let remedy = if commands.is_empty() {
-            remedy!("network/rebuild-overlay-bridge", host, part, name)
-        } else {
-            remedy!("network/repair-overlay-bridge", host, part, name).running(
-                commands
-                    .iter()
-                    .map(|command| format!("{} {command}", nsenter(host, namespace))),
-            )
-        };
-        out.report(host, summary, Evidence::value(namespaces, shown))
-            .also_affects(Subject::Network(name.clone()))
-            .remedy(remedy);
+        let may_be_transient =
+            damage.part.starts_with("veth") && has_starting_or_stopping_task(network, host);
+        if !may_be_transient {
+            report(host, network, damage, namespaces, out);
+        }
     }
     Ok(())
 }
 
+fn report(
+    host: &Host,
+    network: &Network,
+    damage: Damage<'_>,
+    namespaces: &Sourced<EngineNamespaces>,
+    out: &mut Findings<'_>,
+) {
+    let Damage {
+        namespace,
+        part,
+        state,
+        effect,
+        evidence_text,
+        commands,
+    } = damage;
+
+    let name = &network.name;
+    let summary = format!(
+        "{effect} because {part} of the overlay network {name} {state} on {}",
+        host.name
+    );
+    let remedy = if commands.is_empty() {
+        remedy!("network/rebuild-overlay-bridge", host, part, name)
+    } else {
+        remedy!("network/repair-overlay-bridge", host, part, name).running(
+            commands
+                .iter()
+                .map(|command| format!("{} {command}", nsenter(host, namespace))),
+        )
+    };
+    out.report(host, summary, Evidence::value(namespaces, evidence_text))
+        .also_affects(Subject::Network(name.clone()))
+        .remedy(remedy);
+}
+
+/// An idle interface passes no packets: it is down, off the bridge, or not in the state forwarding.
 fn find_idle_interface<'a>(
     network: &Network,
     namespaces: &'a EngineNamespaces,
@@ -123,21 +137,13 @@ fn find_idle_interface<'a>(
             BRIDGE => "local tasks are cut off",
             _ => "a local task is cut off",
         },
-        shown: idle
+        evidence_text: idle
             .iter()
             .copied()
             .map(describe_idle)
             .collect::<Vec<_>>()
             .join("; "),
-        // A VXLAN device that goes down loses its forwarding entries.
-        commands: if idle
-            .iter()
-            .any(|interface| !interface.up && interface.name == "vxlan0")
-        {
-            Vec::new()
-        } else {
-            idle.iter().copied().map(repair_command).collect()
-        },
+        commands: repair_commands(&idle),
     })
 }
 
@@ -150,6 +156,17 @@ fn describe_idle(interface: &IdleInterface) -> String {
         "is down"
     };
     format!("{}: {} {state}", interface.namespace, interface.name)
+}
+
+/// A VXLAN device that goes down loses its forwarding entries, so no command repairs that.
+fn repair_commands(idle: &[&IdleInterface]) -> Vec<String> {
+    let is_vxlan_down = idle
+        .iter()
+        .any(|interface| !interface.up && interface.name == "vxlan0");
+    if is_vxlan_down {
+        return Vec::new();
+    }
+    idle.iter().copied().map(repair_command).collect()
 }
 
 fn repair_command(interface: &IdleInterface) -> String {
@@ -190,7 +207,7 @@ fn find_dropping_rule<'a>(
         part: "the firewall",
         state: "drops all packets".to_owned(),
         effect: "local tasks are cut off",
-        shown: format!("{}: {}", overlay.namespace, render_rule(&location)),
+        evidence_text: format!("{}: {}", overlay.namespace, render_rule(&location)),
         commands: vec![removal_command(&location, &overlay.firewall)],
     })
 }
@@ -208,7 +225,7 @@ fn find_small_mtu<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Op
             interface.mtu, interface.others
         ),
         effect: "large packets are dropped",
-        shown: format!(
+        evidence_text: format!(
             "{}: {} mtu {}",
             interface.namespace, interface.name, interface.mtu
         ),

@@ -34,7 +34,7 @@ check! {
 /// Drivers with a known bug.
 const KNOWN_DRIVERS: [&str; 1] = ["vmxnet3"];
 /// The feature of the drivers that compute checksums of any protocol.
-const FEATURE: &str = "tx-checksum-ip-generic";
+const GENERIC_OFFLOAD: &str = "tx-checksum-ip-generic";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
@@ -79,11 +79,11 @@ fn report(
         .filter(|driver| !driver.is_empty());
     let has_known_bug = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));
 
-    let by = driver
+    let driver_note = driver
         .map(|driver| format!(" (driver {driver})"))
         .unwrap_or_default();
     let reason = if has_known_bug {
-        format!(": {device}{by} computes wrong TCP checksums inside VXLAN packets")
+        format!(": {device}{driver_note} computes wrong TCP checksums inside VXLAN packets")
     } else {
         String::new()
     };
@@ -98,25 +98,26 @@ fn report(
     let offloads = interface.map(checksum_offloads).unwrap_or_default();
     if interface.is_some() {
         let driver = driver.unwrap_or("unknown");
-        let on = if offloads.is_empty() {
+        let offload_state = if offloads.is_empty() {
             "unknown".to_owned()
         } else {
             format!("{} on", offloads.join(", "))
         };
         finding.with(Evidence::value(
             interfaces,
-            format!("{device}: driver {driver}, TX checksum offload {on}"),
+            format!("{device}: driver {driver}, TX checksum offload {offload_state}"),
         ));
     }
     if has_known_bug {
         finding.confidence(Confidence::High);
     } else {
-        let guess = format!("TX checksum offload of {device}{by} is the first suspect");
+        let guess = format!("TX checksum offload of {device}{driver_note} is the first suspect");
         finding.confidence(Confidence::Medium).suspect(guess);
     }
 
-    let feature = if offloads.is_empty() || offloads.contains(&FEATURE) {
-        FEATURE
+    // If the driver uses other checksum features, `tx` makes ethtool switch off all of them.
+    let feature = if offloads.is_empty() || offloads.contains(&GENERIC_OFFLOAD) {
+        GENERIC_OFFLOAD
     } else {
         "tx"
     };

@@ -48,15 +48,21 @@ check! {
 
 /// How many node names a summary lists.
 const MAX_LISTED: usize = 5;
+/// Selects the overlays without encryption in the methods of [`NodeEchoes`].
+const UNENCRYPTED: bool = false;
 
 /// A node whose host is up, but which answers no echo over an overlay.
 struct SilentNode<'a> {
     echoes: &'a [OverlayEcho<'a>],
+    /// Where the echoes got lost, if packets were captured.
     path: Option<EchoPath>,
+    /// The probes of the host, outside the overlays.
     reach: Option<&'a Reach<'a>>,
     name: NodeName,
 }
 
+/// Finds the nodes that are up but answer no ping (echo) inside VXLAN. They share one finding, whose wording and remedy depend
+/// on whether one, some or all peers are silent, and on where a capture lost track of the packets.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
@@ -167,7 +173,7 @@ fn find_silent_nodes<'a>(
             Some(gap) => out.inconclusive(Subject::link(host, name), gap),
             None => silent.push(SilentNode {
                 echoes: &node.echoes,
-                path: node.path(false),
+                path: node.path(UNENCRYPTED),
                 reach,
                 name,
             }),
@@ -200,8 +206,7 @@ struct Blockage<'a> {
 }
 
 impl Blockage<'_> {
-    /// The start of the summary, up to the names of the peers.
-    fn summary_start(&self) -> String {
+    fn describe_block(&self, peers: impl std::fmt::Display) -> String {
         let Self { host, echo, .. } = *self;
         let port = echo.port();
         let custom = match echo.plane.port {
@@ -209,7 +214,7 @@ impl Blockage<'_> {
             _ => format!(" (data-path port of this swarm, default {DATA_PATH_PORT})"),
         };
         let here = &host.name;
-        format!("{port} (VXLAN){custom} is blocked between {here} and")
+        format!("{port} (VXLAN){custom} is blocked between {here} and {peers}")
     }
 
     fn report_all_peers<'f>(
@@ -220,7 +225,7 @@ impl Blockage<'_> {
         let Self { host, echo, path } = *self;
         let port = echo.port();
         let here = host.name.clone();
-        let between = self.summary_start();
+        let blocked = self.describe_block("every other node");
         let why = match path {
             Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
             Some(EchoPath::ReplyDropped) => {
@@ -234,8 +239,7 @@ impl Blockage<'_> {
             Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
             None => String::new(),
         };
-        let summary =
-            format!("{between} every other node, although the hosts answer other probes{why}");
+        let summary = format!("{blocked}, although the hosts answer other probes{why}");
 
         let open_here = open_port(here.clone(), port, Direction::In, host);
         let is_vmware = is_vmware(host);
@@ -271,7 +275,6 @@ impl Blockage<'_> {
         let Self { host, echo, .. } = *self;
         let port = echo.port();
         let here = host.name.clone();
-        let between = self.summary_start();
         let mut listed: Vec<_> = nodes
             .iter()
             .take(MAX_LISTED)
@@ -280,10 +283,8 @@ impl Blockage<'_> {
         if let more @ 1.. = nodes.len().saturating_sub(MAX_LISTED) {
             listed.push(format!("{more} more"));
         }
-        let summary = format!(
-            "{between} {}, but not to the other nodes",
-            listed.join(", ")
-        );
+        let blocked = self.describe_block(listed.join(", "));
+        let summary = format!("{blocked}, but not to the other nodes");
 
         let mut remedy = open_port(here.clone(), port, Direction::In, host);
         remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
@@ -306,7 +307,7 @@ impl Blockage<'_> {
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
         let here = self.host.name.clone();
-        let between = self.summary_start();
+        let blocked = self.describe_block(&to);
         let why = match self.path {
             Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
             Some(EchoPath::ReplyDropped) => {
@@ -318,7 +319,7 @@ impl Blockage<'_> {
             Some(EchoPath::Lost) => format!(": packets leave {here}, and none arrives from {to}"),
             None => String::new(),
         };
-        let summary = format!("{between} {to}, although the host answers other probes{why}");
+        let summary = format!("{blocked}, although the host answers other probes{why}");
 
         let remedy = self.open_port_to_peer(&to);
         out.report(Subject::Link { from: here, to }, summary, evidence)
@@ -340,6 +341,7 @@ impl Blockage<'_> {
             steps.push(forget_flows(to.clone(), [echo.plane.port], reason));
             steps.extend(step_to_change_port(echo, is_vmware(host)));
         } else if path != Some(EchoPath::OneWay) {
+            // The capture does not rule out this node's firewall, so open the port here too.
             steps.append(&mut remedy.steps);
         }
         remedy.steps = steps;

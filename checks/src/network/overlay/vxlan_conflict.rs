@@ -37,6 +37,8 @@ check! {
 /// How long a failed task counts. A rejected task is replaced every few seconds.
 const MAX_FAILURE_AGE: SignedDuration = freshness::RECENT;
 
+/// Reports each device that holds the VNI of a listed overlay without belonging to it. If there is none, a conflict in the
+/// log may still be reported.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get();
@@ -89,24 +91,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Some((log, line)) = logged_conflict
         && !has_reported
     {
-        let network = network_of(line, networks).filter(|network| !network.vnis.is_empty());
-        let stray = devices
-            .iter()
-            .find(|device| !networks.iter().any(|network| device.belongs_to(network)));
-        match (namespaces, stray) {
-            (None, _) => report_logged_conflict(host, line, networks, log, out),
-            // A worker does not list a network that it failed to create.
-            (Some(namespaces), Some(device)) if network.is_none() => {
-                report_device(host, device, None, namespaces, out).with(Evidence::log(log, line));
-            }
-            // The list of devices shows that the conflict is resolved.
-            (Some(_), _) => {}
-        }
+        report_unmatched_error(host, line, log, networks, &devices, out);
     }
 
-    // The check cannot pass if this fact could not be read.
+    // An unreadable log does not prevent a finding, but the check cannot pass without it.
     log?;
     Ok(())
+}
+
+/// Handles a logged conflict for which no device with the VNI of a listed overlay was found.
+fn report_unmatched_error(
+    host: &Host,
+    line: &Line,
+    log: &Sourced<Log>,
+    networks: &Sourced<Vec<Network>>,
+    devices: &[&VxlanDevice],
+    out: &mut Findings<'_>,
+) {
+    let Ok(namespaces) = host.engine_namespaces.get() else {
+        report_logged_conflict(host, line, networks, log, out);
+        return;
+    };
+
+    // If the network's VNI is known, the list of devices has shown that the conflict is resolved.
+    if network_of(line, networks).is_some_and(|network| !network.vnis.is_empty()) {
+        return;
+    }
+
+    // A worker does not list a network that it failed to create, so blame a device that belongs to no listed network.
+    let stray = devices
+        .iter()
+        .find(|device| !networks.iter().any(|network| device.belongs_to(network)));
+    if let Some(device) = stray {
+        report_device(host, device, None, namespaces, out).with(Evidence::log(log, line));
+    }
 }
 
 /// Whether the device may be one that the engine creates in the host's namespace, names `vx-VNI-ID` and moves to that of the
@@ -174,11 +192,11 @@ fn report_device<'f>(
         Some(namespace) => format!("the namespace {namespace}"),
         None => "the host's namespace".to_owned(),
     };
-    let of = network
+    let of_network = network
         .map(|network| format!(" of the network {}", network.name))
         .unwrap_or_default();
     let summary = format!(
-        "{} cannot create the overlay because VNI {vni}{of} is used by the VXLAN device {name} in {place}",
+        "{} cannot create the overlay because VNI {vni}{of_network} is used by the VXLAN device {name} in {place}",
         host.name
     );
     let shown = format!("{name} in {place}: vxlan id {vni} dstport {port}");
@@ -232,7 +250,7 @@ fn report_logged_conflict(
     out: &mut Findings<'_>,
 ) {
     let network = network_of(line, networks);
-    let of = network
+    let of_network = network
         .map(|network| format!(" of the network {}", network.name))
         .unwrap_or_default();
     let vni = network.and_then(|network| network.vnis.first());
@@ -240,7 +258,7 @@ fn report_logged_conflict(
         .map(|vni| format!("VNI {vni}"))
         .unwrap_or_else(|| "the VNI".to_owned());
     let summary = format!(
-        "tasks are rejected (file exists) because {vni}{of} is used by another VXLAN device on {}",
+        "tasks are rejected (file exists) because {vni}{of_network} is used by another VXLAN device on {}",
         host.name
     );
 

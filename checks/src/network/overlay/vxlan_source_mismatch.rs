@@ -37,6 +37,7 @@ check! {
     for each Host: run
 }
 
+/// If a peer is silent (it answers no ping inside VXLAN), checks this node's source address first, and then the peer's.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let peers = echoes_by_node(overlays);
@@ -173,26 +174,7 @@ fn join_one_network(
         return rejoin(&host.name, &source.to_string(), ctx);
     }
 
-    let examined = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .filter(|other| other.name == *peer);
-    let held = examined
-        .flat_map(|other| other.interfaces.items())
-        .flat_map(|interface| &interface.addresses);
-    let listed = ctx
-        .snapshot
-        .nodes
-        .items()
-        .iter()
-        .filter(|node| node.name == *peer)
-        .filter_map(|node| node.addr);
-    if let Some(addr) = held
-        .map(|held| held.addr)
-        .chain(listed)
-        .find(|addr| local.covers(*addr))
-    {
+    if let Some(addr) = find_address_in(local, peer, ctx) {
         return rejoin(peer, &addr.to_string(), ctx);
     }
 
@@ -202,6 +184,22 @@ fn join_one_network(
         local.addr
     ));
     remedy
+}
+
+/// Finds an address of `peer` in `subnet`: on its interfaces if it was examined, or else in the node list.
+fn find_address_in(subnet: Address, peer: &NodeName, ctx: &CheckContext<'_>) -> Option<IpAddr> {
+    let hosts = ctx.snapshot.hosts.iter().filter(|host| host.name == *peer);
+    let on_interfaces = hosts
+        .flat_map(|host| host.interfaces.items())
+        .flat_map(|interface| &interface.addresses)
+        .map(|address| address.addr);
+    let nodes = ctx.snapshot.nodes.items().iter();
+    let in_node_list = nodes
+        .filter(|node| node.name == *peer)
+        .filter_map(|node| node.addr);
+    on_interfaces
+        .chain(in_node_list)
+        .find(|addr| subnet.covers(*addr))
 }
 
 /// The route to an address, and the source address that the kernel prefers for it. Packets to an own address do not leave.
@@ -251,6 +249,7 @@ fn report_peer_source(
         Err(gap) if !gap.why.is_inconclusive() => return Ok(()),
         Err(gap) => return Err(gap),
     };
+    // With a separate data path, the VXLAN addresses are meant to differ from those in the node list.
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }

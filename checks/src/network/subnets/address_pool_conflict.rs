@@ -49,7 +49,11 @@ const POOLS: [(Ipv4Addr, u8); 2] = [
 ];
 /// The range from which the swarm takes its overlays, unless `--default-addr-pool` names another.
 const SWARM_POOL: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 0, 0, 0), 8);
+/// The prefix length of a subnet that a remedy proposes.
+const NEW_SUBNET_PREFIX: u8 = 24;
 
+/// Finds a repeated error in the log, and ignores it if a later task got past it. The error says either that no pool is free
+/// for docker_gwbridge, or that the subnet of an overlay is in use.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let networks = host.networks.get()?;
@@ -70,7 +74,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ctx.snapshot.tasks.listed()?;
     }
 
-    // docker_gwbridge is created only when a container starts.
+    // If a later task got as far as pulling its image, its overlay was created. That does not disprove a lack of pools,
+    // because docker_gwbridge is created only when a container starts.
     if !is_no_pool_error(last) && got_to_its_image(log, last) {
         return Ok(());
     }
@@ -145,6 +150,7 @@ fn report_no_free_pool<'f>(
     out: &'f mut Findings<'_>,
 ) -> Result<&'f mut Finding, Gap> {
     let routes = host.routes.get()?;
+    // The remedy proposes a free subnet, so the host's addresses must be known.
     host.interfaces.get()?;
     let file = host.daemon_json.get()?;
     let free = subnet_to_print(host);
@@ -188,7 +194,7 @@ fn report_no_free_pool<'f>(
     }))
 }
 
-/// A bridge network of the node has the subnet of an overlay.
+/// Names the holder of the overlay's subnet: a bridge network, or else another overlay, or else a removed network.
 fn report_overlap<'f>(
     host: &Host,
     networks: &Sourced<Vec<Network>>,
@@ -196,11 +202,11 @@ fn report_overlap<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let in_swarm_pool: Vec<&Network> = networks
+    let suspect_bridges: Vec<&Network> = networks
         .iter()
-        .filter(|network| is_in_swarm_pool(network))
+        .filter(|network| is_bridge_in_swarm_pool(network))
         .collect();
-    let listed: Vec<String> = in_swarm_pool
+    let listed: Vec<String> = suspect_bridges
         .iter()
         .copied()
         .map(name_with_subnets)
@@ -236,7 +242,7 @@ fn report_overlap<'f>(
     );
     out.report(host, summary, proof)
         .with(shown)
-        .remedy(move_bridges(host, &in_swarm_pool))
+        .remedy(move_bridges(host, &suspect_bridges))
 }
 
 fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
@@ -303,7 +309,7 @@ fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy>
     for (overlay, _) in overlays_on_bridge_subnets(networks) {
         let taken: Vec<Address> = moved.iter().flat_map(Network::cidrs).collect();
         moved.push(Network {
-            subnets: vec![free_subnet(networks, &taken, 24)],
+            subnets: vec![free_subnet(networks, &taken, NEW_SUBNET_PREFIX)],
             ..overlay.clone()
         });
     }
@@ -339,6 +345,7 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
     });
     let mut subnets: Vec<(&Network, Address)> = subnets.collect();
 
+    // Sorting makes overlapping subnets adjacent. Among equal ones, the network to keep (ingress, or the older) comes first.
     subnets.sort_by_key(|(network, subnet)| {
         (
             subnet.addr,
@@ -348,8 +355,8 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
         )
     });
     subnets.windows(2).find_map(|pair| match pair {
-        [(one, first), (other, second)] if one.id != other.id && first.overlaps(second) => {
-            Some([*one, *other])
+        [(left, first), (other, second)] if left.id != other.id && first.overlaps(second) => {
+            Some([*left, *other])
         }
         _ => None,
     })
@@ -370,11 +377,17 @@ fn report_overlapping_overlays<'f>(
         host.name
     );
 
-    let [one, other] = pair;
-    let moved = if other.ingress { one } else { other };
+    let [left, other] = pair;
+    let moved = if other.ingress { left } else { other };
     let title = format!("Re-create {} with another subnet", moved.name);
     let text = "re-create it, and upgrade managers with engine 27.0.0 to 27.0.2: they assign subnets twice";
-    let remedy = with_subnet(title, moved, free_subnet(networks, &[], 24), text, ctx);
+    let remedy = with_subnet(
+        title,
+        moved,
+        free_subnet(networks, &[], NEW_SUBNET_PREFIX),
+        text,
+        ctx,
+    );
     out.report(host, summary, proof)
         .with(Evidence::value(networks, both))
         .remedy(remedy)
@@ -418,7 +431,7 @@ fn describe_route(route: &Route) -> String {
     format!("{}/{}{interface}", route.network, route.prefix)
 }
 
-fn is_in_swarm_pool(network: &Network) -> bool {
+fn is_bridge_in_swarm_pool(network: &Network) -> bool {
     let pool = Address {
         addr: SWARM_POOL.0.into(),
         prefix: SWARM_POOL.1,

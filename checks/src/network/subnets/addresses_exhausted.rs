@@ -36,6 +36,7 @@ const MAX_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 /// How long a task may be New.
 const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
+/// Reports an overlay if its `Demand` (the addresses that its services need) fills the subnet, and a task shows the shortage.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let services = ctx.snapshot.services.get()?;
@@ -57,24 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .filter(|service| count_running(service, ctx) < service.replicas.unwrap_or(node_count))
             .collect();
 
-        // A rejection does not name its network, so it counts against the service's network with the fewest free addresses.
-        let has_tighter_network = demands.iter().any(|other| {
-            other.free() < demand.free()
-                && incomplete
-                    .iter()
-                    .any(|service| uses_network(service, other.network))
-        });
-        let candidates = || {
-            tasks
-                .iter()
-                .filter(|task| incomplete.iter().any(|service| service.id == task.service))
-        };
-        let rejected = if has_tighter_network {
-            None
-        } else {
-            candidates().find(|task| was_just_rejected(task, ctx))
-        };
-        let Some(task) = rejected.or_else(|| candidates().find(|task| is_stuck_as_new(task, ctx)))
+        let Some(task) = find_task_without_address(demand, &demands, &incomplete, tasks, ctx)
         else {
             continue;
         };
@@ -104,6 +88,33 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.remedy(larger_subnet(network, networks, ctx));
     }
     Ok(())
+}
+
+/// Finds a task of the `incomplete` services that was rejected for lack of an address, or else one that stays New.
+fn find_task_without_address<'a>(
+    demand: &Demand<'_>,
+    all_demands: &[Demand<'_>],
+    incomplete: &[&Service],
+    tasks: &'a [Task],
+    ctx: &CheckContext<'_>,
+) -> Option<&'a Task> {
+    let mut candidates = tasks
+        .iter()
+        .filter(|task| incomplete.iter().any(|service| service.id == task.service));
+
+    // A rejection does not name its network, so it counts against the service's network with the fewest free addresses.
+    let has_tighter_network = all_demands.iter().any(|other| {
+        other.free() < demand.free()
+            && incomplete
+                .iter()
+                .any(|service| uses_network(service, other.network))
+    });
+    if !has_tighter_network
+        && let Some(rejected) = candidates.clone().find(|task| was_just_rejected(task, ctx))
+    {
+        return Some(rejected);
+    }
+    candidates.find(|task| is_stuck_as_new(task, ctx))
 }
 
 fn count_running(service: &Service, ctx: &CheckContext<'_>) -> u64 {

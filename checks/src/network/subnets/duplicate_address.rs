@@ -46,13 +46,13 @@ enum Holder<'a> {
         name: &'a str,
         node: &'a NodeName,
         network: &'a Network,
-        seen: &'a Sourced<Vec<Network>>,
+        host_networks: &'a Sourced<Vec<Network>>,
     },
     /// The load balancer of a node, on the ingress network.
     Balancer {
         node: NodeName,
         addr: IpAddr,
-        seen: &'a Sourced<Vec<Network>>,
+        host_networks: &'a Sourced<Vec<Network>>,
     },
 }
 
@@ -170,7 +170,7 @@ fn add_containers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &m
                     name: &container.name,
                     node: &host.name,
                     network,
-                    seen: networks,
+                    host_networks: networks,
                 });
             }
         }
@@ -184,16 +184,16 @@ fn is_assigned_by_nodes(network: &Network) -> bool {
 /// Adds each node's load balancer on the ingress network, from the gossip records of the first host that has them.
 fn add_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
     let known = ctx.snapshot.hosts.iter().find_map(|host| {
-        let seen = host.networks.get().ok()?;
-        let network = seen.value.iter().find(|network| network.ingress)?;
+        let host_networks = host.networks.get().ok()?;
+        let network = host_networks.value.iter().find(|network| network.ingress)?;
         Some((
-            seen,
+            host_networks,
             network,
             network.records.as_deref()?,
             network.peers.as_deref()?,
         ))
     });
-    let Some((seen, network, records, peers)) = known else {
+    let Some((host_networks, network, records, peers)) = known else {
         return;
     };
 
@@ -203,7 +203,7 @@ fn add_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
             .filter(|record| record.name == "ingress-endpoint")
     };
     for record in balancers() {
-        // The records of a node that left or restarted stay for a while.
+        // The records of a node that left or restarted stay for a while, so only a gossip peer with exactly one record counts.
         let Some(addr) = record
             .host
             .filter(|addr| peers.iter().any(|peer| peer.addr == *addr))
@@ -214,7 +214,7 @@ fn add_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
             let holder = Holder::Balancer {
                 node: ctx.name_of(addr),
                 addr,
-                seen,
+                host_networks,
             };
             holders
                 .entry((network.id.clone(), record.addr))
@@ -268,10 +268,10 @@ fn quote_holder(
         Holder::Container {
             network,
             node,
-            seen,
+            host_networks,
             ..
         } => {
-            let (subnets, ranges) = subnets_and_ranges(network, seen);
+            let (subnets, ranges) = subnets_and_ranges(network, host_networks);
             let range = if ranges.is_empty() {
                 "none".into()
             } else {
@@ -284,12 +284,14 @@ fn quote_holder(
                 network.driver,
                 subnets.join(", ")
             );
-            Some(Evidence::value(seen, text))
+            Some(Evidence::value(host_networks, text))
         }
         Holder::Balancer {
-            addr: host, seen, ..
+            addr: host,
+            host_networks,
+            ..
         } => Some(Evidence::value(
-            seen,
+            host_networks,
             format!("{network}: ingress-endpoint of {host} has {addr}"),
         )),
     }
@@ -297,7 +299,14 @@ fn quote_holder(
 
 fn choose_remedy(first: &Holder<'_>, second: &Holder<'_>, ctx: &CheckContext<'_>) -> Remedy {
     match (first, second) {
-        (Holder::Container { network, seen, .. }, _) => separate_ranges(network, seen),
+        (
+            Holder::Container {
+                network,
+                host_networks,
+                ..
+            },
+            _,
+        ) => separate_ranges(network, host_networks),
         (Holder::Vip(service), Holder::Vip(_)) => new_vip(service),
         (Holder::Task(_, service), _) | (_, Holder::Task(_, service)) => {
             remedy!(
@@ -310,16 +319,23 @@ fn choose_remedy(first: &Holder<'_>, second: &Holder<'_>, ctx: &CheckContext<'_>
         (
             Holder::Balancer {
                 node: first,
-                addr: one,
+                addr: first_addr,
                 ..
             },
             Holder::Balancer {
                 node: second,
-                addr: other,
+                addr: second_addr,
                 ..
             },
-        ) => rejoin_either([(first, one), (second, other)], ctx),
-        (_, Holder::Container { network, seen, .. }) => separate_ranges(network, seen),
+        ) => rejoin_either([(first, first_addr), (second, second_addr)], ctx),
+        (
+            _,
+            Holder::Container {
+                network,
+                host_networks,
+                ..
+            },
+        ) => separate_ranges(network, host_networks),
     }
 }
 

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
-use swarm_facts::Host;
 use swarm_facts::network::Network;
+use swarm_facts::service::Service;
+use swarm_facts::{Host, Sourced};
 use swarm_model::remedies::remove_network::save_and_remove;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
@@ -29,8 +30,25 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let services = ctx.snapshot.services.get();
+    let services = ctx
+        .snapshot
+        .services
+        .get()
+        .map(|services| services.as_slice())
+        .unwrap_or_default();
 
+    for (name, namesakes) in group_by_name(networks) {
+        // Two local networks of one name concern this host alone, and swarm does not use them.
+        let concerns_swarm = namesakes.iter().any(|network| network.scope == "swarm");
+        if namesakes.len() > 1 && concerns_swarm {
+            report(host, name, &namesakes, networks, services, out);
+        }
+    }
+    Ok(())
+}
+
+/// A swarm may have only one ingress network, so all of them count as `ingress`, whatever their names.
+fn group_by_name(networks: &[Network]) -> BTreeMap<&str, Vec<&Network>> {
     let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
         let name = if network.ingress {
@@ -40,53 +58,51 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
         by_name.entry(name).or_default().push(network);
     }
+    by_name
+}
 
-    for (name, duplicates) in by_name
-        .into_iter()
-        .filter(|(_, duplicates)| duplicates.len() > 1)
-    {
-        // Two local networks of one name concern this host alone, and swarm does not use them.
-        if duplicates.iter().all(|network| network.scope != "swarm") {
-            continue;
-        }
+fn report(
+    host: &Host,
+    name: &str,
+    duplicates: &[&Network],
+    networks: &Sourced<Vec<Network>>,
+    services: &[Service],
+    out: &mut Findings<'_>,
+) {
+    let ingress = duplicates.iter().all(|network| network.ingress);
+    let ids: Vec<_> = duplicates
+        .iter()
+        .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
+        .collect();
+    let kind = if ingress {
+        "ingress networks"
+    } else {
+        "networks"
+    };
+    let summary = format!(
+        "{} {kind} have the name {name} ({})",
+        duplicates.len(),
+        ids.join(", ")
+    );
+    let evidence = duplicates
+        .iter()
+        .map(|network| Evidence::value(networks, describe_network(network)));
+    let Some(finding) = out.report_all(Subject::Network(name.to_owned()), summary, evidence) else {
+        return;
+    };
 
-        let ingress = duplicates.iter().all(|network| network.ingress);
-        let ids: Vec<_> = duplicates
-            .iter()
-            .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
-            .collect();
-        let kind = if ingress {
-            "ingress networks"
-        } else {
-            "networks"
-        };
-        let summary = format!(
-            "{} {kind} have the name {name} ({})",
-            duplicates.len(),
-            ids.join(", ")
-        );
-        let evidence = duplicates
-            .iter()
-            .map(|network| Evidence::value(networks, describe_network(network)));
-        let Some(finding) = out.report_all(Subject::Network(name.to_owned()), summary, evidence)
-        else {
-            continue;
-        };
-
-        finding.also_affects(host);
-        if ingress {
-            finding.severity(Severity::Error);
-        }
-        for service in services.iter().flat_map(|services| services.iter()) {
-            if service.networks.iter().any(|used| used == name) {
-                finding.also_affects(service);
-            }
-        }
-
-        let commands = removal_commands(&duplicates, &ids);
-        finding.remedy(remedy!("network/remove-unused-network", host, name).running(commands));
+    finding.also_affects(host);
+    if ingress {
+        finding.severity(Severity::Error);
     }
-    Ok(())
+    for service in services {
+        if service.networks.iter().any(|used| used == name) {
+            finding.also_affects(service);
+        }
+    }
+
+    let commands = removal_commands(duplicates, &ids);
+    finding.remedy(remedy!("network/remove-unused-network", host, name).running(commands));
 }
 
 fn describe_network(network: &Network) -> String {

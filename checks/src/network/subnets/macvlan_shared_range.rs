@@ -41,6 +41,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
 
         for network in networks.iter().filter(|network| is_swarm_macvlan(network)) {
+            // Several hosts list the same network, and it is judged only once.
             if !seen_names.insert(network.name.clone()) {
                 continue;
             }
@@ -51,10 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 .collect();
             let task_nodes = nodes_running(&users, tasks);
             let ranges = ranges_by_node(ctx, network);
-            // Without a config-only network, even a single task gets an address outside the LAN.
-            let is_safe =
-                network.config_from.is_some() && (task_nodes.len() < 2 || are_distinct(&ranges));
-            if task_nodes.is_empty() || is_safe {
+            if !has_address_risk(network, task_nodes.len(), &ranges) {
                 continue;
             }
 
@@ -85,6 +83,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn has_address_risk(
+    network: &Network,
+    nodes_with_tasks: usize,
+    ranges: &[(String, String)],
+) -> bool {
+    // Without a config-only network, even a single task gets an address outside the LAN.
+    if network.config_from.is_none() {
+        return nodes_with_tasks > 0;
+    }
+    nodes_with_tasks >= 2 && !are_distinct(ranges)
+}
+
 fn is_swarm_macvlan(network: &Network) -> bool {
     network.scope == "swarm" && matches!(network.driver.as_str(), "macvlan" | "ipvlan")
 }
@@ -111,12 +121,12 @@ fn summarize(network: &Network, names: &[String], ranges: &[(String, String)]) -
     } else {
         "the node"
     };
-    let what = match ranges.first() {
+    let assignment = match ranges.first() {
         Some((_, range)) => format!("{each} assigns addresses from {range} by itself"),
         None => format!("{each} assigns its addresses by itself"),
     };
     let summary = format!(
-        "the {} network {} has tasks on {}, and {what}",
+        "the {} network {} has tasks on {}, and {assignment}",
         network.driver,
         network.name,
         names.join(", ")

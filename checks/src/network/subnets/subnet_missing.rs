@@ -35,6 +35,8 @@ check! {
 
 /// How long the allocation may take.
 const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
+/// The prefix length of the subnet that the remedy proposes.
+const NEW_SUBNET_PREFIX: u8 = 24;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
@@ -101,13 +103,13 @@ fn report(
         Some(error) => format!(": {error}"),
         None => " because it overlaps another network or the address pool is exhausted".to_owned(),
     };
-    let stay = if waiting.is_empty() {
+    let consequence = if waiting.is_empty() {
         String::new()
     } else {
         format!(", so tasks of {} stay New", waiting.join(", "))
     };
     let summary = format!(
-        "the swarm assigned no subnet to the network {}{reason}{stay}",
+        "the swarm assigned no subnet to the network {}{reason}{consequence}",
         network.name
     );
 
@@ -139,13 +141,14 @@ fn recreate_with_subnet(
     };
     let mut commands = create_again_in_use(
         &[Network {
-            subnets: vec![free_subnet(networks, &[], 24)],
+            subnets: vec![free_subnet(networks, &[], NEW_SUBNET_PREFIX)],
             ..network.clone()
         }],
         ctx,
     );
 
     // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
+    // So the commands use the API version before that.
     if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
         commands.push("unset DOCKER_API_VERSION".into());

@@ -36,6 +36,8 @@ check! {
 
 /// A route or network that is wider than the subnet by more than this many bits is ignored: 10.0.0.0/8 may lead to a whole company.
 const WIDER_BITS: u8 = 8;
+/// The prefix length of a subnet that a remedy proposes.
+const NEW_SUBNET_PREFIX: u8 = 24;
 
 /// Something on the network of this host that lies in the subnet.
 struct Overlap {
@@ -44,6 +46,7 @@ struct Overlap {
     in_use: bool,
 }
 
+/// Compares each Docker subnet with the host's interfaces and routes, the other nodes, the name servers and docker_gwbridge.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
@@ -55,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|interface| !is_docker_bridge(interface, networks))
         .collect();
-    let mut known = node_addresses(
+    let mut node_addrs = node_addresses(
         info.swarm.managers.iter().map(|manager| manager.addr.ip()),
         ctx,
     );
@@ -70,14 +73,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .map(|addr: IpAddr| (addr, format!("name server {addr}")))
         .collect();
     // Addresses of this host are judged by their interface.
-    for list in [&mut known, &mut servers] {
+    for list in [&mut node_addrs, &mut servers] {
         list.retain(|(addr, _)| !interfaces.iter().any(|interface| interface.holds(*addr)));
     }
 
     for network in networks.iter() {
         for subnet in network.cidrs() {
             let mut overlaps = find_overlapping_links(&host_interfaces, routes, &subnet);
-            overlaps.extend(find_covered_addresses(&known, &subnet));
+            overlaps.extend(find_covered_addresses(&node_addrs, &subnet));
             if resolves_inside_containers || network.driver != "overlay" {
                 overlaps.extend(find_covered_addresses(&servers, &subnet));
             }
@@ -96,19 +99,19 @@ fn node_addresses(
     managers: impl Iterator<Item = IpAddr>,
     ctx: &CheckContext<'_>,
 ) -> Vec<(IpAddr, String)> {
-    let mut known: Vec<(IpAddr, String)> = Vec::new();
+    let mut node_addrs: Vec<(IpAddr, String)> = Vec::new();
     for node in ctx.snapshot.nodes.items() {
-        known.extend(
+        node_addrs.extend(
             node.addr
                 .map(|addr| (addr, format!("{} has {addr}", node.name))),
         );
     }
     for addr in managers {
-        if !known.iter().any(|(other, _)| *other == addr) {
-            known.push((addr, format!("a manager has {addr}")));
+        if !node_addrs.iter().any(|(other, _)| *other == addr) {
+            node_addrs.push((addr, format!("a manager has {addr}")));
         }
     }
-    known
+    node_addrs
 }
 
 /// Finds the networks of these interfaces, and the routes through them, that overlap the subnet.
@@ -240,11 +243,19 @@ fn report(
     } else {
         ("bridge", host.name.as_str())
     };
-    let summary = format!(
-        "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
-        description[..description.len().min(2)].join(", "),
-        network.name
-    );
+    let is_latent = !is_overlay && covered_nodes_still_answer(network, host);
+    let summary = if is_latent {
+        format!(
+            "the bridge network {} uses {subnets} like the network of {}; the other nodes still answer",
+            network.name, host.name
+        )
+    } else {
+        format!(
+            "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
+            description[..description.len().min(2)].join(", "),
+            network.name
+        )
+    };
 
     let shown = format!("{}: IPAM.Config has Subnet {subnets}", network.name);
     let finding = out.report(network, summary, Evidence::value(networks, shown));
@@ -253,12 +264,8 @@ fn report(
             .severity(Severity::Warning)
             .confidence(Confidence::Medium);
     }
-    if !is_overlay && is_bypassed(network, host) {
+    if is_latent {
         finding.severity(Severity::Warning);
-        finding.summary = format!(
-            "the bridge network {} uses {subnets} like the network of {}; the other nodes still answer",
-            network.name, host.name
-        );
     }
 
     if let Ok(interfaces) = host.interfaces.get() {
@@ -275,7 +282,7 @@ fn report(
 }
 
 /// Whether all nodes in the subnet of a bridge answer. Of two equal routes the kernel takes the older one, which may change at a boot.
-fn is_bypassed(bridge: &Network, host: &Host) -> bool {
+fn covered_nodes_still_answer(bridge: &Network, host: &Host) -> bool {
     let mut peers = probes_by_peer(host.probes.items());
     peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());
     !peers.is_empty()
@@ -416,5 +423,5 @@ fn unused_subnet(host: &Host, networks: &[Network]) -> String {
             });
         }
     }
-    free_subnet(networks, &taken, 24)
+    free_subnet(networks, &taken, NEW_SUBNET_PREFIX)
 }

@@ -1,6 +1,7 @@
 use std::net::IpAddr;
 use swarm_facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
-use swarm_facts::overlay::EchoPath;
+use swarm_facts::link::Probe;
+use swarm_facts::overlay::{EchoPath, Overlay};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::open_port::run_on_peer;
@@ -33,6 +34,23 @@ check! {
     for each Host: run
 }
 
+/// The signs, in three layers, that packets from this node do not reach a peer.
+struct Symptoms<'a> {
+    /// The peer's gossip arrives, and this node's gets no reply.
+    gossip: Option<(&'a Sourced<GossipCapture>, &'a PeerCapture)>,
+    /// The peer's overlay packets arrive, and this node's pings (echoes) get no reply.
+    overlay: Option<(&'a Sourced<Vec<Overlay>>, &'a NodeEchoes<'a>)>,
+    probes_lost: bool,
+}
+
+impl Symptoms<'_> {
+    fn failed_layers(&self) -> usize {
+        usize::from(self.gossip.is_some())
+            + usize::from(self.overlay.is_some())
+            + usize::from(self.probes_lost)
+    }
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let overlays = host.overlays.get();
@@ -44,68 +62,81 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     for reach in probes_by_peer(probes) {
         let addr = reach.peer.addr;
-        let traffic = match capture {
+        let gossip = match capture {
             Ok(capture) => find_one_way_gossip(capture, addr),
             Err(_) => None,
         };
         let echoes = nodes.iter().find(|node| node.node == addr);
         let echoes = echoes.filter(|node| node.is_silent() && has_one_way_overlay(node));
-        let probes_lost = answers_no_probe(&reach);
+        let symptoms = Symptoms {
+            gossip,
+            overlay: overlays.as_ref().ok().copied().zip(echoes),
+            probes_lost: answers_no_probe(&reach),
+        };
 
         // If only one of gossip, overlays and probes fails, the check of that layer reports it.
-        let layers = usize::from(traffic.is_some())
-            + usize::from(echoes.is_some())
-            + usize::from(probes_lost);
-        if layers < 2 {
-            continue;
+        if symptoms.failed_layers() >= 2 {
+            report(host, &reach, &symptoms, probes, ctx, out);
         }
-
-        let here = host.name.clone();
-        let to = ctx.name_of_peer(reach.peer);
-        let mut arriving = Vec::new();
-        let mut evidence = Vec::new();
-        if let Some((capture, traffic)) = traffic {
-            arriving.push("gossip datagrams");
-            evidence.push(quote_capture(capture, traffic, addr));
-        }
-        if let (Some(node), Ok(overlays)) = (echoes, &overlays) {
-            arriving.push("overlay packets");
-            evidence.extend(
-                node.echoes
-                    .iter()
-                    .map(|echo| Evidence::value(overlays, echo.describe())),
-            );
-        }
-        evidence.push(Evidence::value(probes, reach.describe()));
-
-        let lost = if probes_lost {
-            "no packet"
-        } else {
-            "no UDP packet"
-        };
-        let summary = format!(
-            "the path between {here} and {to} works one way only ({} from {to} arrive, but {lost} from {here} is answered)",
-            arriving.join(" and "),
-        );
-        let link = Subject::Link {
-            from: here.clone(),
-            to: to.clone(),
-        };
-        let first = evidence.remove(0);
-        out.report(link, summary, first).with_all(evidence).remedy(
-            remedy!("network/allow-packets-from-node", host, here, to).then([
-                run_on_peer(to.clone()),
-                step!("network/find-incoming-drop", to),
-                step!("network/compare-return-route", here, addr),
-            ]),
-        );
     }
 
-    match (overlays, capture) {
-        (Err(gap), _) => Err(gap),
-        (_, Err(gap)) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
+    // The check passes only if the overlays were read, and the capture too if one was attempted.
+    overlays?;
+    match capture {
+        Err(gap) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
         _ => Ok(()),
     }
+}
+
+fn report(
+    host: &Host,
+    reach: &Reach<'_>,
+    symptoms: &Symptoms<'_>,
+    probes: &Sourced<Vec<Probe>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let addr = reach.peer.addr;
+    let here = host.name.clone();
+    let to = ctx.name_of_peer(reach.peer);
+
+    let mut arriving = Vec::new();
+    let mut evidence = Vec::new();
+    if let Some((capture, traffic)) = symptoms.gossip {
+        arriving.push("gossip datagrams");
+        evidence.push(quote_capture(capture, traffic, addr));
+    }
+    if let Some((overlays, node)) = symptoms.overlay {
+        arriving.push("overlay packets");
+        evidence.extend(
+            node.echoes
+                .iter()
+                .map(|echo| Evidence::value(overlays, echo.describe())),
+        );
+    }
+    evidence.push(Evidence::value(probes, reach.describe()));
+
+    let lost = if symptoms.probes_lost {
+        "no packet"
+    } else {
+        "no UDP packet"
+    };
+    let summary = format!(
+        "the path between {here} and {to} works one way only ({} from {to} arrive, but {lost} from {here} is answered)",
+        arriving.join(" and "),
+    );
+    let link = Subject::Link {
+        from: here.clone(),
+        to: to.clone(),
+    };
+    let first = evidence.remove(0);
+    out.report(link, summary, first).with_all(evidence).remedy(
+        remedy!("network/allow-packets-from-node", host, here, to).then([
+            run_on_peer(to.clone()),
+            step!("network/find-incoming-drop", to),
+            step!("network/compare-return-route", here, addr),
+        ]),
+    );
 }
 
 fn quote_capture(

@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::host::{Address, Interface};
 use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use swarm_model::remedies::rejoin::rejoin;
@@ -57,44 +58,58 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .find(|address| address.addr == addr)?;
             Some((interface, address))
         });
-        let Some((interface, address)) = taken else {
-            continue;
-        };
-
-        let owner = ctx
-            .known_name(addr)
-            .map_or_else(|| "another node".to_owned(), |name| name.0);
-        let name = &interface.name;
-        let is_on_own_network = is_beside_own(host, addr)?;
-        let summary = if is_on_own_network {
-            format!("{name} of {} has {addr}, the address of {owner}", host.name)
-        } else {
-            format!(
-                "{owner} advertises {addr}, but {name} of {} has the same address",
-                host.name
-            )
-        };
-
-        let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
-        let finding = out.report(host, summary, proof);
-        finding
-            .also_affects(Subject::Node(ctx.name_of(addr)))
-            .with(proof_of_owner);
-        finding.remedy(if is_on_own_network {
-            remedy!(
-                "network/remove-duplicate-address",
-                host,
-                addr,
-                prefix = address.prefix,
-                name
-            )
-        } else {
-            Remedy {
-                title: format!("Rejoin {owner} with an address that no other machine has").into(),
-                ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
-            }
-        });
+        if let Some((interface, address)) = taken {
+            report(host, interface, address, proof_of_owner, ctx, out)?;
+        }
     }
+    Ok(())
+}
+
+/// On the network that the nodes share, this node has to give the address up. On any other network, every machine may have
+/// that address, so the other node has to advertise a different one.
+fn report(
+    host: &Host,
+    interface: &Interface,
+    address: &Address,
+    proof_of_owner: Evidence,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let interfaces = host.interfaces.get()?;
+    let addr = address.addr;
+    let owner = ctx
+        .known_name(addr)
+        .map_or_else(|| "another node".to_owned(), |name| name.0);
+    let name = &interface.name;
+    let is_on_own_network = is_beside_own(host, addr)?;
+    let summary = if is_on_own_network {
+        format!("{name} of {} has {addr}, the address of {owner}", host.name)
+    } else {
+        format!(
+            "{owner} advertises {addr}, but {name} of {} has the same address",
+            host.name
+        )
+    };
+
+    let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
+    let finding = out.report(host, summary, proof);
+    finding
+        .also_affects(Subject::Node(ctx.name_of(addr)))
+        .with(proof_of_owner);
+    finding.remedy(if is_on_own_network {
+        remedy!(
+            "network/remove-duplicate-address",
+            host,
+            addr,
+            prefix = address.prefix,
+            name
+        )
+    } else {
+        Remedy {
+            title: format!("Rejoin {owner} with an address that no other machine has").into(),
+            ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
+        }
+    });
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
-use swarm_facts::Host;
-use swarm_facts::host::Neighbour;
+use swarm_facts::host::{Interface, Neighbour};
+use swarm_facts::{Host, Sourced};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
@@ -24,6 +24,16 @@ check! {
     explains Link;
     it measures;
     for each Host: run
+}
+
+/// A MAC address that several nodes use.
+struct Clash<'a> {
+    device: &'a str,
+    mac: &'a str,
+    entries: Vec<&'a Neighbour>,
+    /// The other nodes with this address. There is at least one.
+    peers: Vec<&'a Reach<'a>>,
+    is_local_mac: bool,
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -61,44 +71,68 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let clashes_with_us = is_local_mac && !peers.is_empty();
         // Proxy ARP also gives several peers one MAC address, so require packet loss too.
         let peers_clash = peers.len() >= 2 && peers.iter().any(|reach| reach.is_lossy());
-        if !clashes_with_us && !peers_clash {
-            continue;
+        if clashes_with_us || peers_clash {
+            let clash = Clash {
+                device,
+                mac,
+                entries,
+                peers,
+                is_local_mac,
+            };
+            report(host, clash, neighbours, interfaces, ctx, out);
         }
-
-        let names: Vec<_> = peers
-            .iter()
-            .map(|reach| ctx.name_of_peer(reach.peer))
-            .collect();
-        let mut labels: Vec<_> = names.iter().map(ToString::to_string).collect();
-        if is_local_mac {
-            labels.push(format!("{} (this node)", host.name));
-        }
-        let summary = format!("{} have the same MAC address {mac}", labels.join(" and "));
-        let shown = entries
-            .iter()
-            .map(|entry| format!("{} dev {device} lladdr {mac}", entry.addr))
-            .collect::<Vec<_>>()
-            .join("; ");
-        let subject = Subject::Node(if is_local_mac {
-            host.name.clone()
-        } else {
-            names[0].clone()
-        });
-
-        let finding = out.report(subject, summary, Evidence::value(neighbours, shown));
-        finding.also_affects_all(names.iter().map(|name| Subject::Node(name.clone())));
-        if is_local_mac {
-            finding.with(Evidence::value(interfaces, format!("{device}: {mac}")));
-        } else {
-            finding.confidence(Confidence::Medium);
-        }
-        finding.remedy(remedy!(
-            "network/change-mac-address",
-            names[0].clone(),
-            all = labels.join(", ")
-        ));
     }
     Ok(())
+}
+
+fn report(
+    host: &Host,
+    clash: Clash<'_>,
+    neighbours: &Sourced<Vec<Neighbour>>,
+    interfaces: &Sourced<Vec<Interface>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Clash {
+        device,
+        mac,
+        entries,
+        peers,
+        is_local_mac,
+    } = clash;
+
+    let names: Vec<_> = peers
+        .iter()
+        .map(|reach| ctx.name_of_peer(reach.peer))
+        .collect();
+    let mut labels: Vec<_> = names.iter().map(ToString::to_string).collect();
+    if is_local_mac {
+        labels.push(format!("{} (this node)", host.name));
+    }
+    let summary = format!("{} have the same MAC address {mac}", labels.join(" and "));
+    let shown = entries
+        .iter()
+        .map(|entry| format!("{} dev {device} lladdr {mac}", entry.addr))
+        .collect::<Vec<_>>()
+        .join("; ");
+    let subject = Subject::Node(if is_local_mac {
+        host.name.clone()
+    } else {
+        names[0].clone()
+    });
+
+    let finding = out.report(subject, summary, Evidence::value(neighbours, shown));
+    finding.also_affects_all(names.iter().map(|name| Subject::Node(name.clone())));
+    if is_local_mac {
+        finding.with(Evidence::value(interfaces, format!("{device}: {mac}")));
+    } else {
+        finding.confidence(Confidence::Medium);
+    }
+    finding.remedy(remedy!(
+        "network/change-mac-address",
+        names[0].clone(),
+        all = labels.join(", ")
+    ));
 }
 
 /// Finds the nodes behind these neighbour entries, without counting a node twice.

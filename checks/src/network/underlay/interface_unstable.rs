@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use swarm_catalogue::{Kind, first_sign};
-use swarm_facts::log::{Line, Program};
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Host, SignedDuration, Timestamp};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, freshness};
 
 check! {
@@ -44,10 +44,8 @@ fn parse_link_event(line: &Line) -> Option<(String, Kind)> {
     Some((found.value("interface")?.to_owned(), event))
 }
 
-fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let log = host.log.get()?;
-    let now = log.now(ctx.snapshot.taken);
-
+/// The first line of each recent event, by interface and kind of event.
+fn group_recent_events(log: &Log, now: Timestamp) -> BTreeMap<(String, Kind), Vec<&Line>> {
     let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
         let Some(at) = line
@@ -66,8 +64,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             lines.push(line);
         }
     }
+    events
+}
 
-    for ((name, event), lines) in events
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let log = host.log.get()?;
+    let now = log.now(ctx.snapshot.taken);
+
+    for ((name, event), lines) in group_recent_events(log, now)
         .into_iter()
         .filter(|(_, lines)| !log.shows_less(lines.len(), MIN_EVENTS))
     {
@@ -89,7 +93,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .report(host, summary, Evidence::log(log, last))
             .counts_lines("");
         finding.with(Evidence::log(log, first)).remedy(remedy);
-        if !carries_the_swarm(host, &name) {
+        if !may_carry_swarm_traffic(host, &name) {
             finding.severity(Severity::Warning);
         }
     }
@@ -97,7 +101,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// Whether the swarm may use the interface. It does not if the interface has addresses, but not the advertised one.
-fn carries_the_swarm(host: &Host, name: &str) -> bool {
+fn may_carry_swarm_traffic(host: &Host, name: &str) -> bool {
     let (Ok(interfaces), Ok(info)) = (host.interfaces.get(), host.info.get()) else {
         return true;
     };

@@ -110,7 +110,8 @@ fn with_steps_to_finish_join(
         Some(_) => None,
         None => join.remote_addr.parse().ok(),
     };
-    remedy.then(join_again(host, true, manager, was_manager(host)))
+    let must_leave = true;
+    remedy.then(join_again(host, must_leave, manager, was_manager(host)))
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.

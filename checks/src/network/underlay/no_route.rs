@@ -3,7 +3,7 @@ use std::net::IpAddr;
 use swarm_facts::errno::{EINVAL, ENETUNREACH};
 use swarm_facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
 use swarm_facts::link::Outcome;
-use swarm_facts::{Host, NodeName};
+use swarm_facts::{Host, NodeName, Sourced};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
@@ -44,12 +44,12 @@ enum Reason<'a> {
     /// The interface of the route does not use ARP.
     NoArp(&'a str),
     /// The interface of the route is a port of a bridge or bond, which takes its incoming packets.
-    Port { name: &'a str, of: &'a str },
+    Enslaved { name: &'a str, master: &'a str },
     /// The kernel answers no ARP request on the interface of the route.
     ArpIgnored(&'a str),
     /// A route leads away from the interface on the network of the peer. `replaced` is the route of that interface, if
     /// it is missing.
-    Elsewhere {
+    Detour {
         route: String,
         direct: &'a str,
         replaced: Option<String>,
@@ -69,7 +69,7 @@ enum Reason<'a> {
         network: String,
     },
     /// A route rejects or drops the packets.
-    Refuses {
+    RejectingRoute {
         kind: RouteKind,
         network: IpAddr,
         prefix: u8,
@@ -83,6 +83,7 @@ enum Reason<'a> {
 /// The value of `arp_ignore` with which the kernel answers no request at all. Lower ones answer some.
 const ARP_IGNORED: &str = "8";
 
+/// For each peer, blames a policy rule, or else the main routing table and its interface. Peers with the same reason share a finding.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let routes = host.routes.get()?;
@@ -99,14 +100,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let mut peers_by_reason: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
     for reach in probes_by_peer(probes) {
         // Policy rules are checked even if the host answers, because a rule for one source address leaves other packets alone.
-        let mut reason = address_rules
-            .iter()
-            .find_map(|rule| blame_rule(&reach, rule, interfaces))
-            .or_else(|| {
-                address_rules
-                    .iter()
-                    .find_map(|rule| blame_table(&reach, rule, interfaces))
-            });
+        let mut reason = find_policy_reason(&reach, &address_rules, interfaces);
         if reason.is_none() && !reach.host_answers() {
             reason = find_local_reason(&reach, routes, interfaces, host);
         }
@@ -116,6 +110,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         } else if !reach.host_answers()
             && let Err(gap) = &sysctls
         {
+            // `arp_ignore` could explain the silence, and it could not be read.
             out.inconclusive(host, gap.clone());
         }
     }
@@ -130,27 +125,49 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(first) = peers.first() else { continue };
 
         let finding = out.report(host, summary, Evidence::value(probes, first.describe()));
-        let shown = describe(reason);
-        finding.with_all(match reason {
-            Reason::Down(_) | Reason::NoCarrier(_) | Reason::NoArp(_) | Reason::Port { .. } => {
-                Some(Evidence::value(interfaces, shown))
-            }
-            Reason::ArpIgnored(_) => sysctls
-                .as_ref()
-                .ok()
-                .map(|fact| Evidence::value(fact, shown)),
-            Reason::Rule { .. } | Reason::Table { .. } => {
-                rules.as_ref().ok().map(|fact| Evidence::value(fact, shown))
-            }
-            _ => Some(Evidence::value(routes, shown)),
-        });
-        if matches!(reason, Reason::Elsewhere { .. } | Reason::Table { .. }) {
+        finding.with_all(quote_reason(reason, host, routes, interfaces));
+        if matches!(reason, Reason::Detour { .. } | Reason::Table { .. }) {
             finding.confidence(Confidence::Medium);
         }
         finding.also_affects_all(names.into_iter().map(Subject::Node));
         finding.remedy(remedy(reason, &host.name));
     }
     Ok(())
+}
+
+/// Attributes the reason to the fact that shows it.
+fn quote_reason(
+    reason: &Reason<'_>,
+    host: &Host,
+    routes: &Sourced<Vec<Route>>,
+    interfaces: &Sourced<Vec<Interface>>,
+) -> Option<Evidence> {
+    let text = describe(reason);
+    Some(match reason {
+        Reason::Down(_) | Reason::NoCarrier(_) | Reason::NoArp(_) | Reason::Enslaved { .. } => {
+            Evidence::value(interfaces, text)
+        }
+        Reason::ArpIgnored(_) => Evidence::value(host.sysctls.get().ok()?, text),
+        Reason::Rule { .. } | Reason::Table { .. } => {
+            Evidence::value(host.policy_rules.get().ok()?, text)
+        }
+        _ => Evidence::value(routes, text),
+    })
+}
+
+fn find_policy_reason<'a>(
+    reach: &Reach<'_>,
+    rules: &[&PolicyRule],
+    interfaces: &'a [Interface],
+) -> Option<Reason<'a>> {
+    let rejecting_rule = rules
+        .iter()
+        .find_map(|rule| blame_rule(reach, rule, interfaces));
+    rejecting_rule.or_else(|| {
+        rules
+            .iter()
+            .find_map(|rule| blame_table(reach, rule, interfaces))
+    })
 }
 
 fn ignores_arp(host: &Host, name: &str) -> bool {
@@ -168,13 +185,13 @@ fn blame_rule<'a>(
     rule: &PolicyRule,
     interfaces: &[Interface],
 ) -> Option<Reason<'a>> {
-    let to = rule.to.as_ref().is_none_or(|to| to.covers(reach.peer.addr));
+    let matches_destination = rule.to.as_ref().is_none_or(|to| to.covers(reach.peer.addr));
     let mut local_addresses = interfaces.iter().flat_map(|interface| &interface.addresses);
-    let from = rule
+    let matches_source = rule
         .from
         .as_ref()
         .is_none_or(|from| local_addresses.any(|address| from.covers(address.addr)));
-    if !to || !from || !was_refused_with(reach, &[rule.errno()?]) {
+    if !matches_destination || !matches_source || !was_refused_with(reach, &[rule.errno()?]) {
         return None;
     }
     Some(Reason::Rule {
@@ -250,8 +267,9 @@ fn find_local_reason<'a>(
 ) -> Option<Reason<'a>> {
     let peer = reach.peer.addr;
     match Route::to(peer, routes) {
+        // A route of a rejecting kind is blamed only if a probe failed with that kind's error.
         Some(route) if !route.kind.leads() => was_refused_with(reach, &[route.kind.errno()?])
-            .then_some(Reason::Refuses {
+            .then_some(Reason::RejectingRoute {
                 kind: route.kind,
                 network: route.network,
                 prefix: route.prefix,
@@ -283,7 +301,7 @@ fn find_detour<'a>(
     let direct = interfaces
         .iter()
         .find(|interface| interface.up && interface.running && is_on_network_of(peer, interface))?;
-    leads_away(route, direct).then(|| Reason::Elsewhere {
+    leads_away(route, direct).then(|| Reason::Detour {
         route: format_route(route),
         direct: &direct.name,
         replaced: replaced_route(route, direct, routes),
@@ -306,9 +324,9 @@ fn find_interface_fault<'a>(
     if let Some(master) = master
         && matches!(master.kind.as_str(), "bridge" | "bond")
     {
-        Some(Reason::Port {
+        Some(Reason::Enslaved {
             name,
-            of: &master.name,
+            master: &master.name,
         })
     } else if interface.no_arp && route.gateway.is_none() && !interface.mac.is_empty() {
         Some(Reason::NoArp(name))
@@ -385,18 +403,18 @@ fn describe(reason: &Reason<'_>) -> String {
         Reason::Down(name) => format!("interface {name} on their network is down"),
         Reason::NoCarrier(name) => format!("interface {name} of the route has no carrier"),
         Reason::NoArp(name) => format!("ARP is off on interface {name}"),
-        Reason::Port { name, of } => {
+        Reason::Enslaved { name, master } => {
             format!(
-                "{name} has the address and is a port of {of}, which takes its incoming packets"
+                "{name} has the address and is a port of {master}, which takes its incoming packets"
             )
         }
         Reason::ArpIgnored(name) => {
             format!("the kernel answers no ARP request on {name} (arp_ignore is {ARP_IGNORED})")
         }
-        Reason::Elsewhere { route, direct, .. } => {
+        Reason::Detour { route, direct, .. } => {
             format!("the route `{route}` leads away from {direct}, which is on their network")
         }
-        Reason::Refuses {
+        Reason::RejectingRoute {
             kind,
             network,
             prefix,
@@ -434,9 +452,11 @@ fn remedy(reason: &Reason<'_>, node: &NodeName) -> Remedy {
         Reason::Down(name) => remedy!("network/bring-interface-up", node, name),
         Reason::NoCarrier(name) => remedy!("network/restore-carrier", node, name),
         Reason::NoArp(name) => remedy!("network/enable-arp", node, name),
-        Reason::Port { name, of } => remedy!("network/release-interface", node, name, of),
+        Reason::Enslaved { name, master } => {
+            remedy!("network/release-interface", node, name, of = master)
+        }
         Reason::ArpIgnored(name) => remedy!("network/answer-arp", node, name),
-        Reason::Elsewhere {
+        Reason::Detour {
             route,
             replaced: Some(replaced),
             ..
@@ -448,10 +468,10 @@ fn remedy(reason: &Reason<'_>, node: &NodeName) -> Remedy {
                 shell_replaced = replaced
             )
         }
-        Reason::Elsewhere { route, .. } => {
+        Reason::Detour { route, .. } => {
             remedy!("network/delete-route", node, shell_route = route)
         }
-        Reason::Refuses {
+        Reason::RejectingRoute {
             kind,
             network,
             prefix,

@@ -40,7 +40,15 @@ check! {
 
 /// The overhead of VXLAN over IPv4 in bytes.
 const OVERHEAD: u32 = 50;
+/// The IPv4 and ICMP headers, which `ping -s` does not count.
+const PING_HEADERS: u32 = 28;
 
+/// Selects the kind of overlay in the methods of [`NodeEchoes`].
+const ENCRYPTED: bool = true;
+const PLAIN: bool = false;
+
+/// Pings (echoes) of several sizes over the overlays show the size [`Limit`] of the path to each node. If every path is
+/// limited, this node gets one finding. Otherwise each link gets its own.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
@@ -48,7 +56,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // Encrypted overlays come last: ESP adds more overhead.
     let mut limited = Vec::new();
     for node in &nodes {
-        let mut echoes = node.over(false).chain(node.over(true));
+        let mut echoes = node.over(PLAIN).chain(node.over(ENCRYPTED));
         if let Some((echo, limit)) =
             echoes.find_map(|echo| Some((*echo, echo.peer.limit(echo.plane.mtu)?)))
         {
@@ -66,16 +74,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     for (&(node, echo, limit), group) in group_paths(&limited, affects_all) {
         let (subject, peers) = subject_and_peers(host, &ctx.name_of(node), affects_all);
-        let network = &echo.overlay.name;
-        let mtu = echo.plane.mtu;
-        let passes = match limit.passes {
-            Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
-            None => format!("{} bytes do not pass, small packets do", limit.stops),
-        };
-        let summary = format!(
-            "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({passes})",
-            host.name
-        );
+        let summary = summarize(host, &peers, &echo, limit);
 
         let finding = out
             .report(subject, summary, Evidence::value(overlays, echo.describe()))
@@ -94,6 +93,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     .iter()
                     .map(|(_, echo, _)| Evidence::value(overlays, echo.describe())),
             );
+        // If the kernel reports the limit to senders, most connections adapt to it.
         if limit.reported {
             finding.severity(Severity::Warning);
         }
@@ -107,6 +107,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ));
     }
     Ok(())
+}
+
+fn summarize(host: &Host, peers: &str, echo: &OverlayEcho<'_>, limit: Limit) -> String {
+    let network = &echo.overlay.name;
+    let mtu = echo.plane.mtu;
+    let passes = match limit.passes {
+        Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
+        None => format!("{} bytes do not pass, small packets do", limit.stops),
+    };
+    format!(
+        "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({passes})",
+        host.name
+    )
 }
 
 /// The overlays with packets that do not pass to some node, the ingress network first.
@@ -140,6 +153,7 @@ fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Network {
     }
 }
 
+/// Recommends a smaller MTU for the overlays if a size that passes is known. A larger MTU for the path is the alternative.
 fn align_mtu(
     host: &Host,
     echo: &OverlayEcho<'_>,
@@ -153,12 +167,12 @@ fn align_mtu(
         .iter()
         .map(|overlay| overlay.name.as_str())
         .collect();
-    let narrow = underlay.filter(|interface| interface.mtu < wanted);
+    let narrow_interface = underlay.filter(|interface| interface.mtu < wanted);
 
     // The first of these is recommended, and the others are offered as alternatives.
     let mut steps = Vec::new();
     if let Some(passes) = limit.passes {
-        let wanted: Vec<_> = overlays
+        let resized: Vec<_> = overlays
             .iter()
             .map(|overlay| with_mtu(host, overlay, passes + OVERHEAD))
             .collect();
@@ -168,16 +182,16 @@ fn align_mtu(
                 Target::AnyManager,
                 services = about_services(ctx)
             )
-            .running(create_again_in_use(&wanted, ctx)),
+            .running(create_again_in_use(&resized, ctx)),
         );
     }
     // The narrow interface may be on the other node, which only a run there can show.
-    if limit.passes.is_none() && narrow.is_none() {
+    if limit.passes.is_none() && narrow_interface.is_none() {
         steps.push(run_on_peer(ctx.name_of(echo.peer.node)));
     }
     // A tunnel needs its smaller MTU for its own headers, and the provider's network under it can seldom be changed.
-    if !narrow.is_some_and(is_tunnel) {
-        steps.push(match narrow {
+    if !narrow_interface.is_some_and(is_tunnel) {
+        steps.push(match narrow_interface {
             Some(Interface { name, mtu, .. }) => {
                 step!("network/raise-interface-mtu", host, name, mtu, wanted)
             }
@@ -185,7 +199,7 @@ fn align_mtu(
                 "network/find-narrow-path",
                 host,
                 wanted,
-                size = wanted - 28,
+                size = wanted - PING_HEADERS,
                 addr = echo.peer.node
             ),
         });
@@ -194,7 +208,7 @@ fn align_mtu(
 
     let mut plan = Vec::new();
     // A path that silently drops large packets also stalls the sessions, and without those no node gets its tasks back.
-    if narrow.is_none()
+    if narrow_interface.is_none()
         && !limit.reported
         && let Some(interface) = underlay
         && let Some(passes) = limit.passes
@@ -208,7 +222,7 @@ fn align_mtu(
     }
     plan.extend(choices.next());
     // Tasks reach the outside through docker_gwbridge, which keeps its MTU whatever the overlays have.
-    if narrow.is_some_and(|interface| !is_tunnel(interface)) && limit.passes.is_some() {
+    if narrow_interface.is_some_and(|interface| !is_tunnel(interface)) && limit.passes.is_some() {
         plan.extend(remedy!("network/clamp-tcp-mss", host).steps);
     }
     plan.extend(choices.map(Step::instead));

@@ -40,6 +40,8 @@ check! {
     for each Host: run
 }
 
+/// Reports each peer with no open swarm port: either its host refuses connections because no engine runs, or nothing answers.
+/// A `Reach` holds the results of all probes to one peer.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
@@ -49,8 +51,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_worker = nodes
         .as_ref()
         .is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
-    let knows_no_manager =
-        is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
+    let local_managers = 0;
+    let knows_no_manager = is_worker
+        && Managers::seen_from(host, local_managers).is_ok_and(|seen| seen.present() == 0);
 
     for reach in probes_by_peer(probes) {
         // A peer that is not in the node list was removed or has moved, and only gossip still remembers it.
@@ -59,6 +62,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         let has_open_port =
             reach.gossip() == Some(&Outcome::Open) || reach.manager() == Some(&Outcome::Open);
+        // A peer that was not probed cannot be judged, and one with an open port is reachable.
         if reach.gossip().is_none() || has_open_port {
             continue;
         }
@@ -70,40 +74,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let to = ctx.name_of_peer(reach.peer);
-        let entry = match &neighbours {
+        let arp_entry = match &neighbours {
             Ok(neighbours) if !refused => find_current_entry(neighbours, &reach),
             _ => None,
         };
-        let through = if entry.is_none() && !refused {
+        let through = if arp_entry.is_none() && !refused {
             joined_through(host, &reach)
         } else {
             None
         };
-        let is_needed_manager = knows_no_manager && reach.peer.manager_port.is_some();
-
-        let (summary, mut remedy) = if refused && is_needed_manager && has_left(host, &reach, ctx) {
-            (
-                format!("the manager {to} is no longer in the swarm"),
-                remedy!("swarm/replace-departed-manager", &to),
-            )
-        } else if refused {
-            let summary = format!(
-                "{to} is up, but no engine listens on its swarm ports: it has left the swarm, or dockerd is stopped"
-            );
-            (summary, remedy!("network/start-peer-engine", &to))
-        } else if reach.host_answers() {
-            // The blocked ports have separate findings.
+        // If the host answers other probes, its blocked ports have separate findings.
+        if !refused && reach.host_answers() {
             continue;
+        }
+
+        let is_needed_manager = knows_no_manager && reach.peer.manager_port.is_some();
+        let (summary, mut remedy) = if refused && is_needed_manager && has_left(host, &reach, ctx) {
+            explain_departed_manager(&to)
+        } else if refused {
+            explain_stopped_engine(&to)
         } else if let Some(through) = through {
-            (
-                format!(
-                    "{to} does not answer at its advertised address {} ({} joined the swarm through {through})",
-                    reach.peer.addr, host.name
-                ),
-                remedy!("network/advertise-reachable-address", &to),
-            )
+            explain_unreachable_address(host, &reach, &to, through)
         } else {
-            explain_silence(host, &reach, &to, entry)
+            explain_silence(host, &reach, &to, arp_entry)
         };
 
         let finding = out.report(
@@ -115,8 +108,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if let Some(port) = reach.peer.manager_port {
             finding.about(Flow::tcp(port));
         }
-        if let (Ok(neighbours), Some(entry)) = (&neighbours, entry) {
-            finding.with(Evidence::value(neighbours, describe_neighbour(entry)));
+        if let (Ok(neighbours), Some(arp_entry)) = (&neighbours, arp_entry) {
+            finding.with(Evidence::value(neighbours, describe_neighbour(arp_entry)));
         }
         if is_needed_manager {
             let shell_join = join_command(None, None);
@@ -127,6 +120,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.confidence(Confidence::Medium).remedy(remedy);
     }
     Ok(())
+}
+
+fn explain_departed_manager(to: &NodeName) -> (String, Remedy) {
+    let summary = format!("the manager {to} is no longer in the swarm");
+    (summary, remedy!("swarm/replace-departed-manager", to))
+}
+
+fn explain_stopped_engine(to: &NodeName) -> (String, Remedy) {
+    let summary = format!(
+        "{to} is up, but no engine listens on its swarm ports: it has left the swarm, or dockerd is stopped"
+    );
+    (summary, remedy!("network/start-peer-engine", to))
+}
+
+fn explain_unreachable_address(
+    host: &Host,
+    reach: &Reach<'_>,
+    to: &NodeName,
+    through: SocketAddr,
+) -> (String, Remedy) {
+    let summary = format!(
+        "{to} does not answer at its advertised address {} ({} joined the swarm through {through})",
+        reach.peer.addr, host.name
+    );
+    (summary, remedy!("network/advertise-reachable-address", to))
 }
 
 fn has_left(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
@@ -146,7 +164,7 @@ fn explain_silence(
     host: &Host,
     reach: &Reach<'_>,
     to: &NodeName,
-    entry: Option<&Neighbour>,
+    arp_entry: Option<&Neighbour>,
 ) -> (String, Remedy) {
     let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
     let in_gossip = is_in_gossip(host, reach).unwrap_or(false);
@@ -159,7 +177,7 @@ fn explain_silence(
             .outcomes()
             .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
 
-    match entry.map(|entry| entry.state) {
+    match arp_entry.map(|arp_entry| arp_entry.state) {
         Some(NeighbourState::Failed) => (
             format!(
                 "{nothing}, and no host on this network answers ARP for {}",
@@ -207,13 +225,13 @@ fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
 }
 
 /// The entry of the kernel's neighbour table.
-fn describe_neighbour(entry: &Neighbour) -> String {
+fn describe_neighbour(arp_entry: &Neighbour) -> String {
     let Neighbour {
         addr,
         interface,
         mac,
         state,
-    } = entry;
+    } = arp_entry;
     let mac = if mac.is_empty() {
         String::new()
     } else {

@@ -1,3 +1,4 @@
+use std::net::IpAddr;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::Line;
@@ -29,6 +30,13 @@ check! {
     for each Host: run
 }
 
+/// A program other than the engine that listens on a port.
+struct Holder<'a> {
+    addr: IpAddr,
+    pid: u32,
+    name: &'a str,
+}
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let listeners = match host.listeners.get() {
         Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, out),
@@ -54,14 +62,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 .clone()
                 .any(|listener| matches!(listener.owner, Owner::Unknown));
 
-        for Listener { addr, owner, .. } in holders {
-            let Owner::Process { pid, name } = owner else {
-                continue;
-            };
-            if Some(*pid) == engine_pid || is_engine_program(name) {
-                continue;
-            }
-
+        if let Some(Holder { addr, pid, name }) = find_other_program(holders, engine_pid) {
             let summary = format!(
                 "{name} (pid {pid}) listens on {port}/{protocol}, the port used by {purpose}"
             );
@@ -80,13 +81,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 name,
                 pid
             ));
-            // One finding for each port is enough.
-            break;
         }
     }
 
     if has_unknown_owner {
-        // Without root the owner of a socket is unknown.
+        // The unknown owner may be another program, so the check is undecided. A failure to read dockerd's process is shown first.
         engine?;
         let source = listeners.source.clone();
         let what = "the owner of a socket is visible to root only".to_owned();
@@ -98,6 +97,25 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
+fn find_other_program<'a>(
+    listeners: impl Iterator<Item = &'a Listener>,
+    engine_pid: Option<u32>,
+) -> Option<Holder<'a>> {
+    for listener in listeners {
+        if let Owner::Process { pid, name } = &listener.owner
+            && Some(*pid) != engine_pid
+            && !is_engine_program(name)
+        {
+            return Some(Holder {
+                addr: listener.addr,
+                pid: *pid,
+                name,
+            });
+        }
+    }
+    None
+}
+
 /// The ports that the engine listens on, each with its purpose.
 fn needed_ports(membership: &Membership, data_path: u16) -> Vec<(Protocol, u16, &'static str)> {
     let mut swarm_ports = vec![
@@ -105,6 +123,7 @@ fn needed_ports(membership: &Membership, data_path: u16) -> Vec<(Protocol, u16, 
         (Protocol::Udp, GOSSIP_PORT, "gossip"),
         (Protocol::Udp, data_path, "VXLAN"),
     ];
+    // A host outside a swarm may yet become a manager.
     if membership.is_manager || !membership.is_member {
         swarm_ports.insert(0, (Protocol::Tcp, 2377, "the manager API"));
     }
@@ -119,6 +138,7 @@ fn is_engine_program(name: &str) -> bool {
 fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let in_use = format!(":{GOSSIP_PORT}: bind: address already in use");
+    // "rror" matches both "Error" and "error".
     let failed =
         |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);
     let Some(line) = since_gossip_start(log).iter().rfind(failed) else {

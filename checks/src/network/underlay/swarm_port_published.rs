@@ -45,42 +45,46 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         Err(gap) => return Err(gap),
     };
 
-    for Conflict {
+    for conflict in conflicts {
+        report(conflict, ctx, out);
+    }
+    Ok(())
+}
+
+fn report(conflict: Conflict, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Conflict {
         service,
         port: spec,
         proof,
-    } in conflicts
-    {
-        let port = spec.published;
-        let commands = port_option::replace_port_commands(
-            &service,
-            &spec,
-            None,
-            &port_option::ports_of(&service, ctx),
-        );
-        let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
-        let use_of = if port == GOSSIP_PORT {
-            "gossip"
-        } else {
-            "the managers"
-        };
-        let summary = format!(
-            "the routing mesh sends traffic meant for {use_of} to {service} because {service} publishes {port}/{protocol}"
-        );
+    } = conflict;
+    let port = spec.published;
+    let commands = port_option::replace_port_commands(
+        &service,
+        &spec,
+        None,
+        &port_option::ports_of(&service, ctx),
+    );
+    let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
+    let purpose = if port == GOSSIP_PORT {
+        "gossip"
+    } else {
+        "the managers"
+    };
+    let summary = format!(
+        "the routing mesh sends traffic meant for {purpose} to {service} because {service} publishes {port}/{protocol}"
+    );
 
-        let finding = out.report(Subject::Service(service.clone()), summary, proof);
-        finding.also_affects_all(&ctx.snapshot.hosts);
-        finding.remedy(
-            remedy!(
-                "network/remove-published-port",
-                Target::AnyManager,
-                port,
-                service
-            )
-            .running(commands),
-        );
-    }
-    Ok(())
+    let finding = out.report(Subject::Service(service.clone()), summary, proof);
+    finding.also_affects_all(&ctx.snapshot.hosts);
+    finding.remedy(
+        remedy!(
+            "network/remove-published-port",
+            Target::AnyManager,
+            port,
+            service
+        )
+        .running(commands),
+    );
 }
 
 fn find_in_services(services: &Sourced<Vec<Service>>) -> Vec<Conflict> {
