@@ -31,7 +31,7 @@ check! {
     for each Cluster: run
 }
 
-/// An advertised address that does not lead to the member.
+/// An advertised address that does not lead to the member (one instance of the application) that advertises it.
 struct ForeignAddress<'m> {
     endpoint: &'m Endpoint,
     host_setting: &'m HostSetting,
@@ -101,6 +101,7 @@ fn find_foreign_addresses<'m>(
     foreign
 }
 
+/// Says where `host` leads, if that is not (or not only) the member's own container.
 fn find_wrong_destination(
     host: &str,
     member: &Member<'_>,
@@ -135,7 +136,8 @@ fn find_wrong_destination(
 
 /// Describes `host` if that name also leads to other tasks of the member's service.
 fn describe_shared_name(host: &str, member: &Member<'_>) -> Option<String> {
-    if !member.has_twins() {
+    let has_several_tasks = member.has_twins();
+    if !has_several_tasks {
         return None;
     }
 
@@ -150,7 +152,8 @@ fn describe_shared_name(host: &str, member: &Member<'_>) -> Option<String> {
     }
 
     let service_name = host.strip_prefix("tasks.").unwrap_or(host);
-    let resolves_to_tasks = service_name != host || member.spec.is_some_and(|spec| spec.dnsrr);
+    let resolves_to_tasks =
+        host.starts_with("tasks.") || member.spec.is_some_and(|spec| spec.dnsrr);
     let is_round_robin = resolves_to_tasks && member.goes_by(service_name);
     // A hostname without a template is the same in every task.
     let is_common_hostname = member

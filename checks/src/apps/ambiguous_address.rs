@@ -32,47 +32,50 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut reported = Vec::new();
+    let mut reported_services = Vec::new();
+    // A member is one instance of a clustered application. Each service gets at most one finding.
     for member in &app_members(ctx, out) {
         let Some(spec) = member.spec else { continue };
         for requirement in &member.config.requirements {
-            let Some(AddressChoice {
-                setting,
-                problem,
-                fix,
-                variables,
-                certain,
-            }) = find_address_choice(requirement, spec)
-            else {
-                continue;
-            };
-            if reported.contains(&member.service) || !has_peers(member) {
-                continue;
+            if let Some(choice) = find_address_choice(requirement, spec)
+                && !reported_services.contains(&member.service)
+                && has_peers(member)
+            {
+                reported_services.push(member.service);
+                let update_option = option_to_add_argument(requirement, member, spec);
+                report(member, &choice, update_option, out);
             }
-            reported.push(member.service);
-
-            let summary = format!("{} in {} {problem}", member.program.title, member.name());
-            let finding = out.report(member.subject(), summary, member.evidence(setting));
-            finding.confidence(Confidence::Medium);
-            if !certain {
-                finding.severity(Severity::Warning);
-            }
-            if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
-                finding.with(member.addresses(app));
-            }
-
-            let mut remedy = configure_app_address(member.service, "advertises", fix, variables);
-            if let Some(option) = option_to_add_argument(requirement, member, spec) {
-                remedy.steps = vec![Step::update_by_hand(
-                    member.service,
-                    format!("set {fix}"),
-                    option,
-                )];
-            }
-            finding.remedy(remedy);
         }
     }
     Ok(())
+}
+
+fn report(
+    member: &Member<'_>,
+    choice: &AddressChoice<'_>,
+    update_option: Option<String>,
+    out: &mut Findings<'_>,
+) {
+    let AddressChoice { problem, fix, .. } = choice;
+    let summary = format!("{} in {} {problem}", member.program.title, member.name());
+    let finding = out.report(member.subject(), summary, member.evidence(choice.setting));
+    finding.confidence(Confidence::Medium);
+    if !choice.certain {
+        finding.severity(Severity::Warning);
+    }
+    if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
+        finding.with(member.addresses(app));
+    }
+
+    let mut remedy = configure_app_address(member.service, "advertises", fix, choice.variables);
+    if let Some(option) = update_option {
+        remedy.steps = vec![Step::update_by_hand(
+            member.service,
+            format!("set {fix}"),
+            option,
+        )];
+    }
+    finding.remedy(remedy);
 }
 
 /// Builds the `docker service update` option that passes the address as an argument.
@@ -99,9 +102,9 @@ fn option_to_add_argument(
     }
 
     let script = shell_quote(&format!("exec {} \"$@\" {argument}", member.program.name));
-    let has_options =
+    let passes_only_options =
         spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
-    has_options.then(|| {
+    passes_only_options.then(|| {
         format!(
             "--entrypoint {}",
             shell_quote(&format!("sh -c {script} sh"))

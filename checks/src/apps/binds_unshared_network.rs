@@ -1,6 +1,7 @@
 use std::net::IpAddr;
 use swarm_facts::app::{App, Endpoint};
 use swarm_facts::container::Container;
+use swarm_facts::host::Listener;
 use swarm_facts::{Gap, Host};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
@@ -30,16 +31,18 @@ check! {
     for each Cluster: run
 }
 
+const GENERAL_FIX: &str = "the address at which it listens to the one in the subnet of the overlay network that its peers share. Do not \
+    choose it by the name of an interface: their order is not fixed";
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in app_members(ctx, out)
-        .iter()
-        .filter(|member| member.is_clustered())
-    {
-        let Some(app) = member
-            .app
-            .filter(|app| app.running && !reported.contains(&member.service))
-        else {
+    // A member is one instance of an application. Each service gets at most one finding.
+    for member in &app_members(ctx, out) {
+        if !member.is_clustered() || reported.contains(&member.service) {
+            continue;
+        }
+        // Only a running container on an examined host has sockets to look at.
+        let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
         let Some(host) = member.host(ctx) else {
@@ -50,14 +53,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             Ok(None) => {}
             Ok(Some((summary, socket))) => {
                 reported.push(member.service);
-                let fix = "the address at which it listens to the one in the subnet of the overlay network that its peers share. Do not \
-                           choose it by the name of an interface: their order is not fixed";
+                let fix = member.config.addressing.option().unwrap_or(GENERAL_FIX);
                 out.report(member.subject(), summary, socket)
                     .with(member.addresses(app))
                     .remedy(configure_app_address(
                         member.service,
                         "listens at",
-                        member.config.addressing.option().unwrap_or(fix),
+                        fix,
                         &[],
                     ));
             }
@@ -84,16 +86,9 @@ fn find_unreachable_socket(
 
     for Endpoint { what, port, .. } in &member.config.endpoints {
         // Only a port that is bound to exactly one specific address can be on the wrong network.
-        let mut sockets = netns
-            .listeners
-            .iter()
-            .filter(|listener| Some(listener.port) == *port && !listener.addr.is_loopback());
-        let Some(socket) = sockets.next().filter(|first| !first.addr.is_unspecified()) else {
+        let Some(socket) = find_single_address_socket(&netns.listeners, *port) else {
             continue;
         };
-        if sockets.any(|other| other.addr != socket.addr) {
-            continue;
-        }
 
         // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
         let is_unpublished = member
@@ -106,6 +101,7 @@ fn find_unreachable_socket(
             Some(UnsharedNetwork::Ingress) if is_unpublished => {
                 "the ingress network, where a task accepts only its published ports"
             }
+            // The network is shared, or the socket may serve a published port.
             _ => continue,
         };
 
@@ -123,6 +119,16 @@ fn find_unreachable_socket(
         )));
     }
     Ok(None)
+}
+
+/// Finds a socket on `port`, if the port is bound to one specific address besides loopback.
+fn find_single_address_socket(listeners: &[Listener], port: Option<u16>) -> Option<&Listener> {
+    let mut sockets = listeners
+        .iter()
+        .filter(|listener| Some(listener.port) == port && !listener.addr.is_loopback());
+    let first = sockets.next()?;
+    let is_only_address = sockets.all(|other| other.addr == first.addr);
+    (is_only_address && !first.addr.is_unspecified()).then_some(first)
 }
 
 /// A network that the engine adds to a task.

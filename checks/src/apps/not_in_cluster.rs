@@ -45,6 +45,7 @@ struct Symptom {
     evidence: String,
 }
 
+/// Examines each running NiFi node (a member): first whether it can serve its peers at all, then whether it has joined them.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let members = app_members(ctx, out);
     for member in members.iter().filter(|member| member.is_nifi()) {
@@ -63,6 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Looks for symptoms in the API's list of nodes, then in the log. A node that `is_new` still has time to join.
 fn check_membership(
     member: &Member<'_>,
     app: &App,

@@ -35,6 +35,7 @@ const MAX_SOCKETS_SHOWN: usize = 6;
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &app_members(ctx, out) {
+        // A member is one instance of an application. Its first known port counts as the application's port.
         let Some((endpoint, app_port)) = member
             .config
             .endpoints
@@ -43,6 +44,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         else {
             continue;
         };
+        // If the namespace is unreadable, `known` records that the result is inconclusive.
         let Some(netns) = out.known(member.subject(), find_netns(member, ctx)) else {
             continue;
         };
@@ -127,6 +129,7 @@ fn retarget_port(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
         );
     }
 
+    // The routing mesh would spread one login over several tasks, so bypass it.
     step!("apps/publish-in-host-mode", Target::AnyManager, text).running(publish_in_host_mode(
         member.service,
         port,

@@ -92,11 +92,8 @@ impl<'a> Refusal<'a> {
     fn find(probe: &'a HttpProbe) -> Option<Self> {
         let reply = probe.result.as_ref().ok()?;
         let (_, error) = first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?;
-        let host = probe
-            .host
-            .as_deref()
-            .or(probe.url.split('/').nth(2))
-            .unwrap_or_default();
+        let host_in_url = probe.url.split('/').nth(2);
+        let host = probe.host.as_deref().or(host_in_url).unwrap_or_default();
         Some(Self {
             probe,
             reply,
@@ -121,6 +118,7 @@ impl<'a> Refusal<'a> {
 
     /// Whether clients send such requests: peers to the advertised address, or browsers through a published port.
     fn affects_clients(&self, member: &Member<'_>) -> bool {
+        // A probe without its own `Host` header imitates a peer. The others imitate a browser.
         if self.probe.host.is_none() {
             return member.config.clustered
                 && member
@@ -136,11 +134,13 @@ impl<'a> Refusal<'a> {
         let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else {
             return true;
         };
+
+        // With a list of accepted hosts, assume that browsers use one of them, so only a missing port matters.
         let port = self.host.rsplit(':').next().unwrap_or_default();
         self.reply.status == MISDIRECTED && !accepted.value.contains(port)
     }
 
-    /// `accepted` is the present list of hosts.
+    /// `accepted` is the current comma-separated list of hosts, which may be empty.
     fn step_to_accept_host(&self, member: &Member<'_>, accepted: &str) -> Step {
         if self.needs_new_certificate(member) {
             return step!("apps/certify-name", Target::AnyManager, name = self.name());

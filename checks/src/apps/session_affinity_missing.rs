@@ -1,6 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::app::WEB_SERVER;
-use swarm_model::apps::app_member::app_members;
+use swarm_facts::service::{PublishedPort, Service};
+use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::apps::workload::base_name;
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
@@ -40,19 +41,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let Some(spec) = member.spec else { continue };
-        let web_port = member
-            .config
-            .endpoints
-            .iter()
-            .find(|endpoint| endpoint.what == WEB_SERVER)
-            .and_then(|endpoint| endpoint.port);
-        let Some(port) = spec
-            .ports
-            .iter()
-            .find(|port| port.ingress && Some(port.target) == web_port)
-        else {
+        let Some(port) = find_web_port_in_mesh(member, spec) else {
             continue;
         };
+        // Each member is one NiFi node, but one finding per service is enough.
         if reported.contains(&member.service) {
             continue;
         }
@@ -85,6 +77,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .remedy(remedy);
     }
     Ok(())
+}
+
+/// Finds the port through which the routing mesh publishes NiFi's web server.
+fn find_web_port_in_mesh<'a>(member: &Member<'_>, spec: &'a Service) -> Option<&'a PublishedPort> {
+    let endpoints = &member.config.endpoints;
+    let web_port = endpoints
+        .iter()
+        .find(|endpoint| endpoint.what == WEB_SERVER)?
+        .port?;
+    spec.ports
+        .iter()
+        .find(|port| port.ingress && port.target == web_port)
 }
 
 fn has_nifi(ctx: &CheckContext<'_>) -> bool {

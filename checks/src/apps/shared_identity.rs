@@ -28,6 +28,8 @@ check! {
     for each Cluster: run
 }
 
+/// A member (one instance of an application) shares its identity if another member has the same value, or if its
+/// service gives one fixed value to several tasks. Each service is reported once.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let members = app_members(ctx, out);
     let mut reported = Vec::new();
@@ -39,50 +41,56 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
-        let twin = members
+        let duplicate = members
             .iter()
             .skip(index + 1)
-            .find(|other| is_twin(member, other, setting));
+            .find(|other| shares_identity(member, other, setting));
         let title = member.program.title;
-        let summary = match twin {
-            Some(twin) => {
+        let summary = match duplicate {
+            Some(duplicate) => {
                 format!(
                     "{title} in {} and {} has the same {setting}",
                     member.name(),
-                    twin.name()
+                    duplicate.name()
                 )
             }
-            None if common_hostname.is_some() || is_repeated(member, setting) => {
-                let tasks = match member.replicas() {
-                    Some(u64::MAX) | None => "a task on every node".to_owned(),
-                    Some(replicas) => format!("{replicas} tasks"),
-                };
+            None if common_hostname.is_some() || is_same_in_every_task(member, setting) => {
+                let tasks = describe_task_count(member);
                 format!(
                     "{title} in {} uses the same {setting} in {tasks}",
                     member.service
                 )
             }
+            // The identity is unique.
             None => continue,
         };
 
         reported.push(member.service);
         let finding = out.report(member.subject(), summary, member.evidence(setting));
-        if let Some(twin) = twin {
-            reported.push(twin.service);
-            finding.with(twin.evidence(twin.config.identity.as_ref().unwrap_or(setting)));
+        if let Some(duplicate) = duplicate {
+            reported.push(duplicate.service);
+            finding.with(duplicate.evidence(duplicate.config.identity.as_ref().unwrap_or(setting)));
         }
         if let Some(app) = member.app
             && let Some(line) = app.log.iter().find(|line| line.contains("conflicts with"))
         {
             finding.with(member.shown(format!("its log: {line}")));
         }
-        finding.remedy(choose_remedy(member, twin, setting));
+        finding.remedy(choose_remedy(member, duplicate, setting));
     }
     Ok(())
 }
 
+fn describe_task_count(member: &Member<'_>) -> String {
+    match member.replicas() {
+        // `u64::MAX` stands for a global service.
+        Some(u64::MAX) | None => "a task on every node".to_owned(),
+        Some(replicas) => format!("{replicas} tasks"),
+    }
+}
+
 /// Whether `other` is in the same cluster as `member` and also has this identity.
-fn is_twin(member: &Member<'_>, other: &Member<'_>, identity: &Setting) -> bool {
+fn shares_identity(member: &Member<'_>, other: &Member<'_>, identity: &Setting) -> bool {
     let has_same_value = other
         .config
         .identity
@@ -127,7 +135,7 @@ fn is_running(member: &Member<'_>) -> bool {
 }
 
 /// Whether one service gives a fixed value to several tasks. Only the containers show what a template became.
-fn is_repeated(member: &Member<'_>, setting: &Setting) -> bool {
+fn is_same_in_every_task(member: &Member<'_>, setting: &Setting) -> bool {
     let fixed = member
         .written(&setting.name)
         .is_some_and(|value| !value.contains("{{"));
@@ -139,8 +147,8 @@ fn has_several_replicas(member: &Member<'_>) -> bool {
 }
 
 /// Changes the member whose own number or name differs from the shared identity.
-fn choose_remedy(member: &Member<'_>, twin: Option<&Member<'_>>, setting: &Setting) -> Remedy {
-    let candidates: Vec<&Member<'_>> = [twin, Some(member)].into_iter().flatten().collect();
+fn choose_remedy(member: &Member<'_>, duplicate: Option<&Member<'_>>, setting: &Setting) -> Remedy {
+    let candidates: Vec<&Member<'_>> = [duplicate, Some(member)].into_iter().flatten().collect();
     for candidate in &candidates {
         if let Some(number) = app_naming::own_server_number(candidate)
             && number != setting.value

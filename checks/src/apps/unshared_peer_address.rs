@@ -40,6 +40,7 @@ struct Peer<'a> {
     addr: IpAddr,
     network: &'static str,
     why: &'static str,
+    /// The peer's service. Only an ingress address can be traced to one.
     service: Option<&'a str>,
     evidence: Evidence,
 }
@@ -112,14 +113,14 @@ fn find_unreachable_peer<'a>(
     }
 
     match tasks {
-        // A worker lists no tasks.
+        // Without the tasks an ingress address may have been missed. On a worker, which never lists tasks, that is accepted.
         Err(gap) if gap.why.is_inconclusive() => Err(gap.clone()),
         _ => Ok(None),
     }
 }
 
-/// The task that has the address on the ingress network. Other addresses there are those of load balancers, from which
-/// requests of clients come.
+/// Finds the task that has `addr` on the ingress network. Any other ingress address belongs to a load balancer, which
+/// forwards the requests of clients and is not a peer.
 fn find_on_ingress<'a>(
     addr: IpAddr,
     tasks: &Sourced<Vec<Task>>,
@@ -155,6 +156,7 @@ fn find_on_ingress<'a>(
 /// An address of `docker_gwbridge` that is not the one of the bridge itself.
 fn find_on_gateway_bridge<'a>(addr: IpAddr, networks: &Sourced<Vec<Network>>) -> Option<Peer<'a>> {
     let subnet = gateway_subnet_of(addr, networks)?;
+    // Addresses that end in .0 or .1 are taken to be the subnet and the bridge.
     let is_bridge = matches!(addr, IpAddr::V4(addr) if addr.octets()[3] <= 1);
     (!is_bridge).then(|| Peer {
         addr,
