@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use swarm_facts::container::{Container, DnsAnswer, Netns};
 use swarm_facts::link::Outcome;
-use swarm_facts::{Gap, GapReason, Host, SignedDuration, TaskState};
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, TaskState};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
@@ -39,7 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
 
     let mut reported = BTreeSet::new();
-    // Without an overlay all names are forwarded, and silence may be that of the upstream servers.
+    // Without an overlay every query is forwarded, so a missing answer could be the upstream server's fault.
     for container in containers
         .value
         .iter()
@@ -58,39 +58,49 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let confidence = match out.known(container, explain_silence(netns, container, ctx)) {
             Some(Silence::NoPath) => Confidence::High,
             Some(Silence::KnownName) => Confidence::Medium,
+            // Nothing proves that the embedded server is at fault.
             Some(Silence::MaybeUpstream) | None => continue,
         };
         reported.insert(service);
-
-        let name = &container.name;
-        let summary =
-            format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
-        let questions = netns.answers.iter().filter_map(|answer| {
-            let error = answer.result.as_ref().err()?;
-            Some(Evidence::value(
-                netns,
-                format!("DNS {}: {error}", answer.name),
-            ))
-        });
-        let Some(finding) = out.report_all(container, summary, questions) else {
-            continue;
-        };
-        finding.confidence(confidence);
-        if let Some(outcome) = &netns.resolver {
-            finding.with(Evidence::value(
-                netns,
-                format!("127.0.0.11:53/tcp in the container: {outcome}"),
-            ));
-        }
-        finding.on_nodes([host.name.clone()]);
-        finding.remedy(remedy!(
-            "dns/restore-resolver-rules",
-            host,
-            service,
-            pid = container.pid
-        ));
+        report(host, container, netns, confidence, out);
     }
     Ok(())
+}
+
+fn report(
+    host: &Host,
+    container: &Container,
+    netns: &Sourced<Netns>,
+    confidence: Confidence,
+    out: &mut Findings<'_>,
+) {
+    let service = &container.service_name;
+    let name = &container.name;
+    let summary = format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
+    let questions = netns.answers.iter().filter_map(|answer| {
+        let error = answer.result.as_ref().err()?;
+        Some(Evidence::value(
+            netns,
+            format!("DNS {}: {error}", answer.name),
+        ))
+    });
+    let Some(finding) = out.report_all(container, summary, questions) else {
+        return;
+    };
+    finding.confidence(confidence);
+    if let Some(outcome) = &netns.resolver {
+        finding.with(Evidence::value(
+            netns,
+            format!("127.0.0.11:53/tcp in the container: {outcome}"),
+        ));
+    }
+    finding.on_nodes([host.name.clone()]);
+    finding.remedy(remedy!(
+        "dns/restore-resolver-rules",
+        host,
+        service,
+        pid = container.pid
+    ));
 }
 
 /// Why no question was answered.
@@ -108,9 +118,9 @@ fn explain_silence(
     container: &Container,
     ctx: &CheckContext<'_>,
 ) -> Result<Silence, Gap> {
-    match &netns.resolver {
-        Some(Outcome::Open) | None => {}
-        Some(_) => return Ok(Silence::NoPath),
+    let is_port_unreachable = !matches!(netns.resolver, Some(Outcome::Open) | None);
+    if is_port_unreachable {
+        return Ok(Silence::NoPath);
     }
 
     let tasks = match ctx.snapshot.tasks.get() {
@@ -130,7 +140,7 @@ fn explain_silence(
     };
 
     let now = ctx.snapshot.taken.as_second();
-    let settled = tasks
+    let is_name_published = tasks
         .iter()
         .find(|task| task.id == container.task)
         .is_some_and(|task| {
@@ -139,7 +149,7 @@ fn explain_silence(
                 && task.desired == TaskState::Running
                 && now - since >= MIN_TASK_AGE.as_secs()
         });
-    Ok(if settled {
+    Ok(if is_name_published {
         Silence::KnownName
     } else {
         Silence::MaybeUpstream

@@ -41,6 +41,8 @@ check! {
     for each Cluster: run
 }
 
+/// Collects the services that have no healthy task, and reports the cycles in which each uses the name of the next.
+/// A service that waits for its own `tasks.NAME` is a cycle of one.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
@@ -56,9 +58,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     // The names may appear only in the containers' output, so the check cannot pass without that output.
     if deadlocks.is_empty() && waiting.iter().any(|service| service.killed > 1) {
-        for host in &ctx.snapshot.hosts {
-            host.apps.get()?;
-        }
+        ensure_output_was_read(ctx)?;
+    }
+    Ok(())
+}
+
+fn ensure_output_was_read(ctx: &CheckContext<'_>) -> CheckResult {
+    for host in &ctx.snapshot.hosts {
+        host.apps.get()?;
     }
     Ok(())
 }
@@ -200,6 +207,8 @@ impl<'a> Waiting<'a> {
                 failed_health_check(task) || (has_health_check && task.state == TaskState::Complete)
             })
             .collect();
+
+        // Quote the task that was killed last, or else one that has been starting for too long.
         let task = match killed.iter().max_by_key(|task| task.since) {
             Some(last_killed) => *last_killed,
             None if has_health_check => ctx.tasks_of(service).find(|task| {

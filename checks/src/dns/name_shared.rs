@@ -211,6 +211,7 @@ fn report(
         finding.severity = Severity::Error;
         finding.remedy(use_full_name(clash, client));
     } else {
+        // No service is known to use the name, so this finding does not explain any other.
         finding.role = Role::NONE;
         finding.remedy(remedy!(
             "dns/use-full-names",

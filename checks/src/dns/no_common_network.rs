@@ -1,5 +1,5 @@
-use swarm_facts::SignedDuration;
 use swarm_facts::service::Service;
+use swarm_facts::{SignedDuration, Sourced};
 use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use swarm_model::networks::network_names::{network_name, network_names};
 use swarm_model::remedy::shell_quote;
@@ -33,6 +33,14 @@ check! {
 /// `docker stack deploy` creates the services of a stack one after the other, within this time.
 const DEPLOY_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
+/// A configured host that names a service on none of the client's networks.
+struct UnreachableHost<'a> {
+    /// The name of the variable that contains the host, or "its command".
+    variable: &'a str,
+    host: &'a str,
+    server: &'a Service,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services
@@ -47,11 +55,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if host_network {
             continue;
         }
-        let Some((variable, host, other)) = find_unreachable_service(service, ctx) else {
+        let Some(unreachable) = find_unreachable_service(service, ctx) else {
             continue;
         };
+        let UnreachableHost { host, server, .. } = unreachable;
 
-        let is_of_other_stack = service.stack().is_some() && service.stack() != other.stack();
+        let is_of_other_stack = service.stack().is_some() && service.stack() != server.stack();
         if is_of_other_stack
             && service.updated.is_some()
             && ctx.age_of(service.updated) < DEPLOY_GRACE
@@ -64,36 +73,51 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
-        let own = describe_networks(service, ctx);
-        let theirs = describe_networks(other, ctx);
-        let summary = format!(
-            "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
-            service.name, service.name, other.name
-        );
-
-        let finding = out
-            .report(
-                service,
-                summary,
-                Evidence::value(
-                    services,
-                    format!("{}: {variable} contains the host {host}", service.name),
-                ),
-            )
-            .confidence(Confidence::Medium);
-        for (name, networks) in [(&service.name, own), (&other.name, theirs)] {
-            finding.with(Evidence::value(
-                services,
-                format!("{name}: networks {networks}"),
-            ));
-        }
-        // A server without any network is at fault itself.
-        if other.networks.is_empty() {
-            finding.also_affects(other);
-        }
-        finding.remedy(share_network(service, other, ctx));
+        report(service, &unreachable, services, ctx, out);
     }
     Ok(())
+}
+
+fn report(
+    service: &Service,
+    unreachable: &UnreachableHost<'_>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let UnreachableHost {
+        variable,
+        host,
+        server,
+    } = *unreachable;
+    let own = describe_networks(service, ctx);
+    let theirs = describe_networks(server, ctx);
+    let summary = format!(
+        "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
+        service.name, service.name, server.name
+    );
+
+    let finding = out
+        .report(
+            service,
+            summary,
+            Evidence::value(
+                services,
+                format!("{}: {variable} contains the host {host}", service.name),
+            ),
+        )
+        .confidence(Confidence::Medium);
+    for (name, networks) in [(&service.name, own), (&server.name, theirs)] {
+        finding.with(Evidence::value(
+            services,
+            format!("{name}: networks {networks}"),
+        ));
+    }
+    // A server without any network is at fault itself.
+    if server.networks.is_empty() {
+        finding.also_affects(server);
+    }
+    finding.remedy(share_network(service, server, ctx));
 }
 
 fn describe_networks(service: &Service, ctx: &CheckContext<'_>) -> String {
@@ -104,29 +128,30 @@ fn describe_networks(service: &Service, ctx: &CheckContext<'_>) -> String {
     }
 }
 
-fn share_network(service: &Service, other: &Service, ctx: &CheckContext<'_>) -> Remedy {
-    let (add, to) = match (other.networks.first(), service.networks.first()) {
+fn share_network(service: &Service, server: &Service, ctx: &CheckContext<'_>) -> Remedy {
+    let (network, to_attach) = match (server.networks.first(), service.networks.first()) {
         (Some(network), _) => (network_name(network, ctx), service),
-        (None, Some(network)) => (network_name(network, ctx), other),
-        (None, None) => return create_common_network([service, other]),
+        (None, Some(network)) => (network_name(network, ctx), server),
+        (None, None) => return create_common_network(service, server),
     };
     let step = Step::update(
-        &to.name,
+        &to_attach.name,
         "attach one service to a network of the other",
-        [ServiceChange::Network(add.clone())],
+        [ServiceChange::Network(network.clone())],
     );
     remedy!(
         "dns/attach-to-network",
         Target::AnyManager,
-        to = to.name,
-        add
+        to = to_attach.name,
+        add = network
     )
     .then([step])
 }
 
 /// Connects two services that have no network. The ingress network does not help, because it resolves no names.
-fn create_common_network(both: [&Service; 2]) -> Remedy {
-    let network = shell_quote(&format!("{}-net", both[1].name));
+fn create_common_network(client: &Service, server: &Service) -> Remedy {
+    let network = shell_quote(&format!("{}-net", server.name));
+    let both = [client, server];
     let attach = both.map(|service| {
         format!(
             "docker service update -d --network-add {network} {}",
@@ -140,11 +165,10 @@ fn create_common_network(both: [&Service; 2]) -> Remedy {
 }
 
 /// Finds the first configured host that names a service on none of this service's networks.
-/// Returns the variable, the host and that service.
 fn find_unreachable_service<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
-) -> Option<(&'a str, &'a str, &'a Service)> {
+) -> Option<UnreachableHost<'a>> {
     // In arguments only `tasks.NAME` is known to be a host.
     let words = service
         .command
@@ -157,14 +181,18 @@ fn find_unreachable_service<'a>(
 
     for (variable, host) in configured_hosts(service).chain(in_arguments) {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
-        let other = ctx
+        let server = ctx
             .services_called(name)
-            .find(|other| other.id != service.id && other.replicas != Some(0));
-        if let Some(other) = other
+            .find(|server| server.id != service.id && server.replicas != Some(0));
+        if let Some(server) = server
             && !has_host_entry(service, host)
             && !can_resolve(service, name, ctx)
         {
-            return Some((variable, host, other));
+            return Some(UnreachableHost {
+                variable,
+                host,
+                server,
+            });
         }
     }
     None

@@ -37,6 +37,7 @@ struct Comparison<'a> {
     missing: Vec<Vec<IpAddr>>,
 }
 
+/// Compares each container's answer for `tasks.NAME` with the tasks that the managers list (`Expected`).
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
@@ -51,9 +52,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let name = format!("tasks.{}", service.name);
         let answer = netns.answers.iter().find(|answer| answer.name == name);
+        // A server that does not answer at all says nothing about its records.
         let Some(answer) = answer.filter(|answer| answer.is_answered()) else {
             continue;
         };
+        // DNS lags behind a change, so judge only hosts and services that should be up to date.
         if !expected.covers(host) || !expected.is_settled(service, host) {
             continue;
         }

@@ -31,6 +31,7 @@ check! {
     for each Cluster: run
 }
 
+/// Compares each container's answer for `tasks.NAME` with the tasks that the managers list (`Expected`).
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
@@ -57,6 +58,7 @@ fn stale_addresses<'a>(
         .value
         .iter()
         .find(|service| service.id == container.service)?;
+    // DNS lags behind a change, so judge only hosts and services that should be up to date.
     if !expected.covers(host) || !expected.is_settled(service, host) {
         return None;
     }

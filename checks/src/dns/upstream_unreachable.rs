@@ -73,53 +73,57 @@ enum ServerOrigin {
     EngineDefault,
 }
 
+/// Looks in the engine's log for upstream servers that keep failing. An internal network or a forwarding loop explains
+/// such failures; otherwise the servers are to blame. If the log has none, checks for dropped queries and failed probes.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let resolv_conf = host.resolv_conf.get();
     let now = log.now(ctx.snapshot.taken);
-    let mut silent = failures_by_server(log, now);
-    silent.retain(|_, failures| {
+    let mut failing_servers = failures_by_server(log, now);
+    failing_servers.retain(|_, failures| {
         failures.count >= MIN_FAILURES && failures.last.age(now) <= MAX_FAILURE_AGE.as_secs()
     });
 
-    let Some(example) = silent.values().next() else {
+    let Some(example) = failing_servers.values().next() else {
         check_dropped_queries(host, log, now, out)?;
         return check_probes(host, out);
     };
-    if let Some(network) = silent
+    if let Some(network) = failing_servers
         .values()
         .find_map(|failures| internal_network(host, failures))
     {
         return report_internal_network(host, log, example, network, out);
     }
-    if let Some(failures) = silent.get(&EMBEDDED) {
+    if let Some(failures) = failing_servers.get(&EMBEDDED) {
         return report_forwarding_loop(host, log, failures, out);
     }
 
-    let servers: Vec<IpAddr> = silent.keys().copied().collect();
-    let count: u32 = silent.values().map(|failures| failures.count).sum();
+    let servers: Vec<IpAddr> = failing_servers.keys().copied().collect();
+    let count: u32 = failing_servers
+        .values()
+        .map(|failures| failures.count)
+        .sum();
     let configured = resolv_conf
         .as_ref()
         .map(|found| found.servers.as_slice())
         .unwrap_or_default();
     let origin = find_origin(&servers, configured);
+    let plural = if servers.len() > 1 { "s" } else { "" };
+    let note = match origin {
+        ServerOrigin::EngineDefault => "; /etc/resolv.conf has no usable server",
+        ServerOrigin::Configured => "",
+    };
     let summary = format!(
-        "DNS server{} {} did not answer {count} queries on {} in 10 min, such as {}: {}{}",
-        if servers.len() > 1 { "s" } else { "" },
+        "DNS server{plural} {} did not answer {count} queries on {} in 10 min, such as {}: {}{note}",
         joined(&servers),
         host.name,
         example.name,
-        example.error,
-        if origin == ServerOrigin::EngineDefault {
-            "; /etc/resolv.conf has no usable server"
-        } else {
-            ""
-        }
+        example.error
     );
 
     let finding = out.report(host, summary, Evidence::log(log, example.last));
     finding.with_all(
-        silent
+        failing_servers
             .values()
             .skip(1)
             .map(|failures| Evidence::log(log, failures.last)),
@@ -133,7 +137,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     finding
         .confidence(Confidence::Medium)
         .remedy(configure_server(host, &servers, origin));
-    add_detour(finding, &servers, host);
+    explain_wrong_route(finding, &servers, host);
     Ok(())
 }
 
@@ -157,7 +161,7 @@ fn find_origin(servers: &[IpAddr], in_resolv_conf: &[String]) -> ServerOrigin {
 ///
 /// The log misses this if no program has asked for an external name yet, or if the engine is too old to log it.
 fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
-    let mut asked = Vec::new();
+    let mut probed = Vec::new();
     for container in host
         .containers
         .get()?
@@ -169,14 +173,14 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
             && netns.default_route == Some(true)
             && !netns.upstream.is_empty()
         {
-            asked.push((container, netns));
+            probed.push((container, netns));
         }
     }
 
-    let Some((container, first)) = asked.first() else {
+    let Some((container, first)) = probed.first() else {
         return Ok(());
     };
-    let has_answer = asked
+    let has_answer = probed
         .iter()
         .flat_map(|(_, netns)| &netns.upstream)
         .any(|server| server.result.is_ok());
@@ -204,11 +208,12 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         .report(host, summary, Evidence::value(first, shown.join("; ")))
         .confidence(Confidence::Medium)
         .remedy(configure_server(host, &servers, ServerOrigin::Configured));
-    add_detour(finding, &servers, host);
+    explain_wrong_route(finding, &servers, host);
     Ok(())
 }
 
-fn add_detour(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
+/// If traffic to one of the servers takes a wrong route on this host, adds that cause and its remedy.
+fn explain_wrong_route(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
     if let Some(detour) = servers.iter().find_map(|server| Detour::to(*server, host)) {
         finding.remedy(detour.remedy);
         finding.summary += &format!("; {}", detour.cause);
@@ -228,34 +233,23 @@ fn check_dropped_queries(
     let dropped: Vec<(&Line, ErrorMatch)> = engine
         .filter_map(|line| Some((line, match_signature(Kind::QueriesDropped, &line.message)?)))
         .collect();
-    let Some((last, waiting)) = dropped
+    let Some((last, drop_message)) = dropped
         .last()
         .filter(|(last, _)| last.age(now) <= MAX_FAILURE_AGE.as_secs())
     else {
         return Ok(());
     };
-    if log.shows_less(
-        dropped.iter().map(|(line, _)| line.repeated).sum(),
-        MIN_FAILURES,
-    ) {
+    let drop_count = dropped.iter().map(|(line, _)| line.repeated).sum();
+    if log.shows_less(drop_count, MIN_FAILURES) {
         return Ok(());
     }
 
     let containers = host.containers.listed()?;
-    let asking = match client_of(waiting) {
-        Some(addr) => match containers
-            .iter()
-            .find(|container| has_address(container, addr))
-        {
-            Some(container) => container.service_name.clone(),
-            None => format!("the container at {addr}"),
-        },
-        None => "a container".to_owned(),
-    };
+    let asking = describe_client(drop_message, containers);
     let summary = format!(
         "the embedded DNS server on {} drops queries from {asking} because more than {} are waiting for an upstream server",
         host.name,
-        waiting.filled("{limit}")
+        drop_message.filled("{limit}")
     );
 
     let finding = out.report(host, summary, Evidence::log(log, last));
@@ -269,6 +263,19 @@ fn check_dropped_queries(
         .confidence(Confidence::Medium)
         .remedy(remedy!("dns/use-faster-server", host, asking));
     Ok(())
+}
+
+fn describe_client(dropped: &ErrorMatch, containers: &[Container]) -> String {
+    let Some(addr) = client_of(dropped) else {
+        return "a container".to_owned();
+    };
+    match containers
+        .iter()
+        .find(|container| has_address(container, addr))
+    {
+        Some(container) => container.service_name.clone(),
+        None => format!("the container at {addr}"),
+    }
 }
 
 fn has_address(container: &Container, addr: IpAddr) -> bool {
@@ -395,6 +402,7 @@ fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Fa
         let Some((server, name)) = parse_failed_query(line) else {
             continue;
         };
+        // Upstream servers need not know the swarm's names. A forwarding loop counts for any name.
         if server != EMBEDDED && !is_external(&name) {
             continue;
         }
@@ -488,11 +496,11 @@ mod tests {
             ),
             ("[resolver] more than 1024 concurrent queries", "1024", None),
         ] {
-            let waiting = match_signature(Kind::QueriesDropped, message).unwrap();
+            let drop_message = match_signature(Kind::QueriesDropped, message).unwrap();
             assert_eq!(
                 (
-                    waiting.value("limit").unwrap(),
-                    client_of(&waiting).map(|client| client.to_string())
+                    drop_message.value("limit").unwrap(),
+                    client_of(&drop_message).map(|client| client.to_string())
                 ),
                 (limit, client.map(str::to_owned))
             );

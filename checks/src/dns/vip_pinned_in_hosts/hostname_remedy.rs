@@ -45,6 +45,7 @@ fn remedy_for_bound_hostname(
     intent: Intent,
     ctx: &CheckContext<'_>,
 ) -> Option<Remedy> {
+    // Members are the instances of known clustered applications. The empty callback ignores facts that could not be read.
     let members = visible_members(ctx, &mut |_, _| {});
     let member = members.iter().find(|member| member.service == service)?;
     let hostname = member.hostname()?;
