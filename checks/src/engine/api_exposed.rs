@@ -30,6 +30,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(process) = engine.running() else {
         return Ok(());
     };
+    // A running process always has arguments, so an empty list means that they could not be read.
     if process.args.is_empty() {
         return Err(Gap {
             source: engine.source.clone(),

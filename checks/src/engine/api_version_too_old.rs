@@ -40,6 +40,7 @@ check! {
 /// An API version, such as 1.44.
 type ApiVersion = (u16, u16);
 
+/// Judges plain containers by their output, and services by their image tag or else by `DOCKER_API_VERSION`.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     report_containers(host, &version.engine, ctx, out);
@@ -49,13 +50,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
+        // Only a manager lists services.
         Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => return Ok(()),
         Err(gap) => return Err(gap),
     };
 
-    for service in services.iter().filter(|service| uses_engine(service)) {
+    for service in services.iter().filter(|service| may_use_old_api(service)) {
         if let Some((client, requests)) = find_rejected_client(service, minimum) {
-            report(host, services, service, client, requests, out);
+            report_old_image(host, services, service, client, requests, out);
         } else if let Some((major, minor)) =
             pinned_api_version(service).filter(|requests| *requests < minimum)
         {
@@ -76,17 +78,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Plain containers have no specification in the swarm, so their output has to show it.
+/// Reports plain containers that keep logging the error. They have no service spec, so only their output can be judged.
 fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let Ok(clients) = host.clients.get() else {
         return;
     };
     for client in clients.iter().filter(|client| client.service.is_empty()) {
-        let mut known = client
+        // Match each repeated line on its own.
+        let mut causes = client
             .repeated
             .chunks(1)
             .filter_map(|line| explain_last_lines(line, Writer::Running, ctx.errors));
-        let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
+        let Some(cause) = causes.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
             continue;
         };
 
@@ -121,7 +124,7 @@ fn raise_version(host: &Host, service: &Service, (major, minor): ApiVersion) -> 
     )
 }
 
-fn report(
+fn report_old_image(
     host: &Host,
     services: &Sourced<Vec<Service>>,
     service: &Service,
@@ -169,16 +172,14 @@ fn lower_minimum_api(host: &Host, requests: ApiVersion) -> Step {
         .get()
         .ok()
         .and_then(|file| file.value.as_ref());
-    let current = file.and_then(|file| Some(file.key("min-api-version")?.to_string()));
-    let lower = match &current {
-        Some(value) => format!(
-            "change \"min-api-version\" in {config} from {value} to \"{}.{}\"",
-            requests.0, requests.1
-        ),
-        None => format!(
-            "add \"min-api-version\": \"{}.{}\" to {config}",
-            requests.0, requests.1
-        ),
+    let current = file.and_then(|file| file.key("min-api-version"));
+
+    let (major, minor) = requests;
+    let lower = match current {
+        Some(value) => {
+            format!("change \"min-api-version\" in {config} from {value} to \"{major}.{minor}\"")
+        }
+        None => format!("add \"min-api-version\": \"{major}.{minor}\" to {config}"),
     };
     step!("engine/lower-minimum-api", host, lower)
 }
@@ -209,8 +210,8 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
     Step::manual(&host.name, Effect::RestartsTasks, update, commands)
 }
 
-/// Whether a service reaches the engine through its socket.
-fn uses_engine(service: &Service) -> bool {
+/// Whether a service mounts the engine's socket without pinning API 1.44 or later, which is never too old.
+fn may_use_old_api(service: &Service) -> bool {
     service.mounts_engine_socket()
         && pinned_api_version(service).is_none_or(|fixed| fixed < (1, 44))
 }
@@ -303,7 +304,7 @@ fn parse_tag(tag: &str) -> Option<TagVersion> {
     let version = match numbers[..] {
         [major, minor, patch] => EngineVersion(major, minor, patch),
         [major, minor] => EngineVersion(major, minor, 0),
-        // `3` may be any release of 3, unless a later major version exists.
+        // Assume the first release for tags such as `docker:24`. A tag such as `traefik:3` may be any release, so it is not judged.
         [major] if major >= 17 => EngineVersion(major, 0, 0),
         _ => return None,
     };

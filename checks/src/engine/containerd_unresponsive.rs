@@ -48,6 +48,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let subject = Subject::Node(host.name.clone());
+    // The kernel shows `T` for a process that a signal stopped, and `t` for one that a debugger stopped.
     if let Some(stopped) = containerds
         .iter()
         .find(|process| matches!(process.state, 'T' | 't'))
@@ -62,6 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if let Err(gap) = host.info.get() {
             finding.with(Evidence::gap(&gap));
         }
+        // With several containerds, the stopped one may not be the engine's.
         if containerds.len() > 1 {
             finding.confidence(Confidence::Medium);
         }

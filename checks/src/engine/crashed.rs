@@ -49,6 +49,7 @@ enum Cause {
     Panic,
 }
 
+/// Finds systemd's last line about an unexpected exit, and reports it if a line near it gives the reason.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // While dockerd is down, `engine/unreachable` reports why.
@@ -65,6 +66,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(last) = exits.last() else {
         return Ok(());
     };
+
     let nearby: Vec<&Line> = log
         .lines
         .iter()

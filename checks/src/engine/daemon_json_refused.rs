@@ -48,11 +48,13 @@ enum EngineState {
 /// The log line in which dockerd refused its configuration.
 type LoggedRefusal<'a> = (&'a Sourced<Log>, &'a Line);
 
+/// Predicts the rejected keys from our table of dockerd's options. If there are none, falls back to dockerd's exit message.
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let daemon_json = host.daemon_json.get()?;
     let Some(file) = &daemon_json.value else {
         return Ok(());
     };
+    // Invalid JSON is the subject of another check.
     let Ok(config) = &file.parsed else {
         return Ok(());
     };
@@ -73,7 +75,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .ok()
         .and_then(|version| EngineVersion::parse(&version.engine));
     let mut refusals = find_refusals(config, version, process);
-    excuse_newer_options(&mut refusals, daemon_json, logged_refusal, host, out);
+    set_aside_possibly_new_options(&mut refusals, daemon_json, logged_refusal, host, out);
 
     if !refusals.is_empty() {
         // A running engine may be newer than our table, so unlisted keys prove nothing without its version.
@@ -86,6 +88,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         report_refusals(&refusals, daemon_json, file, logged_refusal, host, out);
         return Ok(());
     }
+
+    // `swarm-doctor run FILE` asks only about the file, so there is no engine to consult.
     if host.vantage() == swarm_facts::Vantage::File {
         return Ok(());
     }
@@ -112,7 +116,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 /// An engine that is newer than our table may know an unlisted key, so such keys only make the check incomplete.
-fn excuse_newer_options(
+fn set_aside_possibly_new_options(
     refusals: &mut Vec<Refusal>,
     daemon_json: &Sourced<Option<DaemonJson>>,
     logged_refusal: Option<LoggedRefusal<'_>>,
@@ -197,7 +201,7 @@ fn describe_refusals(refusals: &[Refusal], file: &DaemonJson) -> String {
     problems.join("; ")
 }
 
-/// Edits the file only if that settles every refusal.
+/// Edits the file automatically only if that corrects every rejected key.
 fn correct_all(refusals: &[Refusal], file: &DaemonJson, host: &Host, state: EngineState) -> Remedy {
     if !refusals.iter().all(|refusal| refusal.is_editable(file)) {
         let advice: Vec<&str> = refusals

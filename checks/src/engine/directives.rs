@@ -1,4 +1,4 @@
-//! The options of daemon.json, from `catalogue/daemon-json.toml`.
+//! The options of daemon.json, which dockerd calls directives. The table is `daemon-json.toml`.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -116,7 +116,7 @@ pub(super) fn count_closest_options(key: &str) -> usize {
         .count()
 }
 
-/// The keys with their values, without groups, as dockerd reads them.
+/// Lists the keys as dockerd reads them: a group such as `"proxies": {"http-proxy": ...}` is replaced by the keys inside it.
 pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Value)> {
     let mut keys = Vec::new();
     for (key, value) in map {
@@ -154,6 +154,7 @@ impl ValueType {
             _ => None,
         };
         match replacement {
+            // The empty pointer means the key's whole value.
             Some(value) => vec![(String::new(), value)],
             None => Vec::new(),
         }

@@ -30,12 +30,16 @@ impl<'a> ExitReason<'a> {
 }
 
 /// How dockerd last ended, if the log shows it. Lines before its last successful start do not count.
+///
+/// Reads the log backwards until a line explains the end. Failing that, takes unrecognised output of an unfinished start,
+/// or systemd's line about a fatal signal.
 pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
     for line in log.lines.iter().rev() {
         match line.program {
             Program::Engine if is_panic(line) => return Some(ExitReason::Panicked(line)),
             Program::Engine if is_exit_message(line) => return Some(ExitReason::Failed(line)),
             Program::Engine if line.is_stop_signal() => {
+                // A signal is a normal stop, unless systemd sent it on a timeout or a later start failed.
                 let failure =
                     find_start_timeout(log, line).or_else(|| find_refused_start(log, line));
                 return Some(failure.map_or(ExitReason::Stopped(line), ExitReason::Failed));
@@ -55,7 +59,7 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
     }
 
     find_startup_error(log)
-        .or_else(|| find_kill(log))
+        .or_else(|| find_fatal_signal(log))
         .map(ExitReason::Failed)
 }
 
@@ -93,7 +97,7 @@ fn find_refused_start<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
 }
 
 /// Finds systemd's line about a signal that killed the last dockerd, which logs nothing itself in that case.
-fn find_kill(log: &Log) -> Option<&Line> {
+fn find_fatal_signal(log: &Log) -> Option<&Line> {
     let since_start = log
         .lines
         .iter()
@@ -116,6 +120,7 @@ fn find_start_timeout<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
         })
         .filter(|line| line.program == Program::Systemd)
         .find(|line| {
+            // The first letter of "start" is left out, to match it in either case.
             line.message
                 .contains("tart operation timed out. Terminating")
         })

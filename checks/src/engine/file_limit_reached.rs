@@ -93,11 +93,11 @@ fn is_fork_failure(line: &Line) -> bool {
 fn has_recovered(process: &Process, last_error: &Line, now: Timestamp) -> bool {
     const QUIET_SECS: i64 = 20;
 
-    let has_room = process
+    let uses_under_one_percent = process
         .open_files
         .zip(process.max_open_files)
         .is_some_and(|(open, limit)| open < limit / 100);
-    has_room && last_error.age(now) > QUIET_SECS
+    uses_under_one_percent && last_error.age(now) > QUIET_SECS
 }
 
 const WARNING_PERCENT: u64 = 90;

@@ -32,7 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 pub fn regressions_behind(check: &str) -> Vec<&'static str> {
     let explains = REGRESSIONS
         .iter()
-        .any(|row| row.seen_by.iter().any(|id| id == check));
+        .any(|regression| regression.seen_by.iter().any(|id| id == check));
     if explains {
         vec![CHECK.meta.id.as_ref(), "posture/known-regression"]
     } else {
@@ -40,20 +40,22 @@ pub fn regressions_behind(check: &str) -> Vec<&'static str> {
     }
 }
 
-/// Names the known regressions in the findings that show their effect, and drops the findings that only announce them.
+/// Adds each known regression to the findings of other checks that show its effect (`seen_by` in the table of regressions).
+/// This check's own finding about that regression and node is then redundant, and is dropped.
 pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
-    for row in REGRESSIONS
+    for regression in REGRESSIONS
         .iter()
-        .filter(|row| row.condition != Condition::Panic)
+        .filter(|regression| regression.condition != Condition::Panic)
     {
-        let is_effect = |finding: &Finding| row.seen_by.iter().any(|id| *id == finding.check);
+        let is_effect =
+            |finding: &Finding| regression.seen_by.iter().any(|id| *id == finding.check);
         if !found.iter().any(is_effect) {
             continue;
         }
 
         for host in &snapshot.hosts {
-            // Without its facts, a regression explains nothing, and the finding stands as it is.
-            let Ok(Some(concern)) = Concern::of(row, host, snapshot) else {
+            // A `Concern` is a regression that applies to a host. Skip hosts to which it does not apply, or whose facts are missing.
+            let Ok(Some(concern)) = Concern::of(regression, host, snapshot) else {
                 continue;
             };
 
@@ -67,7 +69,7 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
                 has_effect = true;
             }
             if has_effect {
-                found.retain(|finding| !is_announcement(finding, &node, &row.id));
+                found.retain(|finding| !is_announcement(finding, &node, &regression.id));
             }
         }
     }

@@ -25,6 +25,7 @@ pub(super) enum Phase<'a> {
     Running,
 }
 
+/// Decides by the newest start, ready or stop line that this process logged. Without such a line, the process's age decides.
 pub(super) fn phase<'a>(
     process: &Process,
     log: Option<&'a Sourced<Log>>,
@@ -99,6 +100,7 @@ pub(super) fn unfinished_start<'a>(
     log: &'a Log,
     now: Timestamp,
 ) -> Option<(SignedDuration, &'a Line)> {
+    // A suspended process (`T`, `t`) or one in uninterruptible sleep (`D`) is reported as hung instead.
     if matches!(process.state, 'T' | 't' | 'D') {
         return None;
     }

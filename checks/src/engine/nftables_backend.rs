@@ -40,7 +40,7 @@ const FEATURE: &str = "swarm-nftables";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get().ok();
-    let exempt = is_exempt(host, dockerd_process(host));
+    let exempt = has_option_that_avoids_conflict(host, dockerd_process(host));
     if exempt == Ok(true) {
         return Ok(());
     }
@@ -73,6 +73,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     if evidence.is_empty() {
+        // The check passes only if the options could be read.
         exempt?;
         return Ok(());
     }
@@ -94,6 +95,7 @@ fn report(host: &Host, evidence: Vec<Evidence>, out: &mut Findings<'_>) -> Check
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
+    // Outside a swarm this is only a warning, unless `preflight --join` shows that the host is meant to join one.
     if !is_member && host.join.get().is_err() {
         finding.severity(Severity::Warning);
     }
@@ -120,7 +122,7 @@ fn active_nftables_driver(host: &Host) -> Option<&str> {
 }
 
 /// Whether an option in daemon.json or a flag avoids the conflict.
-fn is_exempt(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
+fn has_option_that_avoids_conflict(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
     let options = host.daemon_options()?;
     let option = |key: &str| options?.get(key);
     let writes_rules = option("iptables")

@@ -121,36 +121,31 @@ fn is_snap(process: &Process) -> bool {
 }
 
 fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
-    if process
+    let may_still_exit = process
         .started
-        .is_none_or(|at| now.duration_since(at) < START_GRACE)
-    {
+        .is_none_or(|at| now.duration_since(at) < START_GRACE);
+    if may_still_exit {
         return false;
     }
 
-    let names_sockets = process
+    let has_host_flag = process
         .args
         .iter()
         .any(|word| word.starts_with("-H") || word.starts_with("--host"));
-    let names_default = process
+    let lists_default_socket = process
         .args
         .iter()
         .any(|word| word.contains("fd://") || word.ends_with("run/docker.sock"));
-    !names_sockets || names_default
+    !has_host_flag || lists_default_socket
 }
 
 /// Looks for another dockerd that has logged while this one was running.
 fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<SecondEngine> {
-    let mut lines = Vec::new();
-    for line in &log.lines {
-        if line.program == Program::Engine
-            && line
-                .at
-                .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
-        {
-            lines.push(line);
-        }
-    }
+    let lines: Vec<&Line> = log
+        .lines
+        .iter()
+        .filter(|line| is_recent_engine_line(line, now))
+        .collect();
 
     let other = line_of_other_engine(&lines, running)?;
     let pid = other
@@ -178,11 +173,19 @@ fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<
     })
 }
 
-/// Returns the line in which a later dockerd starts, or else one in which an earlier dockerd that is still alive opens its API.
+fn is_recent_engine_line(line: &Line, now: Timestamp) -> bool {
+    let is_recent = line
+        .at
+        .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
+    line.program == Program::Engine && is_recent
+}
+
+/// Finds proof of a second dockerd: its start line if it started after the running one, or else the line in which it opened
+/// its API, if it kept logging and was never stopped.
 fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a Line> {
-    let (own, others): (Vec<&Line>, Vec<&Line>) =
+    let (own_lines, others): (Vec<&Line>, Vec<&Line>) =
         lines.iter().partition(|line| line.pid == Some(running.pid));
-    let logged_start = own
+    let logged_start = own_lines
         .iter()
         .rfind(|line| line.is_engine_start())
         .and_then(|line| line.at);
@@ -200,7 +203,7 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
     }
 
     // Without a line of the running engine, the pids in the log may be those of another namespace.
-    if own.is_empty() {
+    if own_lines.is_empty() {
         return None;
     }
 

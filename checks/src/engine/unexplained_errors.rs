@@ -56,18 +56,18 @@ struct Group<'a> {
     first_at: Option<Timestamp>,
     count: u32,
     /// How many lines were logged within [`REPEAT_WINDOW`] of the last one.
-    recent: u32,
+    repeats: u32,
     /// When the first and the last of these were written.
-    span: Option<(Timestamp, Timestamp)>,
+    repeat_span: Option<(Timestamp, Timestamp)>,
     fatal: bool,
 }
 
 impl Group<'_> {
     /// Whether the line was repeated over some time.
     fn is_persistent(&self) -> bool {
-        self.recent >= MIN_REPEATS
+        self.repeats >= MIN_REPEATS
             && self
-                .span
+                .repeat_span
                 .is_none_or(|(first, last)| last.duration_since(first) >= MIN_ERROR_SPAN)
     }
 
@@ -76,7 +76,7 @@ impl Group<'_> {
         let is_transient = is_routine_unless_repeated(self.last, ctx)
             || is_connection_error(self.last)
             || is_task_error(self.last)
-            || self.recent < MIN_REPEATS;
+            || self.repeats < MIN_REPEATS;
         let is_quiet = self
             .last
             .at
@@ -101,20 +101,25 @@ impl Group<'_> {
         }
 
         // After a pause, the line belongs to a new failure, so counting starts again.
-        let follows_pause = line.at.zip(self.span).is_some_and(|(at, (_, previous))| {
-            at.duration_since(previous) > MAX_GAP_WITHIN_FAILURE
-        });
+        let follows_pause = line
+            .at
+            .zip(self.repeat_span)
+            .is_some_and(|(at, (_, previous))| {
+                at.duration_since(previous) > MAX_GAP_WITHIN_FAILURE
+            });
         if follows_pause && (is_task_error(line) || is_routine_unless_repeated(line, ctx)) {
-            self.recent = 0;
-            self.span = None;
+            self.repeats = 0;
+            self.repeat_span = None;
         }
 
-        self.recent += line.repeated;
-        let first = self.span.map(|(first, _)| first).or(line.at);
-        self.span = first.zip(line.at);
+        self.repeats += line.repeated;
+        let first = self.repeat_span.map(|(first, _)| first).or(line.at);
+        self.repeat_span = first.zip(line.at);
     }
 }
 
+/// Runs after the other checks, whose findings are in `found`. Groups the error lines that none of them explains, drops the
+/// groups that are harmless or over, and reports the rest.
 fn run(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -125,10 +130,10 @@ fn run(
     let now = log.now(ctx.snapshot.taken);
 
     let mut groups = group_unexplained_errors(log, found, ctx);
-    count_recent(log, ctx, &mut groups);
+    count_repeats(log, ctx, &mut groups);
     groups.retain(|_, group| {
         let is_harmless = is_routine_unless_repeated(group.last, ctx) && !group.is_persistent();
-        !group.is_over(now, ctx) && !is_harmless && !answers_again(group.last, host, now)
+        !group.is_over(now, ctx) && !is_harmless && !is_peer_reachable_again(group.last, host, now)
     });
 
     // Failing tasks cannot explain a failed connection, so the two kinds get separate findings.
@@ -138,6 +143,8 @@ fn run(
     report(host, ctx, log, connections, Layer::Data, out);
     report(host, ctx, log, others, Layer::Task, out);
     super::unjudged_lines::report(host, log, found, out);
+
+    // If part of the log could not be read, the check is incomplete.
     Log::gap_since(log, None)
 }
 
@@ -147,7 +154,7 @@ fn group_unexplained_errors<'a>(
     found: &[Finding],
     ctx: &CheckContext<'_>,
 ) -> BTreeMap<String, Group<'a>> {
-    let explained = quoted_shapes(found);
+    let quoted_by_findings = quoted_shapes(found);
     let task_errors = quoted_task_errors(found);
     let failed_starts = failed_starts(log);
     // `service/crash-loop` judges exits if the tasks are known. A worker has no task list, but a wrong setting explains exits too.
@@ -160,18 +167,24 @@ fn group_unexplained_errors<'a>(
         if is_in_failed_start || !is_error(line) {
             continue;
         }
-        if (exits_are_judged && is_task_exit(line)) || is_quoted_task_error(line, &task_errors) {
+        let is_covered_by_task_checks =
+            (exits_are_judged && is_task_exit(line)) || is_quoted_task_error(line, &task_errors);
+        if is_covered_by_task_checks {
             continue;
         }
-        let known = classify_error(line, ctx.errors);
-        if matches!(
-            known,
+
+        let is_explained_by_catalogue = matches!(
+            classify_error(line, ctx.errors),
             Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))
-        ) {
+        );
+        if is_explained_by_catalogue {
             continue;
         }
+
         let shape = shape_of(line);
-        if explained.contains(&shape) || explained.contains(&shape_of_text(&line.message)) {
+        if quoted_by_findings.contains(&shape)
+            || quoted_by_findings.contains(&shape_of_text(&line.message))
+        {
             continue;
         }
 
@@ -179,8 +192,8 @@ fn group_unexplained_errors<'a>(
             last: line,
             first_at: line.at,
             count: 0,
-            recent: 0,
-            span: None,
+            repeats: 0,
+            repeat_span: None,
             fatal: false,
         });
         group.last = line;
@@ -203,7 +216,7 @@ fn is_routine_unless_repeated(line: &Line, ctx: &CheckContext<'_>) -> bool {
 }
 
 /// Whether the line is about a port of another node that answers now, and the engine has stopped writing it.
-fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
+fn is_peer_reachable_again(line: &Line, host: &Host, now: Timestamp) -> bool {
     const MIN_QUIET_TIME: SignedDuration = SignedDuration::from_secs(10);
 
     let is_quiet = line
@@ -270,7 +283,7 @@ fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     failed
 }
 
-fn count_recent(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
+fn count_repeats(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
     if groups.is_empty() {
         return;
     }
@@ -297,7 +310,14 @@ fn report(
     highest: Layer,
     out: &mut Findings<'_>,
 ) {
-    groups.sort_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
+    // Fatal errors come first, then the most repeated ones.
+    groups.sort_by_key(|group| {
+        (
+            !group.fatal,
+            std::cmp::Reverse(group.repeats),
+            group.last.at,
+        )
+    });
     let Some(worst) = groups.first() else { return };
 
     let lines: u32 = groups.iter().map(|group| group.count).sum();
@@ -313,6 +333,7 @@ fn report(
 
     let finding = out.report(host, summary, Evidence::log(log, worst.last));
     for (index, group) in groups.iter().take(MAX_QUOTED_GROUPS).enumerate() {
+        // The first group's line is already the finding's main evidence.
         if index > 0 {
             finding.with(Evidence::log(log, group.last));
         }

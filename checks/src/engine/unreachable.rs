@@ -38,10 +38,13 @@ check! {
     for each Host: run
 }
 
+/// Starts from the reason why the ping got no answer (its `Gap`), and narrows that down by dockerd's process and log.
+/// Returning a gap as the error leaves the check undecided.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Err(gap) = host.ping.get() else {
         return Ok(());
     };
+    // A log that was copied from another host has no engine to ping.
     if is_copy(host, &gap) {
         return check_copied_log(host, &gap, ctx, out);
     }
@@ -51,6 +54,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let engine = host.engine.get().ok();
     let process = engine.and_then(|engine| engine.running());
     match &gap.why {
+        // None of these reasons shows a fault of the engine.
         GapReason::NotAsked { .. }
         | GapReason::NotApplicable { .. }
         | GapReason::Starting { .. } => {

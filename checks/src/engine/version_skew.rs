@@ -37,11 +37,11 @@ const NODE_SKEW_LIMIT: usize = 4;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let known: Vec<(&Node, EngineVersion)> = nodes
+    let node_versions: Vec<(&Node, EngineVersion)> = nodes
         .iter()
         .filter_map(|node| Some((node, EngineVersion::parse(&node.engine)?)))
         .collect();
-    let managers: Vec<_> = known
+    let managers: Vec<_> = node_versions
         .iter()
         .filter(|(node, _)| node.manager.is_some())
         .copied()
@@ -54,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     let (role, pair) = match (
         find_skew(&managers, MANAGER_SKEW_LIMIT),
-        find_skew(&known, NODE_SKEW_LIMIT),
+        find_skew(&node_versions, NODE_SKEW_LIMIT),
     ) {
         (Some(pair), _) => ("managers", pair),
         (None, Some(pair)) => ("nodes", pair),
@@ -66,7 +66,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         "{role} run engines from {old} ({}) to {new} ({})",
         oldest.name, newest.name
     );
-    let shown = known
+    let shown = node_versions
         .iter()
         .map(|(node, version)| format!("{}: {version}", node.name))
         .collect::<Vec<_>>();
@@ -83,17 +83,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 type NodeVersion<'a> = (&'a Node, EngineVersion);
 
 /// The first version that asks the leader for the number of tasks.
-const COUNTS_TASKS: EngineVersion = EngineVersion(20, 10, 0);
+const FIRST_WITH_TASK_COUNTS: EngineVersion = EngineVersion(20, 10, 0);
 
 /// Finds a leader that is too old to count tasks, and a newer manager that would ask it to.
 fn older_leader<'a>(managers: &[NodeVersion<'a>]) -> Option<(NodeVersion<'a>, NodeVersion<'a>)> {
     let leader = managers
         .iter()
         .find(|(node, _)| node.is_leader())
-        .filter(|(_, version)| *version < COUNTS_TASKS)?;
+        .filter(|(_, version)| *version < FIRST_WITH_TASK_COUNTS)?;
     let newer = managers
         .iter()
-        .find(|(_, version)| *version >= COUNTS_TASKS)?;
+        .find(|(_, version)| *version >= FIRST_WITH_TASK_COUNTS)?;
     Some((*leader, *newer))
 }
 

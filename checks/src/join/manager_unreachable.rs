@@ -55,6 +55,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let port = manager.addr.port();
     let shown = format!("{port}/tcp {}, 7946/tcp {}", manager.port, manager.gossip);
+    // A manager inside Docker Desktop has its own explanation and remedy.
     if manager.gossip != Outcome::Open
         && let Some(failure) = desktop_manager(manager.addr)
     {

@@ -255,30 +255,34 @@ fn as_flag_value(value: &serde_json::Value) -> String {
 
 /// Finds a flag and its value, as written in the arguments of dockerd.
 pub(super) fn find_flag(process: &Process, flag: &str) -> Option<String> {
-    let short = match flag {
-        "host" => "-H",
-        "debug" => "-D",
-        "log-level" => "-l",
-        "group" => "-G",
-        "bridge" => "-b",
-        "graph" => "-g",
-        _ => "",
-    };
-
+    let short = short_form(flag);
     let long = format!("--{flag}");
     let mut args = process.args.iter().skip(1);
     while let Some(arg) = args.next() {
-        let is_short = !short.is_empty() && arg.starts_with(short) && !arg.starts_with("--");
+        let is_short = short.is_some_and(|short| arg.starts_with(short)) && !arg.starts_with("--");
         let is_long = arg
             .strip_prefix(&long)
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('='));
         if is_long || is_short {
-            let is_bare = *arg == long || arg == short;
-            let value = args
-                .next()
-                .filter(|value| is_bare && !value.starts_with('-'));
-            return Some(value.map_or_else(|| arg.clone(), |value| format!("{arg} {value}")));
+            // The value is either attached (`--host=fd://`) or the next argument (`--host fd://`).
+            let is_bare = *arg == long || Some(arg.as_str()) == short;
+            return Some(match args.next() {
+                Some(value) if is_bare && !value.starts_with('-') => format!("{arg} {value}"),
+                _ => arg.clone(),
+            });
         }
     }
     None
+}
+
+fn short_form(flag: &str) -> Option<&'static str> {
+    match flag {
+        "host" => Some("-H"),
+        "debug" => Some("-D"),
+        "log-level" => Some("-l"),
+        "group" => Some("-G"),
+        "bridge" => Some("-b"),
+        "graph" => Some("-g"),
+        _ => None,
+    }
 }

@@ -6,13 +6,13 @@ use swarm_model::{Evidence, Findings, Severity};
 
 pub(super) fn report_denied(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
     let summary =
         "most swarm checks are incomplete because this user has no permission to access the engine";
-    let finding = out.report(host, summary, Evidence::gap(gap));
+    let finding = out.report(host, summary, Evidence::gap(ping_failure));
     finding.severity(Severity::Warning);
     // The engine itself may work, so this finding must not explain the errors in its log.
     finding.role = swarm_model::conditions::Role::NONE;
@@ -42,7 +42,7 @@ pub(super) const BAD_CERTIFICATE: &str = "invalid peer certificate: ";
 /// dockerd answers over TLS, and its certificate is expired, of another CA, or has another name.
 pub(super) fn report_rejected_certificate(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     tls_error: &str,
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
@@ -68,5 +68,6 @@ pub(super) fn report_rejected_certificate(
 
     let summary =
         format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
-    out.report(host, summary, Evidence::gap(gap)).remedy(remedy);
+    out.report(host, summary, Evidence::gap(ping_failure))
+        .remedy(remedy);
 }

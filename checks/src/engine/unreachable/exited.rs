@@ -18,17 +18,18 @@ use swarm_model::{
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     summary: String,
     log: &Sourced<Log>,
     line: &Line,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let subject = Subject::Node(host.name.clone());
-    if is_copy(host, gap) {
+    // For a log copied from another host, the missing ping is no evidence.
+    if is_copy(host, ping_failure) {
         return out.report(subject, summary, Evidence::log(log, line));
     }
-    out.report(subject, summary, Evidence::gap(gap))
+    out.report(subject, summary, Evidence::gap(ping_failure))
         .with(Evidence::log(log, line))
 }
 
@@ -44,7 +45,7 @@ fn reported_by(program: Program) -> &'static str {
 /// dockerd exited with an error message, or containerd or systemd keeps it from starting.
 pub(super) fn report_failure(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     log: &Sourced<Log>,
     line: &Line,
     ctx: &CheckContext<'_>,
@@ -67,7 +68,7 @@ pub(super) fn report_failure(
 
     let summary = summarize_failure(line, known.as_ref());
     let starts = count_failed_starts(log, line);
-    let finding = report_exit(host, gap, summary, log, line, out);
+    let finding = report_exit(host, ping_failure, summary, log, line, out);
     if let Some(crash) = crash {
         finding.with(Evidence::log(log, crash));
     }
@@ -78,21 +79,24 @@ pub(super) fn report_failure(
         ));
     }
 
-    let may_lack_module = ["driver not supported", "iptables"]
-        .iter()
-        .any(|words| messages.contains(words));
-    if may_lack_module
-        && host
-            .os
-            .get()
-            .is_ok_and(|os| os.kernel_replaced == Some(true))
-    {
+    if may_lack_kernel_module(&messages, host) {
         finding.rests_on(Condition::Modules);
     }
     finding
         .known_error(&known)
         .rests_on_those_of(ctx.errors.matching(ErrorSource::EngineExit, &messages));
     finding.remedy(fix_and_start(host, known.as_ref()));
+}
+
+/// If the running kernel's package was replaced, the modules for the storage driver and iptables may no longer load.
+fn may_lack_kernel_module(exit_message: &str, host: &Host) -> bool {
+    let needs_module =
+        exit_message.contains("driver not supported") || exit_message.contains("iptables");
+    needs_module
+        && host
+            .os
+            .get()
+            .is_ok_and(|os| os.kernel_replaced == Some(true))
 }
 
 fn summarize_failure(line: &Line, known: Option<&ErrorMatch>) -> String {
@@ -129,14 +133,14 @@ fn fix_and_start(host: &Host, known: Option<&ErrorMatch>) -> Remedy {
 /// A panic is an engine bug, so starting dockerd again does not fix it.
 pub(super) fn report_panic(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     log: &Sourced<Log>,
     line: &Line,
     out: &mut Findings<'_>,
 ) {
     let package = panicking_package(&log.lines, line);
     if is_database_panic(line, package) {
-        return report_damaged_database(host, gap, log, line, out);
+        return report_damaged_database(host, ping_failure, log, line, out);
     }
 
     let version = EngineVersion::of_log(log);
@@ -151,7 +155,7 @@ pub(super) fn report_panic(
         line.message
     );
 
-    let finding = report_exit(host, gap, summary, log, line, out);
+    let finding = report_exit(host, ping_failure, summary, log, line, out);
     finding.confidence(Confidence::Medium);
     let target = match fixed_panic(&stack_frames(&log.lines, line), version.as_ref()) {
         Some((row, fixed_in)) => {
@@ -171,7 +175,7 @@ pub(super) fn report_panic(
 /// Reports a crash on a database file that `swarm/state-damaged` does not recognise from the stack trace.
 fn report_damaged_database(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     log: &Sourced<Log>,
     line: &Line,
     out: &mut Findings<'_>,
@@ -180,7 +184,7 @@ fn report_damaged_database(
         "dockerd crashes because a database file in its data root is damaged: {}",
         line.message
     );
-    let finding = report_exit(host, gap, summary, log, line, out);
+    let finding = report_exit(host, ping_failure, summary, log, line, out);
     finding
         .confidence(Confidence::Medium)
         .remedy(remedy!("engine/move-damaged-database", host));
@@ -188,35 +192,33 @@ fn report_damaged_database(
 
 /// The exit message with the lines that continue it: iptables prints several.
 fn with_continuation(lines: &[Line], line: &Line) -> String {
-    let index = lines
+    const MAX_CONTINUATION_LINES: usize = 3;
+
+    let mut messages = vec![line.message.as_str()];
+    if let Some(index) = position_of(lines, line) {
+        let continuation = lines[index + 1..]
+            .iter()
+            .take(MAX_CONTINUATION_LINES)
+            .take_while(|next| next.program == line.program && next.level == Level::Unknown);
+        messages.extend(continuation.map(|next| next.message.as_str()));
+    }
+    messages.join("\n")
+}
+
+fn position_of(lines: &[Line], line: &Line) -> Option<usize> {
+    lines
         .iter()
-        .position(|other| other.number == line.number && other.file == line.file);
-    let following = index
-        .and_then(|index| lines.get(index + 1..))
-        .unwrap_or_default()
-        .iter()
-        .take(3);
-    let following = following
-        .take_while(|other| other.program == line.program && other.level == Level::Unknown);
-    std::iter::once(line)
-        .chain(following)
-        .map(|line| line.message.as_str())
-        .collect::<Vec<_>>()
-        .join("\n")
+        .position(|other| other.number == line.number && other.file == line.file)
 }
 
 /// Finds dockerd's earlier error about its storage driver, because the exit message names only the driver.
 fn find_storage_error<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
-    let index = lines
-        .iter()
-        .position(|other| other.number == exit.number && other.file == exit.file)?;
-    let start = lines
-        .get(..index)?
+    let before_exit = &lines[..position_of(lines, exit)?];
+    before_exit
         .iter()
         .rev()
-        .filter(|line| line.program == Program::Engine);
-    let mut start = start.take_while(|line| !line.is_engine_start());
-    start
+        .filter(|line| line.program == Program::Engine)
+        .take_while(|line| !line.is_engine_start())
         .find(|line| shows(Kind::OverlayRefused, &line.message))
         .map(|line| line.message.as_str())
 }

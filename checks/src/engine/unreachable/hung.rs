@@ -7,7 +7,7 @@ use swarm_model::{Evidence, Findings};
 
 pub(super) fn report_hang(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     after_ms: u64,
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
@@ -30,7 +30,7 @@ pub(super) fn report_hang(
         _ => format!("{name} hangs after accepting a connection (no answer within {after_ms} ms)"),
     };
 
-    let finding = out.report(host, summary, Evidence::gap(gap));
+    let finding = out.report(host, summary, Evidence::gap(ping_failure));
     if let (Some(engine), Some(process)) = (engine, process) {
         finding.with(Evidence::value(
             engine,
@@ -46,7 +46,7 @@ pub(super) fn report_hang(
 /// dockerd was started long ago and has not finished its start.
 pub(super) fn report_stuck_start(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     pid: u32,
     since: SignedDuration,
     log: &Sourced<Log>,
@@ -58,7 +58,7 @@ pub(super) fn report_stuck_start(
         since.as_mins(),
         last.message
     );
-    out.report(host, summary, Evidence::gap(gap))
+    out.report(host, summary, Evidence::gap(ping_failure))
         .with(Evidence::log(log, last))
         .remedy(remedy!("engine/examine-start", host, pid));
 }
@@ -66,7 +66,7 @@ pub(super) fn report_stuck_start(
 /// dockerd runs, and its endpoint refuses connections or does not exist.
 pub(super) fn report_missing_endpoint(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     engine: &Sourced<EngineProcess>,
     out: &mut Findings<'_>,
 ) {
@@ -85,7 +85,7 @@ pub(super) fn report_missing_endpoint(
         engine.endpoint
     );
     let is_socket_removed = engine.socket.is_none()
-        && matches!(&gap.why, GapReason::Unreachable { what } if what.contains("No such file"));
+        && matches!(&ping_failure.why, GapReason::Unreachable { what } if what.contains("No such file"));
     let (summary, remedy) = match elsewhere {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
             format!(
@@ -106,7 +106,7 @@ pub(super) fn report_missing_endpoint(
         _ => (state, remedy!("engine/find-endpoint", host)),
     };
 
-    out.report(host, summary, Evidence::gap(gap))
+    out.report(host, summary, Evidence::gap(ping_failure))
         .with(Evidence::value(
             engine,
             format!("dockerd pid {pid}: {args}"),

@@ -14,11 +14,11 @@ use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject
 
 pub(super) fn report_not_installed(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     engine: &Sourced<EngineProcess>,
     out: &mut Findings<'_>,
 ) {
-    out.report(host, "this host has no engine", Evidence::gap(gap))
+    out.report(host, "this host has no engine", Evidence::gap(ping_failure))
         .with(Evidence::absent(
             engine,
             "no dockerd program, no dockerd process and no socket",
@@ -29,7 +29,7 @@ pub(super) fn report_not_installed(
 /// A copied log has no engine to ask, so this only checks whether the engine's last start failed.
 pub(super) fn check_copied_log(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
@@ -42,10 +42,10 @@ pub(super) fn check_copied_log(
     }
 
     match reason {
-        Some(ExitReason::Panicked(line)) => report_panic(host, gap, log, line, out),
+        Some(ExitReason::Panicked(line)) => report_panic(host, ping_failure, log, line, out),
         Some(ExitReason::Failed(line)) => report_failure(
             host,
-            gap,
+            ping_failure,
             log,
             containerd_exit(log).unwrap_or(line),
             ctx,
@@ -54,7 +54,7 @@ pub(super) fn check_copied_log(
         Some(ExitReason::Stopped(line))
             if stopped_with_containerd(log, line) && containerd_started_after(log, line) =>
         {
-            report_stopped_by_upgrade(host, gap, log, line, out);
+            report_stopped_by_upgrade(host, ping_failure, log, line, out);
         }
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_))
             if host.vantage() == Vantage::File =>
@@ -62,14 +62,16 @@ pub(super) fn check_copied_log(
             return Err(log.undecidable("the log ends with dockerd stopped; run swarm-doctor on its host to see whether it runs again"));
         }
         // dockerd is restarted after an OOM kill, and an operator who stopped it already knows.
-        Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_)) | None => return Err(gap.clone()),
+        Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_)) | None => {
+            return Err(ping_failure.clone());
+        }
     }
     Ok(())
 }
 
 pub(super) fn report_not_running(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     engine: Option<&Sourced<EngineProcess>>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -82,13 +84,16 @@ pub(super) fn report_not_running(
         .filter(|service| !service.masked.is_empty());
 
     match (log, reason) {
-        (Some(log), Some(ExitReason::Panicked(line))) => report_panic(host, gap, log, line, out),
-        (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
-            report_failure(host, gap, log, line, ctx, out)
+        (Some(log), Some(ExitReason::Panicked(line))) => {
+            report_panic(host, ping_failure, log, line, out)
         }
+        (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
+            report_failure(host, ping_failure, log, line, ctx, out)
+        }
+        // No current error keeps dockerd down, so it only has to be started.
         _ => {
             let summary = if engine.is_none() {
-                format!("the engine does not answer: {}", gap.why)
+                format!("the engine does not answer: {}", ping_failure.why)
             } else if let Some(service) = masked {
                 let list = service.masked.join(", ");
                 format!(
@@ -97,7 +102,7 @@ pub(super) fn report_not_running(
             } else {
                 why_not_started(host, reason)
             };
-            let finding = out.report(subject, summary, Evidence::gap(gap));
+            let finding = out.report(subject, summary, Evidence::gap(ping_failure));
             if let (Some(log), Some(reason)) = (log, reason) {
                 finding.with(Evidence::log(log, reason.line()));
             }
@@ -147,6 +152,7 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
 
     let because = match reason {
         None if start_limit(log).is_none() => return "dockerd is not running".to_owned(),
+        // The caller reports current failures itself, so this one is about settings that have changed since.
         Some(ExitReason::Failed(_)) => {
             "it was not started again after its settings were changed".to_owned()
         }
@@ -196,7 +202,7 @@ fn containerd_started_after(log: &Log, signal: &Line) -> bool {
 /// An update of containerd stops dockerd, whose unit requires it, and starts containerd alone (docker/for-linux#1155).
 fn report_stopped_by_upgrade(
     host: &Host,
-    gap: &Gap,
+    ping_failure: &Gap,
     log: &Sourced<Log>,
     signal: &Line,
     out: &mut Findings<'_>,
@@ -205,7 +211,7 @@ fn report_stopped_by_upgrade(
         "dockerd was stopped{} together with containerd, but only containerd was started again, as happens in a package upgrade",
         describe_time(signal, host)
     );
-    report_exit(host, gap, summary, log, signal, out)
+    report_exit(host, ping_failure, summary, log, signal, out)
         .remedy(remedy!("engine/start-after-containerd", host));
 }
 
