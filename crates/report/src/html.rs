@@ -1,4 +1,6 @@
 //! The report as one self-contained HTML page without scripts. It suits phones, screens and paper, in light and dark mode.
+//!
+//! A "tone" is a CSS class for a colour: `ill` (error), `warn`, `info`, `well` (healthy) or `open` (unknown or neutral).
 
 mod layout;
 mod picture;
@@ -23,6 +25,8 @@ const STYLE: &str = include_str!("html/style.css");
 const MAX_LISTED: usize = 60;
 /// How many characters of an id are shown.
 const SHORT_ID_CHARS: usize = 10;
+/// The `ascii` argument of the text helpers. The page is UTF-8, so it is never limited to ASCII.
+const ASCII_ONLY: bool = false;
 
 /// The report as an HTML page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -21,6 +21,9 @@ use swarm_diagnosis::judge::{Extent, Outcome};
 use swarm_facts::FactGroup;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
+/// The most lines of the service map that `-v` shows.
+const MAX_VERBOSE_MAP_LINES: usize = 500;
+
 /// The report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Human {
@@ -29,6 +32,7 @@ pub struct Human {
 }
 
 impl Format for Human {
+    /// Chooses one of four layouts: quiet, one screen (the default), healthy, or full.
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let page = &self.page;
         let diagnosis = &*names::with_node_names(diagnosis);
@@ -39,7 +43,7 @@ impl Format for Human {
 
         let is_clean = diagnosis.findings.is_empty()
             && diagnosis.ignored.is_empty()
-            && diagnosis.open().next().is_none();
+            && are_all_checks_complete(diagnosis);
         let examines_files = matches!(diagnosis.extent, Extent::Files(_))
             || diagnosis.collected.contains_key(&FactGroup::Stack);
         if !is_clean && !page.verbose && !examines_files {
@@ -59,6 +63,10 @@ impl Format for Human {
         )?;
         summary::write_hints(&mut writer, diagnosis, page)
     }
+}
+
+fn are_all_checks_complete(diagnosis: &Diagnosis) -> bool {
+    diagnosis.open().next().is_none()
 }
 
 /// Writes the root causes in full. Without `-v`, infos get only a line each if there are worse findings.
@@ -105,7 +113,7 @@ fn write_body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page)
     if verbose && diagnosis.services.is_some() {
         writer.blank()?;
         service_map::write_inventory(writer, diagnosis)?;
-        service_map::write(writer, diagnosis, 500)?;
+        service_map::write(writer, diagnosis, MAX_VERBOSE_MAP_LINES)?;
     }
 
     if !diagnosis.header.peers.is_empty() {
@@ -123,28 +131,30 @@ fn write_body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page)
     writer.blank()
 }
 
-/// The rest of a report without findings or gaps.
+/// Writes the rest of a report in which every check completed without a finding.
 fn write_healthy(
     writer: &mut ReportWriter<'_>,
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
+    let judges_change = diagnosis.change.is_some();
+    let has_preflight_steps = !diagnosis.next.is_empty();
+    let is_full_run = diagnosis.extent == Extent::Whole;
+
     head::write_verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
-    if diagnosis.change.is_none() && diagnosis.next.is_empty() {
+    if !judges_change && !has_preflight_steps {
         working::write(writer, diagnosis)?;
     }
-
-    let is_whole = diagnosis.extent == Extent::Whole;
-    if is_whole && diagnosis.next.is_empty() {
+    if is_full_run && !has_preflight_steps {
         service_map::write_inventory(writer, diagnosis)?;
         service_map::write(writer, diagnosis, SCREEN_ROWS / 2)?;
     }
-    if is_whole && diagnosis.change.is_none() {
-        peers::write(writer, &diagnosis.header, false)?;
+    if is_full_run && !judges_change {
+        peers::write(writer, &diagnosis.header, page.verbose)?;
     }
 
     summary::suggest_all_nodes(writer, diagnosis)?;
-    ignored::write(writer, diagnosis, false)?;
+    ignored::write(writer, diagnosis, page.verbose)?;
     summary::write_remaining_steps(writer, diagnosis)
 }
 
@@ -155,7 +165,7 @@ fn write_quiet(
     page: &Page,
 ) -> io::Result<()> {
     if diagnosis.findings.is_empty()
-        && diagnosis.open().next().is_none()
+        && are_all_checks_complete(diagnosis)
         && diagnosis.open_steps.is_empty()
     {
         return Ok(());

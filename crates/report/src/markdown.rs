@@ -16,6 +16,7 @@ use swarm_terminal::text::{clean, count, cut, utc};
 const MAX_CONSEQUENCES: usize = 20;
 /// How much of one piece of evidence is shown.
 const MAX_EVIDENCE_COLUMNS: usize = 1000;
+const ASCII_ONLY: bool = false;
 
 /// The report as Markdown for GitHub, GitLab and similar sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,24 +127,30 @@ fn write_cause(
         }
     }
 
-    if !cause.consequences.is_empty() {
-        writeln!(out, "Consequences:\n")?;
-        for finding in cause.consequences.iter().take(MAX_CONSEQUENCES) {
-            let subject = escape(&finding.subject.to_string());
-            writeln!(
-                out,
-                "- {} {}: {}",
-                inline_code(&finding.check),
-                subject,
-                escape(&finding.summary)
-            )?;
-        }
-        if let more @ 1.. = cause.consequences.len().saturating_sub(MAX_CONSEQUENCES) {
-            writeln!(out, "- and {}", count(more, "more finding"))?;
-        }
-        writeln!(out)?;
+    write_consequences(&cause.consequences, out)
+}
+
+fn write_consequences(consequences: &[Finding], out: &mut dyn Write) -> io::Result<()> {
+    if consequences.is_empty() {
+        return Ok(());
     }
-    Ok(())
+
+    writeln!(out, "Consequences:\n")?;
+    for finding in consequences.iter().take(MAX_CONSEQUENCES) {
+        let subject = escape(&finding.subject.to_string());
+        writeln!(
+            out,
+            "- {} {}: {}",
+            inline_code(&finding.check),
+            subject,
+            escape(&finding.summary)
+        )?;
+    }
+    let omitted = consequences.len().saturating_sub(MAX_CONSEQUENCES);
+    if omitted > 0 {
+        writeln!(out, "- and {}", count(omitted, "more finding"))?;
+    }
+    writeln!(out)
 }
 
 fn write_evidence(finding: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
@@ -156,7 +163,7 @@ fn write_evidence(finding: &Finding, taken: Timestamp, out: &mut dyn Write) -> i
                 evidence::origin(piece, taken),
                 evidence::text(piece)
             );
-            cut(&clean(&shown, false), MAX_EVIDENCE_COLUMNS, false).into_owned()
+            cut(&clean(&shown, ASCII_ONLY), MAX_EVIDENCE_COLUMNS, ASCII_ONLY).into_owned()
         })
         .collect();
     write_code_block("", &lines, out)
@@ -172,7 +179,7 @@ fn write_step(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()>
     let commands: Vec<String> = step
         .commands()
         .iter()
-        .map(|command| clean(command, false).into_owned())
+        .map(|command| clean(command, ASCII_ONLY).into_owned())
         .collect();
     if commands.is_empty() {
         Ok(())
@@ -197,7 +204,7 @@ fn write_code_block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::
 }
 
 fn inline_code(name: &str) -> String {
-    let name = clean(name, false);
+    let name = clean(name, ASCII_ONLY);
     let ticks = "`".repeat(longest_backtick_run(&name) + 1);
     let space = if name.starts_with('`') || name.ends_with('`') || name.is_empty() {
         " "
@@ -219,7 +226,7 @@ fn longest_backtick_run(text: &str) -> usize {
 /// Some sites look for the last three after removing the backslashes, so an empty HTML comment breaks those up.
 fn escape(prose: &str) -> String {
     const COMMENT: &str = "<!---->";
-    let prose = clean(prose.trim(), false);
+    let prose = clean(prose.trim(), ASCII_ONLY);
     let leading_digits = prose.bytes().take_while(u8::is_ascii_digit).count();
 
     let mut shown = String::with_capacity(prose.len() + 16);
@@ -242,6 +249,7 @@ fn escape(prose: &str) -> String {
         }
         shown.push(char);
 
+        // These are `@user`, `#1`, `!1`, `http://` and `www.`.
         let may_become_link = matches!(char, '@' | '#' | '!')
             || (char == '/' && previous == ':')
             || (char == 'w' && previous == 'w');

@@ -10,6 +10,8 @@ use swarm_terminal::text::{clean, cut};
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
 /// A longer text would wrap on a narrow terminal, and a wrapped line cannot be removed.
 const COLUMNS: usize = 48;
+/// Returns the cursor to the start of the line and erases the line.
+const CLEAR_LINE: &str = "\r\x1b[2K";
 /// How often the line is updated.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -63,6 +65,7 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if let Some(Line { stage, thread }) = self.line.take() {
+            // Closing the channel makes the thread end.
             drop(stage);
             // Waits, so that the line is removed before the report is written.
             let _ = thread.join();
@@ -92,10 +95,11 @@ fn redraw_until_dropped(
         }
 
         if start.elapsed() >= initial_delay {
-            let stage = clean(&stage, true);
-            let stage = cut(&stage, COLUMNS, true);
+            let ascii_only = true;
+            let stage = clean(&stage, ascii_only);
+            let stage = cut(&stage, COLUMNS, ascii_only);
             let line = format!(
-                "\r\u{1b}[2Kswarm-doctor: {stage} ({} s)",
+                "{CLEAR_LINE}swarm-doctor: {stage} ({} s)",
                 start.elapsed().as_secs()
             );
             is_shown = true;
@@ -110,7 +114,9 @@ fn redraw_until_dropped(
     }
 
     if is_shown {
-        let _ = out.write_all(b"\r\x1b[2K").and_then(|()| out.flush());
+        let _ = out
+            .write_all(CLEAR_LINE.as_bytes())
+            .and_then(|()| out.flush());
     }
 }
 

@@ -1,4 +1,6 @@
 //! The paths to the other nodes, as a table and as JSON; `matrix.schema.json` describes the JSON.
+//!
+//! A path is one layer (such as ICMP, gossip or VXLAN) between this node and another.
 
 pub(crate) mod many;
 
@@ -66,6 +68,7 @@ pub fn table(matrix: &Matrix, terminal: Terminal, out: &mut dyn Write) -> io::Re
         ],
     )?;
 
+    // If no other node is known, show the reason in place of the table.
     if let Some(why) = &matrix.why {
         return writer.flow(
             Indent(0, 2),

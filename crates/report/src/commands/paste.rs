@@ -156,6 +156,7 @@ fn write_advice(writer: &mut ReportWriter<'_>, answer: &ExplainedError) -> io::R
         }
     }
 
+    // Without specific advice, fall back to the check's documentation. Advice that can lose state is withheld.
     let is_empty = answer.advice.is_empty() && answer.meanings.is_empty();
     if let Some(text) = answer.check.and_then(how_to_fix)
         && is_empty
@@ -196,10 +197,7 @@ fn write_list(writer: &mut ReportWriter<'_>, title: &str, items: &[String]) -> i
 }
 
 fn shorten(text: &str) -> String {
-    cut(
-        &text.split_whitespace().collect::<Vec<_>>().join(" "),
-        MAX_QUOTE_COLUMNS,
-        true,
-    )
-    .into_owned()
+    let one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let ascii_ellipsis = true;
+    cut(&one_line, MAX_QUOTE_COLUMNS, ascii_ellipsis).into_owned()
 }

@@ -1,4 +1,6 @@
 //! A timeline for people and for programs, and its line in the report of a run.
+//!
+//! An episode is something that happened, such as an outage. A hole is something that the logs cannot show.
 
 use crate::machine::json;
 use jiff::tz::TimeZone;
@@ -13,9 +15,12 @@ use swarm_terminal::text::{count, cut, duration};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// The width of the column of times.
-const TIMES: usize = 22;
+const TIME_COLUMNS: usize = 22;
 /// How many nodes are named for one hole.
 const MAX_LISTED: usize = 5;
+const MAX_DETAIL_COLUMNS: usize = 300;
+const MAX_EVIDENCE_COLUMNS: usize = 200;
+const ASCII_ELLIPSIS: bool = true;
 
 /// Writes the episodes by day, then what the timeline cannot show.
 pub fn text(
@@ -103,11 +108,11 @@ fn write_episode(
         Style::Bold
     };
     let what = [
-        Span::solid(Style::Plain, format!("{times:TIMES$}")),
+        Span::solid(Style::Plain, format!("{times:TIME_COLUMNS$}")),
         Span::new(style, episode.what.as_str()),
         Span::plain(length),
     ];
-    writer.flow(Indent(0, TIMES), &what)?;
+    writer.flow(Indent(0, TIME_COLUMNS), &what)?;
 
     if let Some(cause) = &episode.cause {
         write_detail(writer, "cause: ", cause)?;
@@ -122,9 +127,9 @@ fn write_episode(
 fn write_detail(writer: &mut ReportWriter<'_>, label: &str, text: &str) -> io::Result<()> {
     let line = [
         Span::new(Style::Faint, label),
-        Span::plain(cut(text, 300, true)),
+        Span::plain(cut(text, MAX_DETAIL_COLUMNS, ASCII_ELLIPSIS)),
     ];
-    writer.flow(Indent(TIMES, TIMES + 2), &line)
+    writer.flow(Indent(TIME_COLUMNS, TIME_COLUMNS + 2), &line)
 }
 
 fn write_evidence(
@@ -137,9 +142,12 @@ fn write_evidence(
             "{} {}: {}",
             format_time(proof.at, zone, "%T"),
             proof.source,
-            cut(&proof.text, 200, true)
+            cut(&proof.text, MAX_EVIDENCE_COLUMNS, ASCII_ELLIPSIS)
         );
-        writer.flow(Indent(TIMES, TIMES + 2), &[Span::new(Style::Faint, text)])?;
+        writer.flow(
+            Indent(TIME_COLUMNS, TIME_COLUMNS + 2),
+            &[Span::new(Style::Faint, text)],
+        )?;
     }
     Ok(())
 }
@@ -199,19 +207,19 @@ fn format_seconds(seconds: i64) -> String {
 #[schemars(title = "swarm-doctor timeline")]
 struct Document<'a> {
     /// The name and the version of this format.
-    #[schemars(extend("const" = NAME))]
+    #[schemars(extend("const" = SCHEMA_ID))]
     schema: &'static str,
     #[serde(flatten)]
     timeline: &'a Timeline,
 }
 
-const NAME: &str = "swarm-doctor.timeline/v1";
+const SCHEMA_ID: &str = "swarm-doctor.timeline/v1";
 
 /// Writes the timeline for programs.
 pub fn json(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     json::write_pretty(
         &Document {
-            schema: NAME,
+            schema: SCHEMA_ID,
             timeline,
         },
         out,

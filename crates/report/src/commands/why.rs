@@ -1,4 +1,6 @@
 //! The answer of `why`: one line for each hop, then the cause and its remedy.
+//!
+//! A hop is one thing that must hold for the answer to be "it works". A lead is a possible cause that nothing confirms.
 
 use crate::machine::json::{self, finding::JsonFinding};
 use serde::Serialize;
@@ -83,7 +85,8 @@ fn write_first_cause(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io:
         }
     }
 
-    if let more @ 1.. = answer.causes.len().saturating_sub(1) {
+    let more = answer.causes.len().saturating_sub(1);
+    if more > 0 {
         writer.flow(
             Indent(0, 2),
             &[Span::plain(format!(
@@ -130,6 +133,7 @@ fn suggest_all_nodes(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io:
                 "{node} may show more. If this answer is not enough, ask all nodes:"
             ))],
         )?;
+        // Part of the question was masked, so it would not work in a command.
         let question = if answer.is_masked {
             "THE_SAME_URL"
         } else {

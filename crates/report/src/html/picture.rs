@@ -38,9 +38,9 @@ impl Health {
 /// The states of everything in the picture.
 pub(super) struct Picture<'a> {
     map: &'a Map,
-    /// The state of each node.
-    pub(super) spots: Vec<Health>,
-    /// The paths between two nodes, both directions together.
+    /// The health of each node, in the order of the map's node list (`Map::spots`).
+    node_health: Vec<Health>,
+    /// The health of each link, by the indexes of its two nodes. Both directions count together.
     links: BTreeMap<(usize, usize), Health>,
     /// A short description of each broken link.
     labels: BTreeMap<(usize, usize), String>,
@@ -51,7 +51,7 @@ impl<'a> Picture<'a> {
         let map = &diagnosis.map;
         let mut picture = Self {
             map,
-            spots: map.spots.iter().map(health_in_node_list).collect(),
+            node_health: map.spots.iter().map(health_in_node_list).collect(),
             links: BTreeMap::new(),
             labels: BTreeMap::new(),
         };
@@ -92,7 +92,7 @@ impl<'a> Picture<'a> {
             }
         }
 
-        for (index, health) in self.spots.iter_mut().enumerate() {
+        for (index, health) in self.node_health.iter_mut().enumerate() {
             if has_answered.get(&index) == Some(&false) {
                 *health = Health::Error;
             }
@@ -111,12 +111,12 @@ impl<'a> Picture<'a> {
 
         // A node that is down or silent may only be cut off by the one at fault, so it gets a warning at most.
         if culprits.iter().any(|(_, health)| *health == Health::Error) {
-            for health in &mut self.spots {
+            for health in &mut self.node_health {
                 *health = Health::Warning.min(*health);
             }
         }
         for (index, health) in culprits {
-            self.spots[index] = self.spots[index].max(health);
+            self.node_health[index] = self.node_health[index].max(health);
         }
     }
 
@@ -139,7 +139,7 @@ impl<'a> Picture<'a> {
         {
             return;
         }
-        for health in self.spots.iter_mut().chain(self.links.values_mut()) {
+        for health in self.node_health.iter_mut().chain(self.links.values_mut()) {
             *health = Health::Warning.min(*health);
         }
     }
@@ -154,12 +154,12 @@ impl<'a> Picture<'a> {
 
     pub(super) fn shows_trouble(&self) -> bool {
         self.links.values().any(|health| *health > Health::Healthy)
-            || self.spots.contains(&Health::Error)
+            || self.node_health.contains(&Health::Error)
     }
 
     /// The unhealthy nodes, each with how many of the paths to and from it are broken.
     pub(super) fn unhealthy(&self) -> impl Iterator<Item = (&'a MapNode, String)> {
-        let mut link_counts = vec![(0_usize, 0_usize); self.spots.len()];
+        let mut link_counts = vec![(0_usize, 0_usize); self.node_health.len()];
         for ((from, to), health) in &self.links {
             for end in [from, to] {
                 if let Some((broken, total)) = link_counts.get_mut(*end) {
@@ -171,7 +171,7 @@ impl<'a> Picture<'a> {
 
         let mut unhealthy = Vec::new();
         for (index, node) in self.map.spots.iter().enumerate() {
-            if self.spots[index] > Health::Healthy {
+            if self.node_health[index] > Health::Healthy {
                 let note = match link_counts[index] {
                     (0, _) => String::new(),
                     (broken, total) => format!(" ({broken} of {total} paths broken)"),
@@ -225,6 +225,7 @@ fn link_key(from: usize, to: usize) -> (usize, usize) {
 fn health_in_node_list(node: &MapNode) -> Health {
     match (node.state.as_deref(), node.availability.as_deref()) {
         (Some("down" | "disconnected"), _) => Health::Error,
+        // The availability is only set if the node is not active.
         (Some("ready"), Some(_)) => Health::Warning,
         (Some("ready"), None) => Health::Healthy,
         (None, _) if node.looked_at => Health::Healthy,

@@ -1,6 +1,6 @@
-//! The parts of the page.
+//! The sections of the HTML page: findings and their index, next steps, network paths, and the lists of checks.
 
-use super::render_prose;
+use super::{ASCII_ONLY, render_prose};
 use crate::parts::finding::confidence;
 use crate::parts::verdicts::{describe_passed, describe_skipped, with_status};
 use crate::parts::{evidence, grouping};
@@ -15,6 +15,8 @@ use swarm_terminal::text::{clean, count, cut, cut_end, escape_markup};
 
 /// How many consequences of one cause are listed.
 const MAX_CONSEQUENCES: usize = 100;
+/// A longer list of consequences starts collapsed.
+const MAX_EXPANDED_CONSEQUENCES: usize = 5;
 /// With more links than this, only the broken ones are listed.
 const MAX_UNFILTERED_LINKS: usize = 60;
 /// How many broken paths are listed.
@@ -78,7 +80,11 @@ fn write_consequences(consequences: &[Finding], out: &mut dyn Write) -> io::Resu
         return Ok(());
     }
 
-    let open = if consequences.len() <= 5 { " open" } else { "" };
+    let open = if consequences.len() <= MAX_EXPANDED_CONSEQUENCES {
+        " open"
+    } else {
+        ""
+    };
     writeln!(
         out,
         "<details{open}>\n<summary>Consequences: {}</summary>\n<ul class=\"felt\">",
@@ -129,7 +135,7 @@ pub(super) fn write_index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Res
             r##"<li class="{}"><a href="#finding-{}">{}</a> <span class="about">· <bdi>{}</bdi></span></li>"##,
             finding.severity.as_str(),
             index + 1,
-            render_prose(&cut_end(&headline, MAX_INDEX_COLUMNS, false)),
+            render_prose(&cut_end(&headline, MAX_INDEX_COLUMNS, ASCII_ONLY)),
             escape_markup(&finding.subject.to_string()),
         )?;
     }
@@ -156,8 +162,8 @@ fn write_evidence(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) ->
     writeln!(out, r#"<ul class="proof">"#)?;
     for piece in pieces {
         let place = evidence::origin(piece, taken);
-        let text = clean(evidence::text(piece), false);
-        let text = escape_markup(&cut(&text, MAX_EVIDENCE_COLUMNS, false));
+        let text = clean(evidence::text(piece), ASCII_ONLY);
+        let text = escape_markup(&cut(&text, MAX_EVIDENCE_COLUMNS, ASCII_ONLY));
         writeln!(
             out,
             r#"<li><span class="place"><bdi>{}</bdi></span><code>{text}</code></li>"#,
@@ -341,14 +347,21 @@ pub(super) fn write_checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Re
     write_check_list("passed", passed.collect(), out)
 }
 
-/// One missing fact stops many checks, so they are grouped by the reason.
+/// The facts that are missing for one reason, and the checks that needed them.
+#[derive(Default)]
+struct MissingFacts<'a> {
+    origins: BTreeSet<&'a str>,
+    checks: BTreeSet<&'a str>,
+}
+
+/// Lists the incomplete ("open") checks. One missing fact stops many checks, so they are grouped by the reason.
 fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let mut reasons: BTreeMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = BTreeMap::new();
+    let mut reasons: BTreeMap<String, MissingFacts<'_>> = BTreeMap::new();
     for verdict in diagnosis.open() {
         for (_, gap) in verdict.open() {
-            let (origins, checks) = reasons.entry(gap.why.to_string()).or_default();
-            origins.insert(&gap.source.origin);
-            checks.insert(&verdict.check);
+            let missing = reasons.entry(gap.why.to_string()).or_default();
+            missing.origins.insert(&gap.source.origin);
+            missing.checks.insert(&verdict.check);
         }
     }
     if reasons.is_empty() {
@@ -356,20 +369,20 @@ fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     }
 
     let mut reasons: Vec<_> = reasons.into_iter().collect();
-    reasons.sort_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
+    reasons.sort_by_key(|(_, missing)| std::cmp::Reverse(missing.checks.len()));
     writeln!(
         out,
         "<section>\n<h2>{} incomplete</h2>",
         count(diagnosis.open().count(), "check")
     )?;
-    for (reason, (origins, checks)) in reasons {
+    for (reason, MissingFacts { origins, checks }) in reasons {
         let origins: Vec<&str> = origins.into_iter().collect();
         writeln!(
             out,
             "<details>\n<summary>{}: {} <span class=\"about\">({})</span></summary>\n<ul class=\"plain\">",
             count(checks.len(), "check"),
-            render_prose(&cut(&reason, MAX_EVIDENCE_COLUMNS, false)),
-            escape_markup(&cut(&origins.join(", "), MAX_EVIDENCE_COLUMNS, false)),
+            render_prose(&cut(&reason, MAX_EVIDENCE_COLUMNS, ASCII_ONLY)),
+            escape_markup(&cut(&origins.join(", "), MAX_EVIDENCE_COLUMNS, ASCII_ONLY)),
         )?;
         for check in checks {
             writeln!(out, "<li>{}</li>", check_id(check))?;

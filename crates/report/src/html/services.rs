@@ -1,4 +1,6 @@
-//! The services as trees, and their tasks on the nodes.
+//! The services as trees in which each service stands above those that it calls, and their tasks on the nodes.
+//!
+//! A chip is the small coloured label that stands for one service.
 
 use super::picture::Health;
 use std::collections::BTreeMap;
@@ -10,6 +12,7 @@ use swarm_terminal::text::escape_markup;
 
 /// The most trees, single services, nodes, and services on a node that are drawn.
 const MAX_DRAWN: usize = 120;
+const MAX_PORTS: usize = 6;
 
 pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let Some(map) = diagnosis
@@ -31,7 +34,7 @@ pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
 }
 
 fn write_trees(map: &ServiceMap, troubles: &Troubles<'_>, out: &mut dyn Write) -> io::Result<()> {
-    let (single, trees): (Vec<_>, Vec<_>) = map
+    let (unconnected, trees): (Vec<_>, Vec<_>) = map
         .trees()
         .into_iter()
         .partition(|tree| tree.below.is_empty());
@@ -42,7 +45,7 @@ fn write_trees(map: &ServiceMap, troubles: &Troubles<'_>, out: &mut dyn Write) -
             render_branch(tree, troubles)
         )?;
     }
-    let chips: String = single
+    let chips: String = unconnected
         .iter()
         .take(MAX_DRAWN)
         .map(|tree| render_service(tree.service, troubles))
@@ -51,7 +54,7 @@ fn write_trees(map: &ServiceMap, troubles: &Troubles<'_>, out: &mut dyn Write) -
         out,
         "</div>{}<p>{chips}{}</p>",
         mention_omitted(trees.len()),
-        mention_omitted(single.len())
+        mention_omitted(unconnected.len())
     )
 }
 
@@ -113,6 +116,7 @@ fn find_troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<
         .iter()
         .filter(|cause| cause.severity() == Severity::Error)
         .map(|cause| (&cause.finding, Health::Error));
+    // The causes come last, so that an error overwrites a warning.
     for (finding, health) in affected.chain(causes) {
         if let Subject::Service(name) = &finding.subject {
             troubles.insert(name, health);
@@ -159,7 +163,7 @@ fn render_service(service: &Mapped, troubles: &Troubles<'_>) -> String {
     let ports: String = service
         .ports
         .iter()
-        .take(6)
+        .take(MAX_PORTS)
         .map(|port| format!(" <b>:{port}</b>"))
         .collect();
     render_chip(

@@ -23,18 +23,18 @@ pub(super) fn write(
         return Ok(());
     }
 
-    let all = header.peers.len();
+    let total = header.peers.len();
     let reachable = header.peers.iter().filter(|peer| peer.all_open).count();
-    let text = format!("{reachable} of {all} reachable on every tested path");
+    let text = format!("{reachable} of {total} reachable on every tested path");
     writer.flow(
         Indent(0, 2),
         &[Span::new(Style::Bold, "Peers: "), Span::plain(text)],
     )?;
-    if reachable == all && !verbose {
+    if reachable == total && !verbose {
         return Ok(());
     }
 
-    let shows_all = verbose || all <= MAX_UNFILTERED_PEERS;
+    let shows_all = verbose || total <= MAX_UNFILTERED_PEERS;
     let layers: Vec<Layer> = Layer::ALL
         .into_iter()
         .filter(|layer| ALWAYS_SHOWN.contains(layer) || was_tested(*layer, header))

@@ -1,4 +1,6 @@
 //! The default report: a line for each root cause, then the evidence and the remedy of the first one.
+//!
+//! To fit one screen, the report is rendered into a buffer with less and less detail until it is short enough.
 
 use super::{head, ignored, service_map, summary};
 use crate::parts::grouping::{Group, group_causes};
@@ -18,7 +20,7 @@ pub(super) const MAX_CAUSES: usize = 12;
 /// This many causes are listed even if the report then does not fit.
 const MIN_CAUSES: usize = 5;
 
-/// How much is written. No sentence is ever cut, and no step that the remedy needs is left out.
+/// How much is written, from least to most. No sentence is ever cut, and no step that the remedy needs is left out.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum DetailLevel {
     /// The causes, and the first way to fix the first one.
@@ -132,7 +134,7 @@ impl Screen<'_> {
         let problems = groups.iter().filter(|group| group.is_problem()).count();
         let shows_minor_items = problems == 0 || level >= DetailLevel::Consequences;
 
-        head::write(writer, diagnosis, false)?;
+        head::write(writer, diagnosis, page.verbose)?;
         head::write_verdict(writer, headline, None)?;
         if let Some(group) = groups.first() {
             write_spacing(writer, level)?;
@@ -154,11 +156,11 @@ impl Screen<'_> {
             write_effect_and_remedy(writer, group.first, level)?;
         }
 
-        // An exit code of 3 always comes with its reason.
+        // If incomplete checks may decide the exit code, they are listed however little room there is.
         if shows_minor_items || diagnosis.outcome() != Outcome::Unhealthy {
-            verdicts::write_incomplete(writer, diagnosis, false)?;
+            verdicts::write_incomplete(writer, diagnosis, page.verbose)?;
         }
-        ignored::write(writer, diagnosis, false)?;
+        ignored::write(writer, diagnosis, page.verbose)?;
         summary::write_remaining_steps(writer, diagnosis)?;
         if level >= DetailLevel::Spaced {
             writer.items(
@@ -257,13 +259,17 @@ fn write_spacing(writer: &mut ReportWriter<'_>, level: DetailLevel) -> io::Resul
     Ok(())
 }
 
+/// Whether evidence of the form `label: value` adds nothing, because the summary already quotes the value.
 fn repeats_summary(evidence: &Evidence, finding: &Finding) -> bool {
+    // A value up to this length could be in the summary by chance.
+    const SHORT_VALUE_BYTES: usize = 20;
+
     let Evidence::Value { shown, .. } = evidence else {
         return false;
     };
-    shown
-        .split_once(": ")
-        .is_some_and(|(_, value)| value.len() > 20 && finding.summary.contains(value))
+    shown.split_once(": ").is_some_and(|(_, value)| {
+        value.len() > SHORT_VALUE_BYTES && finding.summary.contains(value)
+    })
 }
 
 fn write_effect_and_remedy(

@@ -7,6 +7,8 @@ use swarm_model::conditions::State;
 use swarm_terminal::text::count;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
+const MAX_PORTS: usize = 6;
+
 /// The numbers of nodes, services and networks.
 pub(super) fn write_inventory(
     writer: &mut ReportWriter<'_>,
@@ -44,7 +46,9 @@ pub(super) fn write(
 ) -> io::Result<()> {
     let mut lines = Vec::new();
     for tree in diagnosis.services.iter().flat_map(ServiceMap::trees) {
-        draw_branch(writer, &tree, "", true, &mut lines);
+        // A root has no prefix and no sibling after it.
+        let is_last = true;
+        draw_branch(writer, &tree, "", is_last, &mut lines);
     }
 
     for line in lines.iter().take(max_lines) {
@@ -80,6 +84,7 @@ fn draw_branch(
 
     let mut line = Vec::new();
     let mut child_prefix = String::new();
+    // `hop` is the state of the connection from the caller, so a root has none.
     if let Some(connection) = branch.hop {
         let (style, symbol) = style_and_symbol(connection);
         let (joint, continuation) = if is_last {
@@ -111,7 +116,7 @@ fn draw_branch(
         service
             .ports
             .iter()
-            .take(6)
+            .take(MAX_PORTS)
             .map(|port| Span::new(Style::Cyan, format!(" :{port}"))),
     );
     lines.push(line);

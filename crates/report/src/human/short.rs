@@ -32,8 +32,8 @@ impl Format for Short {
             let finding = &cause.finding;
             let symbol = writer.symbol(Symbol::Severity(finding.severity));
             let mut parts = vec![format!(" {}: {}", finding.subject, finding.summary)];
-            if let more @ 1.. = cause.consequences.len() {
-                parts.push(count(more, "consequence"));
+            if !cause.consequences.is_empty() {
+                parts.push(count(cause.consequences.len(), "consequence"));
             }
             parts.extend(group.describe_others());
             let (instruction, command) = describe_first_step(finding).unwrap_or_default();
@@ -79,6 +79,7 @@ fn describe_first_step(finding: &Finding) -> Option<(String, String)> {
     let remedy = finding.remedy.as_ref()?;
     let step = remedy.steps.first()?;
 
+    // For example: " | step 1 of 3, on m1: ". If the remedy loses something, that warning comes first.
     let number = crate::parts::remedy::first_step_label(remedy)
         .map(|number| format!("{number}, "))
         .unwrap_or_default();

@@ -22,6 +22,7 @@ pub(super) fn write_hints(
     };
 
     let check = &first.finding.check;
+    // `explain` finds a user's own check only with the folder that defines it.
     let folder = if crate::is_built_in(check) || check.starts_with("change/") {
         ""
     } else {
@@ -36,7 +37,7 @@ pub(super) fn write_hints(
         )],
     )?;
 
-    if first.severity() > Severity::Info && page.here.is_some_and(|here| here.fixable) {
+    if first.severity() > Severity::Info && can_fix_on_this_host(page) {
         writer.flow(
             Indent(0, 2),
             &[
@@ -46,6 +47,10 @@ pub(super) fn write_hints(
         )?;
     }
     Ok(())
+}
+
+fn can_fix_on_this_host(page: &Page) -> bool {
+    page.here.is_some_and(|here| here.fixable)
 }
 
 fn fix_command(diagnosis: &Diagnosis) -> String {
@@ -153,7 +158,7 @@ pub(super) fn write_first_step(
     let Some(step) = remedy.steps.first() else {
         return Ok(());
     };
-    if page.here.is_some_and(|here| here.fixable) {
+    if can_fix_on_this_host(page) {
         let text = Span::plain(format!(
             "{} ({}). This shows the plan and asks first:",
             remedy.title,

@@ -1,4 +1,7 @@
 //! The body of a healthy report: what was seen to work, and what could not be tried.
+//!
+//! The lines come from the vitals. A vital is the measured health of one `Part` of the swarm that users rely on, such as a
+//! node, a link or a published port. Each `describe_` function returns the items of one line, or none to omit the line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -73,15 +76,15 @@ fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
 
 /// Says how many of the matching parts work, such as "2 of 3". Returns `None` if none works.
 fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Part) -> bool) -> Option<String> {
-    let all = diagnosis
+    let total = diagnosis
         .asked_vitals()
         .into_iter()
         .filter(|vital| is_match(&vital.part))
         .count();
-    let good = working_parts(diagnosis)
+    let working = working_parts(diagnosis)
         .filter(|part| is_match(part))
         .count();
-    (good > 0).then(|| format!("{good} of {all}"))
+    (working > 0).then(|| format!("{working} of {total}"))
 }
 
 fn describe_nodes(diagnosis: &Diagnosis) -> Vec<String> {

@@ -10,6 +10,7 @@ use swarm_model::Severity;
 use swarm_terminal::text::{clean, count, cut};
 
 const MAX_MESSAGE_COLUMNS: usize = 4000;
+const ASCII_ONLY: bool = false;
 
 /// The report as annotations of a GitHub workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,15 +53,15 @@ fn write_cause(cause: &Cause, diagnosis: &Diagnosis, out: &mut dyn Write) -> io:
 }
 
 fn write_summary(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let open: Vec<&str> = diagnosis
+    let incomplete: Vec<&str> = diagnosis
         .open()
         .map(|verdict| verdict.check.as_ref())
         .collect();
-    if !open.is_empty() {
+    if !incomplete.is_empty() {
         let text = format!(
             "{} incomplete: {}",
-            count(open.len(), "check"),
-            open.join(", ")
+            count(incomplete.len(), "check"),
+            incomplete.join(", ")
         );
         writeln!(
             out,
@@ -81,15 +82,18 @@ fn write_summary(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
 
 /// Escapes the message of an annotation, and keeps its line breaks.
 fn escape_message(text: &str) -> String {
-    let lines: Vec<_> = text.split('\n').map(|line| clean(line, false)).collect();
-    cut(&lines.join("\n"), MAX_MESSAGE_COLUMNS, false)
+    let lines: Vec<_> = text
+        .split('\n')
+        .map(|line| clean(line, ASCII_ONLY))
+        .collect();
+    cut(&lines.join("\n"), MAX_MESSAGE_COLUMNS, ASCII_ONLY)
         .replace('%', "%25")
         .replace('\n', "%0A")
 }
 
 /// Escapes the value of a property, which a comma or a colon would end.
 fn escape_property(text: &str) -> String {
-    clean(text, false)
+    clean(text, ASCII_ONLY)
         .replace('%', "%25")
         .replace(':', "%3A")
         .replace(',', "%2C")

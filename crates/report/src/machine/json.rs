@@ -107,6 +107,7 @@ struct CheckCounts {
     skipped: usize,
 }
 
+/// Something that users rely on and the doctor measures, such as a published port.
 #[derive(Serialize)]
 struct Vital<'a> {
     kind: &'static str,

@@ -21,7 +21,7 @@ pub struct Junit {
 enum Outcome {
     Passed,
     Failed,
-    Broken,
+    Incomplete,
     Skipped,
 }
 
@@ -124,7 +124,7 @@ impl Junit {
             Outcome::Skipped => {
                 writeln!(out, "      <skipped>{}</skipped>", escape_markup(&reasons))?
             }
-            Outcome::Broken => {
+            Outcome::Incomplete => {
                 let reasons = escape_markup(&reasons);
                 writeln!(
                     out,
@@ -156,7 +156,7 @@ impl Junit {
         match verdict.status {
             Status::Error if self.fail_on != FailOn::Never => Outcome::Failed,
             Status::Warning if self.fail_on == FailOn::Warning => Outcome::Failed,
-            Status::Unknown => Outcome::Broken,
+            Status::Unknown => Outcome::Incomplete,
             Status::Skipped | Status::Ignored => Outcome::Skipped,
             Status::Healthy | Status::Info | Status::Warning | Status::Error => Outcome::Passed,
         }
@@ -171,7 +171,7 @@ impl Junit {
 
     fn count_attributes(&self, verdicts: &[&Verdict]) -> String {
         let failures = self.count_cases(verdicts, Outcome::Failed);
-        let errors = self.count_cases(verdicts, Outcome::Broken);
+        let errors = self.count_cases(verdicts, Outcome::Incomplete);
         let took = verdicts.iter().map(|verdict| verdict.took).sum();
         format!(
             r#" tests="{}" failures="{failures}" errors="{errors}" time="{}""#,

@@ -30,10 +30,11 @@ impl Format for Nagios {
 
 impl Nagios {
     fn write_status_line(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let state = match diagnosis
+        // Monitoring plugins have their own exit codes, and the state must agree with ours.
+        let plugin_exit_code = diagnosis
             .exit_code(self.fail_on.of_plugin(), self.allow_unknown)
-            .of_plugin()
-        {
+            .of_plugin();
+        let state = match plugin_exit_code {
             0 => "OK",
             1 => "WARNING",
             2 => "CRITICAL",
@@ -107,9 +108,10 @@ fn write_causes(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
 
 /// Shortens a line and replaces `|`, which would start the performance data.
 fn sanitize_line(text: &str) -> String {
-    let text = clean(text, true).replace('|', "/");
+    let ascii_only = true;
+    let text = clean(text, ascii_only).replace('|', "/");
     if columns(&text) > MAX_COLUMNS {
-        cut(&text, MAX_COLUMNS, true).into_owned()
+        cut(&text, MAX_COLUMNS, ascii_only).into_owned()
     } else {
         text
     }

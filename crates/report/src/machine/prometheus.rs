@@ -146,14 +146,14 @@ type PeerLabels<'a> = [(&'a str, &'a str); 2];
 fn outgoing_links(diagnosis: &Diagnosis) -> Vec<(&Link, PeerLabels<'_>)> {
     let map = &diagnosis.map;
     let host = diagnosis.header.host.as_str();
-    let here = map
+    let host_index = map
         .spots
         .iter()
         .position(|map_node| map_node.looked_at && map_node.label == host);
 
     let mut links = Vec::new();
     for link in &map.links {
-        if Some(link.from) == here
+        if Some(link.from) == host_index
             && let Some(peer) = map.spots.get(link.to)
         {
             let addr = peer.addr.as_deref().unwrap_or_default();

@@ -9,6 +9,9 @@ use swarm_diagnosis::judge::{Cause, Diagnosis, Header, Verdict};
 use swarm_facts::FactGroup;
 use swarm_model::{BuiltIn, Evidence, Finding, Severity, Subject};
 
+/// SARIF counts lines from 1. A result without a known line points here.
+const FIRST_LINE: u32 = 1;
+
 /// SARIF 2.1.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sarif;
@@ -169,14 +172,14 @@ fn plain_message(text: &str) -> Value {
     json!({ "text": text.replace('\\', r"\\").replace('[', r"\[").replace(']', r"\]") })
 }
 
-/// Finds the first evidence that comes from a file on a node. The line is 0 if it is unknown.
+/// Finds the path and line of the first evidence that comes from a file on a node.
 fn find_file_on_node(finding: &Finding) -> Option<(&str, u32)> {
     finding.evidence().iter().find_map(|piece| match piece {
         Evidence::Line { source, line, .. } if source.origin.starts_with('/') => {
             Some((source.origin.as_str(), *line))
         }
         Evidence::Value { source, .. } if source.origin.starts_with('/') => {
-            Some((source.origin.as_str(), 0))
+            Some((source.origin.as_str(), FIRST_LINE))
         }
         _ => None,
     })
@@ -205,11 +208,13 @@ fn build_location(finding: &Finding, host: &str) -> Value {
         )
     } else {
         // Some tools reject a result without a file, so the subject stands in for one.
-        (format!("swarm/{kind}/{}", percent_encode(&name, "")), 1)
+        (
+            format!("swarm/{kind}/{}", percent_encode(&name, "")),
+            FIRST_LINE,
+        )
     };
 
-    let physical =
-        json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": line.max(1) } });
+    let physical = json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": line.max(FIRST_LINE) } });
     json!({
         "physicalLocation": physical,
         "logicalLocations": [{ "name": name, "kind": kind, "fullyQualifiedName": format!("{kind}/{name}") }],

@@ -15,7 +15,7 @@ pub(crate) struct Group<'a> {
 
 /// What the causes of a group have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Likeness {
+enum GroupKey {
     /// All findings, without the name of their node.
     Findings(Vec<String>),
     /// Each step of the remedy: its node, its text and its commands.
@@ -27,9 +27,10 @@ pub(crate) fn group_causes(causes: &[Cause]) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut positions = BTreeMap::new();
     for cause in causes {
+        // A cause joins the group with the same key. Otherwise its position is past the end, which starts a new group.
         let mut position = groups.len();
-        if let Some(likeness) = likeness(cause) {
-            let key = (&cause.finding.check, cause.severity(), likeness);
+        if let Some(group_key) = group_key(cause) {
+            let key = (&cause.finding.check, cause.severity(), group_key);
             position = *positions.entry(key).or_insert(position);
         }
 
@@ -45,14 +46,14 @@ pub(crate) fn group_causes(causes: &[Cause]) -> Vec<Group<'_>> {
 }
 
 /// Returns `None` for a cause that is never grouped with others.
-fn likeness(cause: &Cause) -> Option<Likeness> {
+fn group_key(cause: &Cause) -> Option<GroupKey> {
     let Subject::Node(node) = &cause.finding.subject else {
-        return remedy_likeness(cause.finding.remedy.as_ref()?);
+        return key_from_remedy(cause.finding.remedy.as_ref()?);
     };
     let findings = cause
         .findings()
         .map(|finding| describe_without_node(finding, node.as_str()));
-    Some(Likeness::Findings(findings.collect()))
+    Some(GroupKey::Findings(findings.collect()))
 }
 
 fn describe_without_node(finding: &Finding, node: &str) -> String {
@@ -65,7 +66,7 @@ fn describe_without_node(finding: &Finding, node: &str) -> String {
     )
 }
 
-fn remedy_likeness(remedy: &Remedy) -> Option<Likeness> {
+fn key_from_remedy(remedy: &Remedy) -> Option<GroupKey> {
     // The same advice to inspect something, or to edit it by hand, may lead to different repairs.
     if matches!(remedy.effect(), Effect::Reads | Effect::Varies) {
         return None;
@@ -79,7 +80,7 @@ fn remedy_likeness(remedy: &Remedy) -> Option<Likeness> {
         }
         steps.push((step.target().to_string(), step.text(), commands));
     }
-    Some(Likeness::Remedy(steps))
+    Some(GroupKey::Remedy(steps))
 }
 
 impl<'a> Group<'a> {
@@ -104,6 +105,7 @@ impl<'a> Group<'a> {
             .remedy
             .as_ref()
             .and_then(|remedy| remedy.steps.first());
+        // If the services all wait for one node label, that label makes the better headline.
         match step.map(|step| step.repairs()).as_deref() {
             Some([Repair::LabelNode { label, value, .. }]) => {
                 let causes = Vec::from_iter(self.causes());

@@ -44,6 +44,7 @@ pub(crate) fn headline(diagnosis: &Diagnosis) -> Headline {
         _ => (Style::Plain, Symbol::Skipped),
     };
 
+    // If the user asked whether a planned change is safe, the headline answers that question.
     let (verdict, rest) = match &diagnosis.change {
         Some(change) => advice_on_change(change, outcome, &tally),
         None => describe_outcome(outcome, diagnosis, &tally),
@@ -100,6 +101,7 @@ fn describe_outcome(
             "Not in a swarm",
             format!(": no errors on this host, {findings}."),
         ),
+        // `NoErrors` means that something lesser remains: warnings, infos, ignored findings, or manual steps of a fix.
         Outcome::NoErrors if tally.warnings > 0 => {
             ("No errors", format!("{found_in}, {findings}."))
         }

@@ -1,4 +1,6 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
+//!
+//! A gap is a fact that could not be collected. `open()` lists the incomplete checks of a diagnosis, or the gaps of one check.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,6 +91,7 @@ pub(crate) fn describe_denied_facts(diagnosis: &Diagnosis) -> Option<String> {
     Some(format!("permission denied for {}{more}", names.join(", ")))
 }
 
+/// Puts a gap into words. `denied` is the one description that all permission errors share, so that they count as one reason.
 fn explain_gap(gap: &Gap, denied: Option<&str>, diagnosis: &Diagnosis) -> Reason {
     let header = &diagnosis.header;
     let engine_answers = header.api.is_some();

@@ -38,6 +38,7 @@ pub(crate) fn with_node_names(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
     Cow::Owned(named)
 }
 
+/// Names the nodes in the finding's subject and manual steps, and then adds those names to its summary.
 fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
     let mut replaced = Names::new();
     let mut name_of = |addr: &str| {

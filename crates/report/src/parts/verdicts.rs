@@ -17,18 +17,18 @@ pub(crate) fn write_incomplete(
     verbose: bool,
 ) -> io::Result<()> {
     // Nodes that were not examined are already listed at the top of the report.
-    let open: Vec<&Verdict> = diagnosis
+    let incomplete: Vec<&Verdict> = diagnosis
         .open()
         .filter(|verdict| verdict.check != NOT_EXAMINED)
         .collect();
-    if open.is_empty() {
+    if incomplete.is_empty() {
         return Ok(());
     }
 
     writer.blank()?;
     let text = format!(
         "{}{}",
-        count(open.len(), "check"),
+        count(incomplete.len(), "check"),
         if verbose { "" } else { " (-v shows which)" }
     );
     writer.flow(
@@ -37,7 +37,7 @@ pub(crate) fn write_incomplete(
     )?;
 
     if verbose {
-        for verdict in open {
+        for verdict in incomplete {
             write_incomplete_check(writer, verdict)?;
         }
         return Ok(());
@@ -147,7 +147,7 @@ pub(crate) fn describe_skipped(verdict: &Verdict) -> String {
 }
 
 pub(crate) fn describe_passed(verdict: &Verdict) -> String {
-    // The title of a check names the problem, so it has to be negated.
+    // A check may have no text for passing. Its title names the problem, so that has to be negated.
     match verdict.healthy.as_ref() {
         "" => format!("not found: {}", verdict.title),
         healthy => healthy.to_owned(),

@@ -99,11 +99,11 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
             .flat_map(|matrix| &matrix.peers)
             .map(|row| row.name.as_str()),
     );
-    let all = nodes.len();
-    if all > MAX_NODES {
+    let node_count = nodes.len();
+    if node_count > MAX_NODES {
         nodes = nodes_with_broken_links(matrices);
         let text = format!(
-            "{all} nodes; only the {} with a broken path are shown",
+            "{node_count} nodes; only the {} with a broken path are shown",
             nodes.len()
         );
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
@@ -121,7 +121,7 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
 
     for from in &nodes {
         let matrix = matrices.iter().find(|matrix| matrix.host.as_str() == *from);
-        let rows: BTreeMap<&str, State> = matrix
+        let state_by_peer: BTreeMap<&str, State> = matrix
             .iter()
             .flat_map(|matrix| &matrix.peers)
             .map(|row| (row.name.as_str(), link_state(&row.paths)))
@@ -129,7 +129,7 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
 
         let mut cells = vec![writer.clean(from).into_owned()];
         for to in &nodes {
-            let symbol = match rows.get(to) {
+            let symbol = match state_by_peer.get(to) {
                 Some(state) => writer.symbol(super::symbol(*state)),
                 None if to == from => "",
                 None => writer.symbol(super::symbol(State::None)),

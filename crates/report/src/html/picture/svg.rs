@@ -1,6 +1,7 @@
 //! Draws the picture of the swarm as SVG.
 
 use super::{Health, Picture};
+use crate::html::ASCII_ONLY;
 use crate::html::layout::{Layout, Point};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{MapNode, Role};
@@ -12,19 +13,16 @@ const MAX_BROKEN_LINKS: usize = 250;
 const MAX_LISTED: usize = 16;
 /// With more links than this, the healthy ones are drawn faintly.
 const CROWDED: usize = 60;
+const MAX_DOT_NAME_COLUMNS: usize = 20;
 
 impl Picture<'_> {
     pub(in crate::html) fn draw(&self, out: &mut dyn Write) -> io::Result<()> {
-        let layout = Layout::new(self.map.spots.len());
-        let managers = self
-            .map
-            .spots
-            .iter()
-            .filter(|node| node.role <= Role::Manager)
-            .count();
+        let nodes = &self.map.spots;
+        let layout = Layout::new(nodes.len());
+        let managers = nodes.iter().filter(|node| is_manager(node)).count();
         let alt = format!(
             "{} nodes, {managers} of them managers; {} unhealthy; {} of {} paths between nodes broken",
-            self.map.spots.len(),
+            nodes.len(),
             self.unhealthy().count(),
             self.links
                 .values()
@@ -46,7 +44,7 @@ impl Picture<'_> {
 
     fn draw_nodes(&self, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
         for (index, node) in self.map.spots.iter().enumerate() {
-            let health = self.spots[index];
+            let health = self.node_health[index];
             match layout.card {
                 Some(size) => draw_card(node, health, layout.point(index), size, out)?,
                 None => draw_dot(node, health, layout.point(index), layout.pitch, out)?,
@@ -54,8 +52,8 @@ impl Picture<'_> {
         }
 
         if layout.card.is_none() {
-            let unhealthy =
-                (0..self.spots.len()).filter(|index| self.spots[*index] > Health::Healthy);
+            let unhealthy = (0..self.node_health.len())
+                .filter(|index| self.node_health[*index] > Health::Healthy);
             for index in unhealthy.take(MAX_LISTED) {
                 draw_name(&self.map.spots[index], layout.point(index), layout, out)?;
             }
@@ -68,7 +66,7 @@ impl Picture<'_> {
         let mut links = self.links.clone();
         if layout.is_ring {
             // A ring also shows the pairs that were not tested.
-            let nodes = self.spots.len();
+            let nodes = self.node_health.len();
             for from in 0..nodes {
                 for to in from + 1..nodes {
                     links.entry((from, to)).or_insert(Health::Unknown);
@@ -80,7 +78,7 @@ impl Picture<'_> {
 
         if layout.card.is_none() {
             // Among many dots, a failed node stands for all of its links.
-            let has_failed = |index: &usize| self.spots.get(*index) == Some(&Health::Error);
+            let has_failed = |index: &usize| self.node_health.get(*index) == Some(&Health::Error);
             links.retain(|((from, to), health)| {
                 *health > Health::Healthy && !has_failed(from) && !has_failed(to)
             });
@@ -177,6 +175,10 @@ impl Curve {
     }
 }
 
+fn is_manager(node: &MapNode) -> bool {
+    matches!(node.role, Role::Leader | Role::Manager)
+}
+
 /// The role of a node, and its state unless it is ready.
 fn describe_role(node: &MapNode) -> String {
     let role = match node.role {
@@ -199,11 +201,7 @@ fn tooltip(node: &MapNode) -> String {
 }
 
 fn css_classes(node: &MapNode, health: Health) -> String {
-    let manager = if node.role <= Role::Manager {
-        " manager"
-    } else {
-        ""
-    };
+    let manager = if is_manager(node) { " manager" } else { "" };
     format!("{}{manager}", health.class())
 }
 
@@ -215,11 +213,7 @@ fn draw_card(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     // Managers are square, all others are round.
-    let round = if node.role <= Role::Manager {
-        6.0
-    } else {
-        size.y / 2.0
-    };
+    let round = if is_manager(node) { 6.0 } else { size.y / 2.0 };
     let symbol = match health {
         Health::Error => "✗ ",
         Health::Warning => "! ",
@@ -230,8 +224,10 @@ fn draw_card(
     } else {
         ""
     };
-    let name = clean(&node.label, false);
-    let name = escape_markup(&cut(&name, if size.x > 120.0 { 13 } else { 11 }, false));
+    let is_wide_card = size.x > 120.0;
+    let max_name_columns = if is_wide_card { 13 } else { 11 };
+    let name = clean(&node.label, ASCII_ONLY);
+    let name = escape_markup(&cut(&name, max_name_columns, ASCII_ONLY));
     let x = center.x - size.x / 2.0;
     let y = center.y - size.y / 2.0;
 
@@ -261,11 +257,7 @@ fn draw_dot(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let radius = pitch * if health > Health::Healthy { 0.46 } else { 0.32 };
-    let corner = if node.role <= Role::Manager {
-        0.0
-    } else {
-        radius
-    };
+    let corner = if is_manager(node) { 0.0 } else { radius };
     writeln!(
         out,
         r#"<g class="dot {}"><title>{}</title><rect class="shape" x="{:.1}" y="{:.1}" width="{:.1}" height="{:.1}" rx="{corner:.1}"/></g>"#,
@@ -297,8 +289,8 @@ fn draw_name(
         0.85.. => "end",
         _ => "middle",
     };
-    let text = clean(&node.label, false);
-    let text = escape_markup(&cut(&text, 20, false));
+    let text = clean(&node.label, ASCII_ONLY);
+    let text = escape_markup(&cut(&text, MAX_DOT_NAME_COLUMNS, ASCII_ONLY));
 
     // The halo keeps the shapes behind the name from running into its letters.
     for class in ["tag halo", "tag"] {
