@@ -275,6 +275,8 @@ impl Assembler {
         Ok(())
     }
 
+    /// Verifies the files of the current folder, and passes them to `each` as a bundle. In a bundle of several machines, the
+    /// top folder has only a manifest, and yields nothing.
     fn finish_machine(&mut self, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
         self.bytes = 0;
         let mut files = std::mem::take(&mut self.files);

@@ -9,11 +9,14 @@ use swarm_facts::bundle::Bundle;
 use swarm_os::watchdog::Guard;
 use swarm_terminal::error::ExpectedError;
 
+/// The bundle of a single machine has its files at the top, without a folder for the machine.
+const NO_FOLDER: &str = "";
+
 /// Writes the bundle of one machine.
 pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {
     let mut writer = Writer::begin(path)?;
     writer
-        .write_machine("", bundle)
+        .write_machine(NO_FOLDER, bundle)
         .map_err(|error| writer.abort(&error))?;
     writer.end()
 }
@@ -26,12 +29,13 @@ pub fn write_to(bundle: &Bundle, out: impl Write) -> io::Result<()> {
 /// Sends the bundle of one machine with all its values, to the run on another node that judges it.
 pub fn send_to(bundle: &Bundle, out: impl Write) -> io::Result<()> {
     let mut archive = Archive::begin(out)?;
-    archive.machine("", bundle)?;
+    archive.machine(NO_FOLDER, bundle)?;
     archive.end()?.flush()
 }
 
 /// Writes a bundle to a temporary file and renames that at the end, so that a half-written bundle is never visible.
 pub struct Writer {
+    /// `None` before the file is created, and after it is finished.
     archive: Option<Archive<File>>,
     path: PathBuf,
     partial: PathBuf,

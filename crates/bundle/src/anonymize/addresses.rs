@@ -129,7 +129,8 @@ impl Addresses {
         }
 
         let mut octets = addr.octets();
-        if octets[0] != 0xfe {
+        let is_link_or_site_local = octets[0] == 0xfe;
+        if !is_link_or_site_local {
             for bit in 16..64_u32 {
                 let prefix = addr.to_bits() & !(u128::MAX >> bit);
                 // Groups of zeros are kept, because they mostly show only the shape of the addressing plan.

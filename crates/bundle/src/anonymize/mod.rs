@@ -119,7 +119,7 @@ impl Pseudonyms {
 
         match serde_json::from_slice::<Value>(content) {
             Ok(mut value) => {
-                self.anonymize_json(&mut value, "");
+                self.anonymize_json(&mut value, None);
                 serde_json::to_vec_pretty(&value).unwrap_or_else(|_| self.anonymize_bytes(content))
             }
             Err(_) => self.anonymize_bytes(content),
@@ -136,8 +136,10 @@ impl Pseudonyms {
         anonymized
     }
 
-    fn anonymize_json(&self, value: &mut Value, parent_key: &str) {
+    /// Replaces names and addresses at any depth. `parent_key` is the key that `value` stands under, if any.
+    fn anonymize_json(&self, value: &mut Value, parent_key: Option<&str>) {
         match value {
+            // Any change would break a PEM certificate.
             Value::String(text) if text.contains("-----BEGIN ") => {}
             Value::String(text) => *text = self.text(text),
             Value::Array(list) => {
@@ -145,7 +147,7 @@ impl Pseudonyms {
                     self.anonymize_json(item, parent_key);
                 }
             }
-            Value::Object(map) if parent_key == "firewall" && map.contains_key("tables") => {
+            Value::Object(map) if parent_key == Some("firewall") && map.contains_key("tables") => {
                 let rules =
                     firewall::anonymize_ruleset(value.to_string().as_bytes(), &self.addresses);
                 *value = rules
@@ -153,29 +155,28 @@ impl Pseudonyms {
                     .unwrap_or_default();
             }
             Value::Object(map) => {
-                let has_names_as_keys = KEYED_BY_NAME.contains(&parent_key);
+                let has_names_as_keys = parent_key.is_some_and(|key| KEYED_BY_NAME.contains(&key));
                 // The name of a setting is chosen by the program, so it is kept.
                 let is_setting = map.contains_key("origin") && map.contains_key("value");
                 let old = std::mem::take(map);
                 for (key, mut value) in old {
                     let is_setting_name = is_setting && key == "name";
                     if !is_setting_name {
-                        self.anonymize_json(&mut value, &key);
+                        self.anonymize_json(&mut value, Some(&key));
                     }
-                    map.insert(
-                        if has_names_as_keys {
-                            self.text(&key)
-                        } else {
-                            key
-                        },
-                        value,
-                    );
+                    let key = if has_names_as_keys {
+                        self.text(&key)
+                    } else {
+                        key
+                    };
+                    map.insert(key, value);
                 }
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
     }
 
+    /// Anonymizes the message that says why an artifact could not be collected.
     fn anonymize_gap(&self, why: &mut GapReason) {
         match why {
             GapReason::NotAsked { reason: what }

@@ -76,14 +76,15 @@ pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<Strin
         .collect()
 }
 
+/// Removes possible secrets from each artifact, according to its format. Returns the record of removed and of visible words.
 fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
     let mut values = Values::new(harmless(snapshot));
     let env_files = env_file_paths(snapshot);
 
     for (name, content) in &mut bundle.artifacts {
         let name = name.as_str();
-        values.everywhere = name == artifact::DaemonJson::PATH;
-        let is_json_with_values = values.everywhere
+        values.is_every_string_a_value = name == artifact::DaemonJson::PATH;
+        let is_json_with_values = values.is_every_string_a_value
             || [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name)
             || name.starts_with("engine/")
             || name.starts_with("stack/");
@@ -92,6 +93,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
             edit_text(content, |text| {
                 swarm_facts::parse::withhold_compose(text, &mut values.harmless)
             });
+            // Words that remain visible in the stack file need no masking in messages.
             values
                 .shown
                 .note(&[], &String::from_utf8_lossy(content), None);
@@ -109,6 +111,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
         } else if is_json_with_values {
             edit_text(content, |text| edit_json(text, &mut values));
         } else if [artifact::Clients::PATH, artifact::Interfaces::PATH].contains(&name) {
+            // These artifacts are not changed. Their words are only recorded as visible.
             edit_text(content, |text| edit_json(text, &mut values.shown));
         }
     }

@@ -50,11 +50,11 @@ pub(super) struct Values {
     /// The strings that stay.
     pub(super) shown: Shown,
     /// A cache of the harmless part of each variable, because the tasks and containers of a service repeat them.
-    entries: BTreeMap<String, String>,
+    harmless_variables: BTreeMap<String, String>,
     /// Whether every string of the current artifact is a value, as in daemon.json.
-    pub(super) everywhere: bool,
+    pub(super) is_every_string_a_value: bool,
     /// The original values that were withheld from the current `ContainerSpec`.
-    changed: Vec<String>,
+    withheld_from_spec: Vec<String>,
     /// A number for each distinct list of withheld values. It lets checks see that a task differs from its service in such a value.
     variants: BTreeMap<Vec<String>, usize>,
 }
@@ -64,9 +64,9 @@ impl Values {
         Self {
             harmless,
             shown: Shown::default(),
-            entries: BTreeMap::new(),
-            everywhere: false,
-            changed: Vec::new(),
+            harmless_variables: BTreeMap::new(),
+            is_every_string_a_value: false,
+            withheld_from_spec: Vec::new(),
             variants: BTreeMap::new(),
         }
     }
@@ -89,7 +89,7 @@ impl Values {
 
         Some(match key {
             _ if NAMED_VALUE_KEYS.contains(&key) => self
-                .entries
+                .harmless_variables
                 .entry(text.to_owned())
                 .or_insert_with(|| harmless.entry(text))
                 .clone(),
@@ -100,7 +100,9 @@ impl Values {
             // The setting of an application follows its name.
             "value" => harmless.value(before.last().map_or("", String::as_str), text),
             "Output" => withhold_health_output(harmless, text),
-            _ if self.everywhere || SINGLE_VALUE_KEYS.contains(&key) => harmless.value(key, text),
+            _ if self.is_every_string_a_value || SINGLE_VALUE_KEYS.contains(&key) => {
+                harmless.value(key, text)
+            }
             _ => return None,
         })
     }
@@ -142,7 +144,7 @@ impl Editor for Values {
 
         let kept = kept?;
         if path.iter().any(|key| key == "ContainerSpec") {
-            self.changed.push(text.to_owned());
+            self.withheld_from_spec.push(text.to_owned());
         }
         Some(kept)
     }
@@ -153,16 +155,16 @@ impl Editor for Values {
 
     /// Closes a `ContainerSpec` with the number that stands for its withheld values.
     fn end(&mut self, path: &[String]) -> Option<String> {
-        if self.changed.is_empty() || path.last()? != "ContainerSpec" {
+        if self.withheld_from_spec.is_empty() || path.last()? != "ContainerSpec" {
             return None;
         }
 
-        let mut changed = std::mem::take(&mut self.changed);
-        changed.sort();
+        let mut withheld_from_spec = std::mem::take(&mut self.withheld_from_spec);
+        withheld_from_spec.sort();
         let next = self.variants.len();
         Some(format!(
             ",\"Withheld\":{}",
-            self.variants.entry(changed).or_insert(next)
+            self.variants.entry(withheld_from_spec).or_insert(next)
         ))
     }
 }
