@@ -15,6 +15,7 @@ use swarm_facts::Timestamp;
 
 const MAX_BYTES: usize = 4096;
 const MAX_PARSER_DEPTH: u16 = 32;
+const MAX_PARSER_ERRORS: usize = 3;
 /// How deep the tree of an expression may be; it is evaluated by recursion.
 const MAX_TREE_DEPTH: usize = 64;
 /// How many loops may be inside each other, and how many additions an expression may have: a text or a list that is added to
@@ -60,7 +61,7 @@ pub(super) enum Step {
 pub(super) struct Expression {
     /// The source text.
     pub(super) text: String,
-    /// The facts that it reads; a gap in one of them leaves it undecided.
+    /// The facts that the expression reads. If one of them could not be collected, its result is unknown.
     pub(super) facts: BTreeSet<Path>,
     /// The single values that it reads, each as the text of an expression, such as `node.state`.
     pub(super) values: BTreeSet<String>,
@@ -142,10 +143,15 @@ fn parse_tree(text: &str) -> Result<IdedExpr, Vec<ExpressionError>> {
     match catch_unwind(AssertUnwindSafe(|| parser.parse(text))) {
         Ok(Ok(tree)) => Ok(tree),
         Ok(Err(failure)) => {
-            let errors = failure.errors.iter().take(3).map(|error| ExpressionError {
-                at: byte_offset(text, error.pos),
-                what: format!("the expression cannot be parsed: {}", error.msg.trim()),
-            });
+            let errors =
+                failure
+                    .errors
+                    .iter()
+                    .take(MAX_PARSER_ERRORS)
+                    .map(|error| ExpressionError {
+                        at: byte_offset(text, error.pos),
+                        what: format!("the expression cannot be parsed: {}", error.msg.trim()),
+                    });
             Err(errors.collect())
         }
         Err(_) => Err(ExpressionError::in_whole_expression(
@@ -237,22 +243,24 @@ fn depth(root: &mut IdedExpr) -> usize {
 }
 
 fn loop_nesting(node: &mut IdedExpr) -> usize {
-    let own = usize::from(matches!(node.expr, Expr::Comprehension(_)));
-    own + children(node)
-        .into_iter()
-        .map(loop_nesting)
-        .max()
-        .unwrap_or(0)
+    let in_this_node = usize::from(matches!(node.expr, Expr::Comprehension(_)));
+    in_this_node
+        + children(node)
+            .into_iter()
+            .map(loop_nesting)
+            .max()
+            .unwrap_or(0)
 }
 
 /// How many additions there are, those that `map` and `filter` are made of included.
 fn count_additions(node: &mut IdedExpr) -> usize {
-    let own =
+    let in_this_node =
         usize::from(matches!(&node.expr, Expr::Call(call) if call.func_name == operators::ADD));
-    own + children(node)
-        .into_iter()
-        .map(count_additions)
-        .sum::<usize>()
+    in_this_node
+        + children(node)
+            .into_iter()
+            .map(count_additions)
+            .sum::<usize>()
 }
 
 /// The receiver of a call, if it has one, and its arguments.

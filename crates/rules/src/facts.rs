@@ -1,16 +1,16 @@
-//! The facts of a snapshot as values of an expression, and their gaps.
+//! Converts the facts of a snapshot to CEL values. A fact that could not be collected stays a [`Gap`], which says why.
 
 use super::expression::Step;
-use super::schema::Form;
+use super::schema::CachedSchema;
 use super::serializer::Serializer;
-use super::values::{self, Part};
+use super::values::{self, CelValue};
 use cel::common::value::Val;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use swarm_facts::{Fact, FactVisitor, GAP_KEY, Gap, GapReason, Host, NodeName, Snapshot, Source};
 
 /// A fact as a value, with its source.
-type ConvertedFact = Result<(Part, Source), Gap>;
+type ConvertedFact = Result<(CelValue, Source), Gap>;
 
 /// The facts that a rule reads, of one snapshot.
 pub(super) struct Facts {
@@ -26,7 +26,7 @@ pub(super) struct HostFacts {
     pub(super) name: NodeName,
     fields: BTreeMap<&'static str, ConvertedFact>,
     /// The value of the `host` variable: a map of the facts that have no gap.
-    pub(super) value: Part,
+    pub(super) value: CelValue,
 }
 
 /// Converts the facts that have one of these names.
@@ -34,7 +34,8 @@ struct Converter<'a> {
     names: &'a BTreeSet<String>,
     /// For each list, the fields of its elements that the rule reads. A list without an entry keeps all fields.
     fields: &'a BTreeMap<&'static str, BTreeSet<String>>,
-    form: fn(&str) -> Option<&'static Form>,
+    /// Looks up the schema's description of a fact by its name.
+    schema: fn(&str) -> Option<&'static CachedSchema>,
     found: BTreeMap<&'static str, ConvertedFact>,
 }
 
@@ -43,9 +44,9 @@ impl FactVisitor for Converter<'_> {
         if self.names.contains(name) {
             let converted = match fact {
                 Fact::Seen(seen) => {
-                    let form = (self.form)(name);
+                    let schema = (self.schema)(name);
                     let fields = self.fields.get(name);
-                    to_cel_value(&seen.value, &seen.source, form, fields)
+                    to_cel_value(&seen.value, &seen.source, schema, fields)
                         .map(|value| (value, seen.source.clone()))
                 }
                 Fact::Unseen(gap) => Err(gap.clone()),
@@ -59,11 +60,11 @@ impl FactVisitor for Converter<'_> {
 pub(super) fn to_cel_value<T: Serialize>(
     fact: &T,
     source: &Source,
-    form: Option<&Form>,
+    schema: Option<&CachedSchema>,
     fields: Option<&BTreeSet<String>>,
-) -> Result<Part, Gap> {
+) -> Result<CelValue, Gap> {
     fact.serialize(Serializer {
-        form,
+        schema,
         fields,
         is_element: false,
     })
@@ -87,7 +88,7 @@ impl Facts {
         let mut converter = Converter {
             names: swarm_facts,
             fields,
-            form: Form::of_swarm,
+            schema: CachedSchema::of_swarm,
             found: BTreeMap::new(),
         };
         snapshot.visit(&mut converter);
@@ -102,7 +103,7 @@ impl Facts {
     }
 
     /// All hosts as one value.
-    pub(super) fn host_list(&self) -> Part {
+    pub(super) fn host_list(&self) -> CelValue {
         values::list(self.hosts.iter().map(|host| host.value.clone()).collect())
     }
 
@@ -112,6 +113,7 @@ impl Facts {
             return source_of(self.swarm.get(root), &[]);
         }
 
+        // The first host gives the source, but a gap on any host counts.
         let mut source = None;
         if let Some((field, rest)) = leading_field(steps) {
             for host in &self.hosts {
@@ -127,7 +129,7 @@ impl HostFacts {
         let mut converter = Converter {
             names,
             fields: &BTreeMap::new(),
-            form: Form::of_host,
+            schema: CachedSchema::of_host,
             found: BTreeMap::new(),
         };
         host.visit(&mut converter);

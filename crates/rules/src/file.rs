@@ -1,4 +1,7 @@
 //! Parses and validates the TOML file of a rule.
+//!
+//! A file declares a rule with a condition, a check that runs a program, or known errors. The `Written` types mirror the TOML.
+//! [`Validator`] builds a check from them. It parses as many fields as it can before it gives up, so that one run shows all mistakes.
 
 use super::expression::{Expression, ExpressionError};
 use super::log_lines::LogLines;
@@ -139,8 +142,8 @@ fn validate_file<W: DeserializeOwned, T>(
     let built = match toml::from_str(text) {
         Ok(written) => build(&mut validator, written),
         Err(error) => {
-            let (at, what) = describe_error(text, &error);
-            validator.report(at, what);
+            let (offset, what) = describe_error(text, &error);
+            validator.report(offset, what);
             None
         }
     };
@@ -187,8 +190,8 @@ struct Validator<'a> {
 }
 
 impl Validator<'_> {
-    fn report(&mut self, at: usize, what: String) {
-        let error = RuleError::at_offset(self.file, self.text, at, what);
+    fn report(&mut self, offset: usize, what: String) {
+        let error = RuleError::at_offset(self.file, self.text, offset, what);
         self.errors.push(RuleError {
             id: self.id.clone(),
             ..error
@@ -233,6 +236,7 @@ impl Validator<'_> {
         let remedy = written
             .remedy
             .and_then(|remedy| self.parse_remedy(&remedy, &variables));
+        // The single values that the condition reads serve as evidence if the rule names none.
         let values = when.iter().flat_map(|when| &when.values);
         let values = values
             .filter_map(|text| Expression::parse(text, &variables).ok())
@@ -383,10 +387,10 @@ impl Validator<'_> {
     }
 
     fn parse_id(&mut self, written: Spanned<String>, is_taken: &dyn Fn(&str) -> bool) -> String {
-        let at = written.span().start;
+        let offset = written.span().start;
         let id = written.into_inner();
         match find_id_error(&id, is_taken) {
-            Some(what) => self.report(at, what),
+            Some(what) => self.report(offset, what),
             None => self.id = Some(id.clone()),
         }
         id
@@ -439,10 +443,10 @@ impl Validator<'_> {
     ) -> Option<T> {
         match parse(written.get_ref()) {
             Ok(parsed) => Some(parsed),
-            Err(wrong) => {
-                for ExpressionError { at, what } in wrong {
-                    let at = self.byte_in_file(written.span(), written.get_ref(), at);
-                    self.report(at, what);
+            Err(errors) => {
+                for error in errors {
+                    let offset = self.byte_in_file(written.span(), written.get_ref(), error.at);
+                    self.report(offset, error.what);
                 }
                 None
             }
@@ -450,10 +454,10 @@ impl Validator<'_> {
     }
 
     /// Maps an offset in a TOML string to the file. Escapes make that impossible, and then the start of the string is used.
-    fn byte_in_file(&self, span: Range<usize>, text: &str, at: usize) -> usize {
+    fn byte_in_file(&self, span: Range<usize>, text: &str, offset: usize) -> usize {
         let raw = self.text.get(span.clone()).unwrap_or_default();
         raw.find(text)
-            .map_or(span.start, |begin| span.start + begin + at)
+            .map_or(span.start, |begin| span.start + begin + offset)
     }
 
     fn parse_pattern(&mut self, written: &Spanned<String>) -> Option<Regex> {

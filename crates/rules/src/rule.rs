@@ -1,4 +1,7 @@
 //! Evaluates a user's rule for each of its subjects, and reports the findings.
+//!
+//! A [`Case`] is one subject with its variables. If the condition reads a fact that could not be collected, the result for that
+//! subject is unknown, with a [`Gap`] as the reason.
 
 mod cases;
 mod needs;
@@ -158,6 +161,7 @@ impl Rule {
             return;
         }
         let mut evidence = evidence.into_iter();
+        // A finding cannot be reported without evidence.
         let Some(first) = evidence.next() else { return };
 
         let summary = self.message.render(&context, str::to_owned);
@@ -237,7 +241,7 @@ impl Rule {
             "host" => of_host(&path.steps),
             // The subject is an element of a list: `node.state` is in `nodes`.
             root if root == self.subjects.variable() => {
-                match (self.subjects.root(), self.subjects.host_field()) {
+                match (self.subjects.list_in_swarm(), self.subjects.list_in_host()) {
                     (Some(list), _) => facts.look_up(list, &[]),
                     (None, Some(field)) => of_host(&[Step::Field(field.to_owned())]),
                     (None, None) => Ok(None),
@@ -275,19 +279,28 @@ impl Rule {
                 ));
             }
         }
-        if !evidence.is_empty() {
-            return evidence;
+        if evidence.is_empty() {
+            return self.evidence_from_condition(facts, host, context);
         }
+        evidence
+    }
 
-        let Some(when) = self.when.as_ref() else {
-            return evidence;
+    /// Shows the single values that the condition reads, or else the text of the condition.
+    fn evidence_from_condition(
+        &self,
+        facts: &Facts,
+        host: Option<&HostFacts>,
+        context: &Context<'_, '_>,
+    ) -> Vec<Evidence> {
+        let Some(when) = &self.when else {
+            return Vec::new();
         };
-        let Ok(source) = self
-            .find_source(when, facts, host)
-            .map(|source| self.source_or_rule(source))
-        else {
-            return evidence;
+        let Ok(source) = self.find_source(when, facts, host) else {
+            return Vec::new();
         };
+        let source = self.source_or_rule(source);
+
+        let mut evidence = Vec::new();
         for expression in &self.values {
             if let Ok(value) = expression.evaluate(context) {
                 evidence.push(value_evidence(expression, &value, source.clone()));

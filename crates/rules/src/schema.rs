@@ -1,6 +1,6 @@
 //! The fields that facts have, from their JSON Schema.
 
-use super::values::{self, Part};
+use super::values::{self, CelValue};
 use cel::common::types::CelNull;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -89,7 +89,7 @@ impl Shape {
         }
     }
 
-    /// Whether the value is a fact, and so may be a gap.
+    /// Whether the value is a fact, which a run may have failed to collect.
     pub(super) fn is_fact(self) -> bool {
         matches!(self, Self::Of(schema) if schema.get(FACT_KEYWORD).is_some())
     }
@@ -164,19 +164,19 @@ fn allows_type(schema: &Value, name: &str) -> bool {
 }
 
 /// A schema that caches its resolved fields and elements, because a fact may have thousands of elements to convert.
-pub(super) struct Form {
+pub(super) struct CachedSchema {
     schema: &'static Value,
-    fields: OnceLock<BTreeMap<&'static str, Form>>,
-    element: OnceLock<Option<Box<Form>>>,
+    fields: OnceLock<BTreeMap<&'static str, CachedSchema>>,
+    element: OnceLock<Option<Box<CachedSchema>>>,
 }
 
 /// The facts about the swarm.
-static SWARM: LazyLock<Form> = LazyLock::new(|| Form::of(&SCHEMA));
+static SWARM: LazyLock<CachedSchema> = LazyLock::new(|| CachedSchema::of(&SCHEMA));
 /// The facts of a host.
-static HOST: LazyLock<Form> =
-    LazyLock::new(|| Form::of(SCHEMA.pointer("/$defs/Host").unwrap_or(&SCHEMA)));
+static HOST: LazyLock<CachedSchema> =
+    LazyLock::new(|| CachedSchema::of(SCHEMA.pointer("/$defs/Host").unwrap_or(&SCHEMA)));
 
-impl Form {
+impl CachedSchema {
     fn of(schema: &'static Value) -> Self {
         Self {
             schema: resolve_schema(schema),
@@ -185,12 +185,12 @@ impl Form {
         }
     }
 
-    /// The form of a fact about the swarm, such as `nodes`.
+    /// The schema of a fact about the swarm, such as `nodes`.
     pub(super) fn of_swarm(fact: &str) -> Option<&'static Self> {
         SWARM.fields().get(fact)
     }
 
-    /// The form of a fact of a host, such as `memory`.
+    /// The schema of a fact of a host, such as `memory`.
     pub(super) fn of_host(fact: &str) -> Option<&'static Self> {
         HOST.fields().get(fact)
     }
@@ -204,7 +204,7 @@ impl Form {
         })
     }
 
-    /// The form of the elements of a list, or of the values of a map.
+    /// The schema of the elements of a list, or of the values of a map.
     pub(super) fn element(&self) -> Option<&Self> {
         self.element
             .get_or_init(|| self.resolve_element())
@@ -221,7 +221,7 @@ impl Form {
     }
 
     /// The value of a field that is left out: an empty list, an empty text or null.
-    pub(super) fn absent(&self) -> Part {
+    pub(super) fn absent(&self) -> CelValue {
         match self.schema.get("type").and_then(Value::as_str) {
             Some("array") => values::list(Vec::new()),
             Some("string") => values::string(String::new()),

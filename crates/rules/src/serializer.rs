@@ -1,8 +1,8 @@
 //! A serde serializer that turns a fact into a CEL value. It skips the fields that a rule does not read, because a swarm may have
 //! thousands of tasks.
 
-use super::schema::Form;
-use super::values::{self, Part};
+use super::schema::CachedSchema;
+use super::values::{self, CelValue};
 use cel::common::types::{CelBool, CelDouble, CelMapKey, CelNull, CelString};
 use serde::ser::{self, Impossible, Serialize, SerializeMap, SerializeSeq, SerializeStruct};
 use std::collections::{BTreeSet, HashMap};
@@ -10,8 +10,8 @@ use std::fmt;
 
 #[derive(Clone, Copy)]
 pub(super) struct Serializer<'a> {
-    /// If the form is known, omitted fields get an empty value, so that an expression can read every field.
-    pub(super) form: Option<&'a Form>,
+    /// If the schema is known, omitted fields get an empty value, so that an expression can read every field.
+    pub(super) schema: Option<&'a CachedSchema>,
     /// The fields to keep in the elements of a list. `None` keeps all.
     pub(super) fields: Option<&'a BTreeSet<String>>,
     /// Whether the value is an element of that list.
@@ -20,16 +20,16 @@ pub(super) struct Serializer<'a> {
 
 impl<'a> Serializer<'a> {
     /// A serializer that keeps all fields.
-    fn whole(form: Option<&'a Form>) -> Self {
+    fn whole(schema: Option<&'a CachedSchema>) -> Self {
         Self {
-            form,
+            schema,
             fields: None,
             is_element: false,
         }
     }
 
     /// An enum variant with a value becomes a map with one entry.
-    fn variant(name: &'static str, value: Part) -> Part {
+    fn variant(name: &'static str, value: CelValue) -> CelValue {
         values::map(HashMap::from([(values::key(name), value)]))
     }
 }
@@ -51,7 +51,7 @@ impl ser::Error for SerializeError {
     }
 }
 
-type Serialized = Result<Part, SerializeError>;
+type Serialized = Result<CelValue, SerializeError>;
 
 /// All integers become signed, because CEL cannot mix signed and unsigned numbers in arithmetic.
 macro_rules! serialize_integers {
@@ -63,12 +63,12 @@ macro_rules! serialize_integers {
 }
 
 impl<'a> ser::Serializer for Serializer<'a> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
     type SerializeSeq = List<'a>;
     type SerializeTuple = List<'a>;
     type SerializeTupleStruct = List<'a>;
-    type SerializeTupleVariant = Impossible<Part, SerializeError>;
+    type SerializeTupleVariant = Impossible<CelValue, SerializeError>;
     type SerializeMap = Map<'a>;
     type SerializeStruct = Map<'a>;
     type SerializeStructVariant = Variant<'a>;
@@ -151,9 +151,9 @@ impl<'a> ser::Serializer for Serializer<'a> {
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<List<'a>, SerializeError> {
-        let form = self.form.and_then(Form::element);
+        let schema = self.schema.and_then(CachedSchema::element);
         let element = Serializer {
-            form,
+            schema,
             fields: self.fields,
             is_element: true,
         };
@@ -191,7 +191,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         let fields = if self.is_element { self.fields } else { None };
         let size = fields.map_or(length.unwrap_or_default(), BTreeSet::len);
         Ok(Map {
-            form: self.form,
+            schema: self.schema,
             fields,
             entries: HashMap::with_capacity(size),
             key: None,
@@ -219,11 +219,11 @@ impl<'a> ser::Serializer for Serializer<'a> {
 /// A list that is being written.
 pub(super) struct List<'a> {
     element: Serializer<'a>,
-    elements: Vec<Part>,
+    elements: Vec<CelValue>,
 }
 
 impl SerializeSeq for List<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_element<T: Serialize + ?Sized>(
@@ -240,7 +240,7 @@ impl SerializeSeq for List<'_> {
 }
 
 impl ser::SerializeTuple for List<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_element<T: Serialize + ?Sized>(
@@ -256,7 +256,7 @@ impl ser::SerializeTuple for List<'_> {
 }
 
 impl ser::SerializeTupleStruct for List<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_field<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), SerializeError> {
@@ -270,9 +270,9 @@ impl ser::SerializeTupleStruct for List<'_> {
 
 /// A map or a struct that is being written.
 pub(super) struct Map<'a> {
-    form: Option<&'a Form>,
+    schema: Option<&'a CachedSchema>,
     fields: Option<&'a BTreeSet<String>>,
-    entries: HashMap<CelMapKey<'static>, Part>,
+    entries: HashMap<CelMapKey<'static>, CelValue>,
     key: Option<String>,
 }
 
@@ -281,14 +281,14 @@ impl Map<'_> {
         self.fields.is_none_or(|fields| fields.contains(name))
     }
 
-    fn form_of(&self, name: &str) -> Option<&Form> {
-        let form = self.form?;
-        form.fields().get(name).or_else(|| form.element())
+    fn schema_of(&self, name: &str) -> Option<&CachedSchema> {
+        let schema = self.schema?;
+        schema.fields().get(name).or_else(|| schema.element())
     }
 }
 
 impl SerializeMap for Map<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), SerializeError> {
@@ -300,7 +300,7 @@ impl SerializeMap for Map<'_> {
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), SerializeError> {
         let name = self.key.take().unwrap_or_default();
         if self.wants(&name) {
-            let value = value.serialize(Serializer::whole(self.form_of(&name)))?;
+            let value = value.serialize(Serializer::whole(self.schema_of(&name)))?;
             self.entries
                 .insert(CelMapKey::String(CelString::from(name)), value);
         }
@@ -308,12 +308,12 @@ impl SerializeMap for Map<'_> {
     }
 
     fn end(mut self) -> Serialized {
-        // A gap stands for the whole value, so it gets no empty fields.
+        // A fact that could not be collected has only its reason, under `GAP_KEY`, so it gets no empty fields.
         let is_gap = self
             .entries
             .contains_key(&values::key(swarm_facts::GAP_KEY));
-        if !is_gap && let Some(form) = self.form {
-            for (name, field) in form.fields() {
+        if !is_gap && let Some(schema) = self.schema {
+            for (name, field) in schema.fields() {
                 if self.wants(name) {
                     self.entries
                         .entry(values::key(name))
@@ -326,7 +326,7 @@ impl SerializeMap for Map<'_> {
 }
 
 impl SerializeStruct for Map<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_field<T: Serialize + ?Sized>(
@@ -335,7 +335,7 @@ impl SerializeStruct for Map<'_> {
         value: &T,
     ) -> Result<(), SerializeError> {
         if self.wants(name) {
-            let value = value.serialize(Serializer::whole(self.form_of(name)))?;
+            let value = value.serialize(Serializer::whole(self.schema_of(name)))?;
             self.entries.insert(values::key(name), value);
         }
         Ok(())
@@ -353,7 +353,7 @@ pub(super) struct Variant<'a> {
 }
 
 impl ser::SerializeStructVariant for Variant<'_> {
-    type Ok = Part;
+    type Ok = CelValue;
     type Error = SerializeError;
 
     fn serialize_field<T: Serialize + ?Sized>(

@@ -47,7 +47,7 @@ impl Subjects {
     }
 
     /// The fact about the swarm that lists the subjects.
-    pub(super) fn root(self) -> Option<&'static str> {
+    pub(super) fn list_in_swarm(self) -> Option<&'static str> {
         match self {
             Self::Node => Some("nodes"),
             Self::Service => Some("services"),
@@ -57,7 +57,7 @@ impl Subjects {
     }
 
     /// The fact of a host that lists the subjects.
-    pub(super) fn host_field(self) -> Option<&'static str> {
+    pub(super) fn list_in_host(self) -> Option<&'static str> {
         match self {
             Self::Network => Some("networks"),
             Self::Link => Some("probes"),

@@ -1,6 +1,6 @@
 use super::facts::to_cel_value;
 use super::file::parse;
-use super::schema::Form;
+use super::schema::CachedSchema;
 use super::*;
 use std::path::{Path, PathBuf};
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Snapshot, Source};
@@ -387,7 +387,7 @@ fn a_fact_has_the_same_value_as_its_json() {
     impl swarm_facts::FactVisitor for Compared {
         fn fact<T: serde::Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
             let Fact::Seen(seen) = fact else { return };
-            let form = Form::of_swarm(name).or(Form::of_host(name));
+            let form = CachedSchema::of_swarm(name).or(CachedSchema::of_host(name));
             let json = serde_json::to_value(&seen.value).unwrap();
             let own = to_cel_value(&seen.value, &seen.source, form, None).unwrap();
             assert!(

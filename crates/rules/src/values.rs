@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// A fact or a part of it.
-pub(super) type Part = Box<dyn Val>;
+pub(super) type CelValue = Box<dyn Val>;
 
 /// A list or a map that its copies share.
 #[derive(Clone, Debug)]
@@ -79,11 +79,11 @@ impl<T: Indexer + 'static> Indexer for Shared<T> {
     }
 }
 
-pub(super) fn list(elements: Vec<Part>) -> Part {
+pub(super) fn list(elements: Vec<CelValue>) -> CelValue {
     Box::new(Shared(Arc::new(CelList::from(elements))))
 }
 
-pub(super) fn map(entries: HashMap<CelMapKey<'static>, Part>) -> Part {
+pub(super) fn map(entries: HashMap<CelMapKey<'static>, CelValue>) -> CelValue {
     Box::new(Shared(Arc::new(CelMap::from(entries))))
 }
 
@@ -92,11 +92,11 @@ pub(super) fn key(name: &'static str) -> CelMapKey<'static> {
     CelMapKey::String(CelString::from(name))
 }
 
-pub(super) fn string(text: String) -> Part {
+pub(super) fn string(text: String) -> CelValue {
     Box::new(CelString::from(text))
 }
 
-pub(super) fn int(number: i64) -> Part {
+pub(super) fn int(number: i64) -> CelValue {
     Box::new(CelInt::from(number))
 }
 

@@ -1,4 +1,7 @@
 //! Walks an expression to find out which facts it reads, and which of its names do not exist.
+//!
+//! A fact that could not be collected has a *gap*, and a rule that reads it must end as unknown. So the analyzer tracks the
+//! origin of every value, and rejects constructs in which it would lose track.
 
 use super::{ExpressionError, Path, Step};
 use crate::schema::{Fields, Shape};
@@ -134,6 +137,8 @@ impl<'a> Analyzer<'a> {
         } else {
             range.step(range.shape.element(), Step::Each)
         };
+        // A loop reaches each element, but only its body decides which fields are used. So neither the element nor a plainly
+        // named list counts as read in whole.
         self.record_read(&element);
         self.retract_whole_read(&element);
         if matches!(
@@ -163,6 +168,7 @@ impl<'a> Analyzer<'a> {
         }
 
         if !FUNCTIONS.contains(&name) {
+            // Names with `@` are the hidden accumulators of CEL's macros.
             let known: Vec<&str> = self
                 .scope
                 .keys()
@@ -186,6 +192,7 @@ impl<'a> Analyzer<'a> {
         });
 
         let typed = operand.step(shape, Step::Field(name.to_owned()));
+        // In `node.state`, the value that is read is the field, and no longer the operand.
         if let Some(path) = &operand.path {
             self.values.remove(path);
         }

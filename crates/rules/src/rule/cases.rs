@@ -4,7 +4,7 @@ use super::Rule;
 use crate::facts::{Facts, HostFacts, to_cel_value};
 use crate::log_lines::LogLines;
 use crate::subjects::Subjects;
-use crate::values::{self, Part};
+use crate::values::{self, CelValue};
 use cel::common::value::Val;
 use std::collections::BTreeMap;
 use swarm_facts::{Gap, Host, NodeName, Snapshot};
@@ -17,7 +17,7 @@ const LINES_SHOWN: usize = 3;
 pub(super) struct Case<'a> {
     pub(super) subject: Subject,
     pub(super) host: Option<&'a HostFacts>,
-    pub(super) variables: Vec<(&'static str, Part)>,
+    pub(super) variables: Vec<(&'static str, CelValue)>,
     /// The log lines that matched, for a log rule.
     pub(super) lines: Vec<Evidence>,
     /// The nodes on which the problem shows.
@@ -47,7 +47,7 @@ impl<'a> Case<'a> {
 }
 
 impl Rule {
-    /// Reports a gap to `out` wherever the subjects cannot be listed.
+    /// Lists the cases. If the fact with the subjects could not be collected, reports the reason to `out` instead.
     pub(super) fn cases<'a>(
         &self,
         snapshot: &Snapshot,
@@ -58,7 +58,10 @@ impl Rule {
         match self.subjects {
             Subjects::Swarm => cases.push(Case::new(Subject::Cluster)),
             Subjects::Node | Subjects::Service | Subjects::Task => {
-                match facts.swarm.get(self.subjects.root().unwrap_or_default()) {
+                match facts
+                    .swarm
+                    .get(self.subjects.list_in_swarm().unwrap_or_default())
+                {
                     Some(Ok((list, _))) => cases = self.list_cases(list, snapshot),
                     Some(Err(gap)) => out.inconclusive(Subject::Cluster, gap.clone()),
                     None => {}
@@ -77,7 +80,7 @@ impl Rule {
     }
 
     /// One case for each node, service or task.
-    fn list_cases(&self, list: &Part, snapshot: &Snapshot) -> Vec<Case<'static>> {
+    fn list_cases(&self, list: &CelValue, snapshot: &Snapshot) -> Vec<Case<'static>> {
         let names = Names::of(snapshot);
         let mut cases = Vec::new();
         for element in values::elements(list.as_ref()) {
@@ -91,11 +94,12 @@ impl Rule {
         cases
     }
 
+    /// The cases of one host: its log, the host itself, or each of its networks or links.
     fn host_cases<'a>(&self, host: &Host, facts: &'a HostFacts) -> Result<Vec<Case<'a>>, Gap> {
         if let Some(pattern) = &self.log {
             return Ok(Vec::from_iter(log_case(pattern, host, facts)?));
         }
-        let Some(field) = self.subjects.host_field() else {
+        let Some(field) = self.subjects.list_in_host() else {
             return Ok(vec![Case::for_host(facts)]);
         };
         let list = match facts.get(field) {

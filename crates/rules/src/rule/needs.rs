@@ -41,7 +41,7 @@ impl Rule {
     pub(super) fn convert_facts(&self, snapshot: &Snapshot) -> Facts {
         let mut fields_by_list = BTreeMap::new();
         for list in [Subjects::Node, Subjects::Service, Subjects::Task] {
-            if let Some(name) = list.root()
+            if let Some(name) = list.list_in_swarm()
                 && let Some(fields) = self.element_fields(list)
             {
                 fields_by_list.insert(name, fields);
@@ -54,10 +54,12 @@ impl Rule {
 
     fn fact_names(&self) -> FactNames {
         let mut names = FactNames::default();
-        names.swarm.extend(self.subjects.root().map(str::to_owned));
+        names
+            .swarm
+            .extend(self.subjects.list_in_swarm().map(str::to_owned));
         names
             .host
-            .extend(self.subjects.host_field().map(str::to_owned));
+            .extend(self.subjects.list_in_host().map(str::to_owned));
 
         for path in self.expressions().flat_map(|expression| &expression.facts) {
             if matches!(path.root.as_str(), "host" | "hosts") {
@@ -75,7 +77,7 @@ impl Rule {
         let mut fields = BTreeSet::from(["name", "node", "service"].map(str::to_owned));
 
         for (path, whole_reads) in self.expressions().flat_map(|expression| &expression.parts) {
-            let starts_at_list = list.root() == Some(path.root.as_str());
+            let starts_at_list = list.list_in_swarm() == Some(path.root.as_str());
             let starts_at_element = self.subjects == list && path.root == list.variable();
             let steps_in_element = match path.steps.as_slice() {
                 [Step::Each, rest @ ..] if starts_at_list => rest,
@@ -89,6 +91,7 @@ impl Rule {
                 Some(Step::Field(name)) => {
                     fields.insert(name.clone());
                 }
+                // The element was only passed on the way to its fields, which have paths of their own.
                 None if *whole_reads == 0 => {}
                 Some(Step::Each) | None => return None,
             }
