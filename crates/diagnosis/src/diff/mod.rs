@@ -72,7 +72,9 @@ pub fn of_files(before: &Path, after: &Path) -> Result<Difference, ExpectedError
 
 /// A parsed bundle, ready to be compared.
 pub struct Read {
+    /// The comparable facts of each node.
     portraits: BTreeMap<NodeName, Portrait>,
+    /// The same nodes, as input for the checks.
     members: Vec<Member>,
 }
 
@@ -118,15 +120,19 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     notes.extend(note_unmatched_nodes("second", &after, &before));
 
     let mut changes = Vec::new();
-    let mut compared = BTreeSet::new();
+    let mut compared_swarm_areas = BTreeSet::new();
     for (name, earlier) in &before.portraits {
         if let Some(later) = after.portraits.get(name) {
-            compare_facts(earlier, later, &mut compared, &mut changes, &mut notes);
+            notes.extend(note_missing_areas(earlier, later));
+            let skipped = choose_skipped_areas(earlier, later, &mut compared_swarm_areas);
+            changes.extend(compare_facts(earlier, later, &skipped));
         }
     }
 
     let (_, earlier) = crate::together(before.members, &Policy::default())?;
     let (_, later) = crate::together(after.members, &Policy::default())?;
+
+    // An earlier finding is resolved unless the later diagnosis has it too.
     let mut resolved = index_findings(&earlier);
     let mut new = Vec::new();
     let mut unchanged = Vec::new();
@@ -203,18 +209,12 @@ fn index_findings(diagnosis: &Diagnosis) -> BTreeMap<Key, KnownFinding> {
     by_key
 }
 
-fn compare_facts(
-    before: &Portrait,
-    after: &Portrait,
-    compared: &mut BTreeSet<Area>,
-    changes: &mut Vec<Change>,
-    notes: &mut Vec<String>,
-) {
+/// Writes a note for each area of a node that only one of the bundles lacks.
+fn note_missing_areas(before: &Portrait, after: &Portrait) -> Vec<String> {
     let node = &after.host;
-    let mut skipped = BTreeSet::new();
+    let mut notes = Vec::new();
     for (which, portrait, other) in [("first", before, after), ("second", after, before)] {
         for (area, why) in &portrait.unseen {
-            skipped.insert(*area);
             if !other.unseen.contains_key(area) {
                 notes.push(format!(
                     "{} of {node} cannot be compared: the {which} bundle lacks it: {why}",
@@ -223,21 +223,32 @@ fn compare_facts(
             }
         }
     }
+    notes
+}
 
-    // Facts about the swarm are the same from every manager and are compared once.
-    let areas: BTreeSet<Area> = after
-        .facts
-        .keys()
-        .map(|(area, _)| *area)
-        .collect::<BTreeSet<_>>();
+/// Skips the areas that either bundle lacks, and the swarm-wide areas that were compared for another node, because every
+/// manager has the same. Adds the swarm-wide areas that are left to `compared_swarm_areas`.
+fn choose_skipped_areas(
+    before: &Portrait,
+    after: &Portrait,
+    compared_swarm_areas: &mut BTreeSet<Area>,
+) -> BTreeSet<Area> {
+    let mut skipped: BTreeSet<Area> = before.unseen.keys().copied().collect();
+    skipped.extend(after.unseen.keys());
+
+    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect();
     for area in areas.into_iter().filter(|area| area.is_cluster_wide()) {
-        if compared.contains(&area) {
+        if compared_swarm_areas.contains(&area) {
             skipped.insert(area);
         } else if !skipped.contains(&area) {
-            compared.insert(area);
+            compared_swarm_areas.insert(area);
         }
     }
+    skipped
+}
 
+fn compare_facts(before: &Portrait, after: &Portrait, skipped: &BTreeSet<Area>) -> Vec<Change> {
+    let mut changes = Vec::new();
     let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).collect();
     for key in keys.into_iter().filter(|(area, _)| !skipped.contains(area)) {
         let old_value = before.facts.get(key);
@@ -245,7 +256,7 @@ fn compare_facts(
         if old_value != new_value {
             let (area, name) = key.clone();
             let change = Change {
-                node: node.clone(),
+                node: after.host.clone(),
                 area,
                 key: name,
                 before: old_value.cloned(),
@@ -254,6 +265,7 @@ fn compare_facts(
             changes.push(change);
         }
     }
+    changes
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings
 const UNNAMED_HOST: &str = "NODE";
 /// The most hosts of a paste whose lines are judged as a log.
 const MAX_PASTED_HOSTS: usize = 16;
-/// The most hosts of a log that a gate judges. [`engine_logs`] returns one more if there are more.
+/// The most hosts of a log file that are judged. [`engine_logs`] returns one extra, so that the caller sees the excess.
 pub(crate) const MAX_ENGINES: usize = 64;
 
 /// The timestamp for lines in a text that has none. Checks only compare it, and never print it.
@@ -89,8 +89,8 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
         return Vec::new();
     };
     let is_from_engine = |line: &Line| line.program == Program::Engine;
-    let mut of_nodes = paste.entries.iter().filter(|entry| entry.service.is_none());
-    if !of_nodes.any(|entry| entry.logged.as_ref().is_some_and(is_from_engine)) {
+    let mut outside_services = paste.entries.iter().filter(|entry| entry.service.is_none());
+    if !outside_services.any(|entry| entry.logged.as_ref().is_some_and(is_from_engine)) {
         return Vec::new();
     }
 
@@ -112,6 +112,7 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
         hosts.insert(UNNAMED_HOST);
     }
 
+    // Empty lines stand in for the unread start of the text, so that line numbers stay right.
     let log_of = |host: &str| PastedLog {
         lines: "\n".repeat(paste.unread_lines) + &without_other_hosts(&paste.log, &lines, host),
         host: host.to_owned(),
@@ -164,6 +165,7 @@ pub(super) fn explain_message(entry: &Entry, errors: KnownErrors) -> Vec<Explain
     let mut answers = Vec::new();
     for finding in run_log_checks(vec![line], Extent::OneMessage, errors) {
         let mut answer = answer_from_finding(&finding, entry);
+        // One message does not prove the check's summary, so the answer only calls it a sign, with the finding's short form.
         if let (Some(gist), Some(check)) = (&finding.gist, answer.check) {
             let sign = super::sign_of(check);
             answer.summary = if gist.is_empty() {
@@ -268,7 +270,7 @@ fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
         })
 }
 
-/// A finding as an answer, with the harmless part of its remedy.
+/// Turns a finding into an answer. The remedy ends before the first step that is too risky to base on a text alone.
 fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
     let mut answer = ExplainedError::new(
         super::find_check(&finding.check),

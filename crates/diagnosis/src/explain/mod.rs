@@ -29,6 +29,8 @@ pub use self::ExplainedError as Answer;
 
 /// The most different messages that are looked up.
 const MAX_MESSAGES: usize = 400;
+/// A message that is harmless now and then stops being routine when it occurs this often.
+const MIN_SUSPICIOUS_REPEATS: usize = 3;
 /// The most bytes that these messages have together.
 const MAX_MESSAGE_BYTES: usize = 256 << 10;
 /// The check that names a state file as the reason why dockerd does not start.
@@ -53,7 +55,7 @@ pub struct Explained {
     pub is_cut: bool,
 }
 
-/// One problem.
+/// One problem that the text shows. This module calls it an answer.
 #[derive(Debug)]
 pub struct ExplainedError {
     /// The check that looks for this problem on a node.
@@ -80,9 +82,9 @@ pub struct ExplainedError {
     /// The message is a symptom with several possible causes.
     is_vague: bool,
     /// The message only says that something failed, and the reason is in another text.
-    is_pointer: bool,
+    has_reason_elsewhere: bool,
     /// The answer assumes that the engine wrote the line, although any program may have.
-    is_assumed: bool,
+    assumes_engine_wrote_it: bool,
     /// The log level, if the line is in the format of a program other than the engine.
     program_level: Option<Level>,
     /// The log level, in any format.
@@ -132,8 +134,8 @@ impl ExplainedError {
             over: None,
 
             is_vague: false,
-            is_pointer: false,
-            is_assumed: false,
+            has_reason_elsewhere: false,
+            assumes_engine_wrote_it: false,
             program_level: entry.program_level,
             level: entry.named_level(),
             is_from_engine: entry
@@ -172,7 +174,7 @@ impl ExplainedError {
 
     /// Whether the answer is too weak to be the reason why a program ended.
     fn is_minor(&self) -> bool {
-        self.is_pointer
+        self.has_reason_elsewhere
             || self.severity == Severity::Info
             || (self.is_mild() && self.program_level.is_some())
     }
@@ -242,9 +244,10 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     };
     let mut log_answers = lookup.keep_plausible(by_checks::explain_log(&paste, errors));
     for entry in entries {
-        let is_here = |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
-        let log_answers: Vec<_> = log_answers.extract_if(.., is_here).collect();
-        explained.add(entry, lookup, log_answers);
+        let is_about_entry =
+            |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
+        let about_entry = log_answers.extract_if(.., is_about_entry).collect();
+        explained.add(entry, lookup, about_entry);
     }
     explained.answers.append(&mut log_answers);
 
@@ -313,7 +316,13 @@ impl Lookup {
     }
 }
 
-/// Tries the sources from the most to the least specific, and returns the answers of the first that knows the message.
+/// Returns the answers of the first source that knows the message. The sources are, from the most specific:
+///
+/// 1. the catalogue, for the output of a command, an error that names its origin, or a message that was cut off;
+/// 2. `log_answers`, which the checks drew from the whole log;
+/// 3. the checks, given this message alone;
+/// 4. the catalogue, for an error of any origin;
+/// 5. guesses from a part of the message, or from a similar one.
 fn best_answers(
     entry: &Entry,
     lookup: Lookup,
@@ -321,13 +330,13 @@ fn best_answers(
     is_routine: bool,
 ) -> Vec<ExplainedError> {
     let errors = lookup.errors;
-    let is_exact = |answer: &ExplainedError| !answer.is_vague;
+    let is_specific = |answer: &ExplainedError| !answer.is_vague;
     let is_routine_log_line = is_routine && entry.logged.is_some();
     let is_error = entry.level() >= Level::Warning && !is_routine_log_line;
 
-    let output = rows::explain_output(entry, errors);
-    if output.as_ref().is_some_and(is_exact) {
-        return Vec::from_iter(output);
+    let output_answer = rows::explain_output(entry, errors);
+    if output_answer.as_ref().is_some_and(is_specific) {
+        return Vec::from_iter(output_answer);
     }
 
     // Even a routine error counts if it passes on a registry's answer, because no later line repeats that answer.
@@ -337,18 +346,18 @@ fn best_answers(
     {
         return vec![answer];
     }
-    if output.is_none()
+    if output_answer.is_none()
         && let Some(answer) = rows::explain_truncated(entry, errors)
     {
         return vec![answer];
     }
 
     // A conclusion from the whole log is worth more than a symptom.
-    if log_answers.iter().any(is_exact) || (!log_answers.is_empty() && output.is_none()) {
+    if log_answers.iter().any(is_specific) || (!log_answers.is_empty() && output_answer.is_none()) {
         return log_answers;
     }
-    if output.is_some() || entry.level() < Level::Info {
-        return Vec::from_iter(output);
+    if output_answer.is_some() || entry.level() < Level::Info {
+        return Vec::from_iter(output_answer);
     }
 
     let mut check_answers = lookup.keep_plausible(by_checks::explain_message(entry, errors));
@@ -359,7 +368,7 @@ fn best_answers(
     }
     if check_answers
         .iter()
-        .any(|answer| is_exact(answer) && !answer.advice.is_empty())
+        .any(|answer| is_specific(answer) && !answer.advice.is_empty())
     {
         return check_answers;
     }
@@ -377,6 +386,15 @@ fn best_answers(
         return Vec::from_iter(guess);
     }
     check_answers
+}
+
+/// Whether healthy nodes log this message, too.
+fn is_routine(entry: &Entry, known: Option<&Known>) -> bool {
+    match known {
+        Some(Known::Routine) => true,
+        Some(Known::RoutineUnlessRepeated) => entry.numbers.len() < MIN_SUSPICIOUS_REPEATS,
+        _ => false,
+    }
 }
 
 impl Explained {
@@ -435,12 +453,8 @@ impl Explained {
             .to_log_line()
             .filter(|line| line.program != Program::Kernel)
             .and_then(|line| known_line(&line, lookup.errors));
-        let is_routine = match known {
-            // A command that ends with an error has failed, whatever the same words mean in a log.
-            _ if is_command_error => false,
-            Some(Known::RoutineUnlessRepeated) => entry.numbers.len() < 3,
-            known => known == Some(Known::Routine),
-        };
+        // A command that ends with an error has failed, whatever the same words mean in a log.
+        let is_routine = !is_command_error && is_routine(entry, known.as_ref());
 
         let mut answers = best_answers(entry, lookup, log_answers, is_routine);
         // Debug lines, and the command line of a unit, have the words of errors without any error.
@@ -451,6 +465,7 @@ impl Explained {
         {
             answers.extend(find_check(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
+        // Other programs use the same gossip library as the engine, but their messages say nothing about the swarm.
         if entry.is_foreign {
             answers.retain(|answer| !answer.check.is_some_and(rows::is_gossip_check));
         }
@@ -470,13 +485,17 @@ impl Explained {
         self.is_cut |=
             entry.text.ends_with('…') || entry.logged.as_ref().is_some_and(|line| line.truncated);
         for answer in answers {
-            if !self
-                .answers
-                .iter()
-                .any(|earlier| earlier.id() == answer.id() && earlier.summary == answer.summary)
-            {
-                self.answers.push(answer);
-            }
+            self.add_unless_repeated(answer);
+        }
+    }
+
+    fn add_unless_repeated(&mut self, answer: ExplainedError) {
+        let is_repeated = self
+            .answers
+            .iter()
+            .any(|earlier| earlier.id() == answer.id() && earlier.summary == answer.summary);
+        if !is_repeated {
+            self.answers.push(answer);
         }
     }
 
@@ -485,10 +504,10 @@ impl Explained {
         if self.answers.is_empty() || !self.answers.iter().all(ExplainedError::is_minor) {
             return;
         }
-        let is_end = |entry: &&Entry| {
+        let is_unknown_fatal = |entry: &&Entry| {
             entry.program_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote)
         };
-        let Some(entry) = paste.entries.iter().rfind(is_end) else {
+        let Some(entry) = paste.entries.iter().rfind(is_unknown_fatal) else {
             return;
         };
 
@@ -515,12 +534,12 @@ impl Explained {
 
     /// Marks the problems that kept dockerd from running as over, if a later line shows that it serves its API again.
     fn mark_over(&mut self, paste: &Paste) {
-        let last = |entry: &Entry| entry.numbers.last().copied();
-        let ready = paste
+        let last_line_of = |entry: &Entry| entry.numbers.last().copied();
+        let ready_line = paste
             .entries
             .iter()
             .filter(|entry| entry.text.starts_with("API listen on"))
-            .filter_map(last)
+            .filter_map(last_line_of)
             .max();
 
         for answer in self
@@ -532,8 +551,9 @@ impl Explained {
                 .entries
                 .iter()
                 .find(|entry| entry.numbers.first() == Some(&answer.line));
+            let failure_line = entry.and_then(last_line_of);
             answer.over =
-                ready.filter(|ready| entry.and_then(last).is_some_and(|last| last < *ready));
+                ready_line.filter(|ready| failure_line.is_some_and(|failure| failure < *ready));
         }
     }
 }

@@ -11,16 +11,20 @@ use swarm_model::conditions::Layer;
 /// The sort key of an answer. The first field that differs decides, and `false` comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
+    /// The highest severity of the answer and of the answers that may follow from it.
     worst_effect: Reverse<Severity>,
     is_consequence: bool,
-    is_notice: bool,
+    is_command_warning: bool,
+    /// The program carried on after the message.
     is_survived: bool,
-    is_pointer: bool,
-    is_assumed: bool,
+    only_shows_failure: bool,
+    assumes_engine_wrote_it: bool,
+    /// The message has several possible causes.
     is_vague: bool,
     is_not_fatal: bool,
     severity: Reverse<Severity>,
     layer: Layer,
+    /// `None`, for an answer that is not a catalogued symptom, comes first.
     generality: Option<usize>,
     line: u32,
 }
@@ -46,12 +50,12 @@ pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
 fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
     let has_fatal_line = answers
         .iter()
-        .any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
+        .any(|other| other.level == Some(Level::Fatal) && !only_shows_failure(other));
     // A program that carries on after a common error, such as a missing file, logs it below the error level.
     // If the text has a fatal line, any warning counts as survived.
     let is_common_error = answer.is_vague && answer.program_level.is_some();
     let is_survived = answer.is_mild() && (has_fatal_line || is_common_error);
-    let is_weak = is_survived || is_pointer(answer) || answer.is_assumed;
+    let is_weak = is_survived || only_shows_failure(answer) || answer.assumes_engine_wrote_it;
     let severity = if is_weak {
         answer.severity.min(Severity::Warning)
     } else {
@@ -66,10 +70,10 @@ fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
                 .fold(severity, Severity::max),
         ),
         is_consequence: answers.iter().any(|other| leads_to(other, answer)),
-        is_notice: is_notice(answer),
+        is_command_warning: is_command_warning(answer),
         is_survived,
-        is_pointer: is_pointer(answer),
-        is_assumed: answer.is_assumed,
+        only_shows_failure: only_shows_failure(answer),
+        assumes_engine_wrote_it: answer.assumes_engine_wrote_it,
         is_vague: answer.is_vague,
         is_not_fatal: answer.program_level != Some(Level::Fatal),
         severity: Reverse(severity),
@@ -89,6 +93,7 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
                 .any(|entry| pattern.matches(&entry.text))
         })
     };
+    // The answer's meanings are those of its catalogue row, in the same order.
     let shown = answer
         .row
         .into_iter()
@@ -100,7 +105,7 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
 }
 
 /// Whether the answer is a warning of a command that carried on, such as the one about ignored options.
-fn is_notice(answer: &ExplainedError) -> bool {
+fn is_command_warning(answer: &ExplainedError) -> bool {
     let is_of_command = answer
         .row
         .is_some_and(|row| row.place() == Some(ErrorSource::Output) && row.meanings.is_empty());
@@ -108,9 +113,9 @@ fn is_notice(answer: &ExplainedError) -> bool {
 }
 
 /// Whether the answer only shows that something failed, as an exit code does.
-fn is_pointer(answer: &ExplainedError) -> bool {
-    let is_sign = answer.row.is_none() && answer.advice.is_empty();
-    answer.is_vague && (is_sign || answer.is_pointer)
+fn only_shows_failure(answer: &ExplainedError) -> bool {
+    let is_bare_hint = answer.row.is_none() && answer.advice.is_empty();
+    answer.is_vague && (is_bare_hint || answer.has_reason_elsewhere)
 }
 
 /// The position of the answer's row among the symptoms. Specific rows come first: a failed lookup, then the 502 that follows.
@@ -122,11 +127,12 @@ fn generality(answer: &ExplainedError) -> Option<usize> {
         .position(|other| other.id == row.id)
 }
 
+/// Whether `cause` can explain `effect`, and not also the other way round.
 fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {
     // A symptom with many causes does not explain a message that names its own.
     let is_specific_enough =
         effect.is_vague || (!cause.is_vague && cause.severity >= effect.severity);
-    let is_certain_enough = !cause.is_assumed || is_pointer(effect);
+    let is_certain_enough = !cause.assumes_engine_wrote_it || only_shows_failure(effect);
     cause.severity > Severity::Info
         && is_certain_enough
         && is_specific_enough

@@ -1,4 +1,7 @@
 //! Splits a pasted text into its messages, without prompts, prefixes and markup.
+//!
+//! [`Paste::read`] masks secrets, strips the markup of each line, joins wrapped lines, and then groups the lines into one
+//! [`Entry`] for each distinct message.
 
 use super::journal::join_records;
 use regex::Regex;
@@ -23,6 +26,9 @@ const MIN_ERROR_WORDS: usize = 4;
 const MAX_INNER_ERRORS: usize = 8;
 /// What the docker command writes before an error of the engine.
 const DAEMON_ERROR_PREFIX: &str = "Error response from daemon: ";
+
+/// The ellipsis of a cut column, as it looks in other encodings.
+const GARBLED_ELLIPSES: [&str; 5] = ["â€¦", "â\u{80}¦", "â¦", "ΓÇª", "\u{fffd}"];
 
 const HTML_ESCAPES: [(&str, &str); 8] = [
     ("&QUOT;", "\""),
@@ -103,11 +109,12 @@ impl Entry {
     /// The parts that may be a known error inside an unknown message, the longest first: text after a separator, and text in quotes.
     pub(super) fn inner_errors(&self) -> impl Iterator<Item = Self> {
         let text = self.text.replace('\\', "");
-        let starts = [": ", "] ", " - "]
+        let separators = [": ", "] ", " - "]
             .iter()
             .flat_map(|mark| text.match_indices(mark).take(MAX_INNER_ERRORS));
-        let ends = starts.map(|(at, mark)| &text[at + mark.len()..]);
-        let parts = ends.chain(text.split('"').skip(1).step_by(2));
+        let after_separators = separators.map(|(start, mark)| &text[start + mark.len()..]);
+        let in_quotes = text.split('"').skip(1).step_by(2);
+        let parts = after_separators.chain(in_quotes);
         let mut parts: Vec<String> = parts
             .map(|part| part.trim_matches([' ', '.', ',', '"', '\'']).to_owned())
             // A lone number or word must not be mistaken for an exit code or an HTTP status.
@@ -150,7 +157,7 @@ struct Patterns {
     colour: Regex,
     prompt: Regex,
     /// A command that was copied without its prompt.
-    typed: Regex,
+    bare_command: Regex,
     /// `journalctl -o short-monotonic`, which looks like `dmesg`.
     monotonic: Regex,
     /// A line of logrus behind something unknown.
@@ -160,17 +167,17 @@ struct Patterns {
     /// A line of the progress of a deployment that has no bar.
     progress: Regex,
     /// What `docker service logs`, Compose and the progress of `docker service create` put before a line.
-    lead: Regex,
+    task_prefix: Regex,
     /// What CI jobs, Portainer, Markdown, an error page and the log of a Go program put before or after a line.
     frame: Regex,
     /// An error of the engine as its API, or a client library other than that of Go, passes it on.
     relayed: Regex,
     /// The own address of a program, which Go writes before the one that it dials.
-    source: Regex,
+    local_address: Regex,
     /// The error of a task in the output of `docker inspect`.
     status: Regex,
     /// The error of a program that logs as the engine does, but names the field as Prometheus does.
-    err: Regex,
+    err_field: Regex,
     /// A level in the first words of a line, in a group for each of fatal, error, warning and information.
     level: Regex,
     /// What differs between repetitions of a message: times, IDs and long numbers.
@@ -184,7 +191,7 @@ impl Patterns {
             prompt: Regex::new(
                 r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?i-u:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc|mysql)\b.*)?$",
             )?,
-            typed: Regex::new(
+            bare_command: Regex::new(
                 r"^(?:\+ |sudo )?(docker (?:swarm (?:init|join|leave) -|stack deploy -|service (?:create|update) -)[^:]*(?::\S[^:]*)*|(?i-u:telnet) [\w.-]+ \d+)$",
             )?,
             monotonic: Regex::new(
@@ -195,7 +202,7 @@ impl Patterns {
                 r#"(?:^|\s)([\w-]+)\.\w+(?:\.\w+)?\s.*\b[A-Za-z]+ [\w ]+ (?:ago|AGO) +"(.*?)"?(?: +\S+->\S+)?$"#,
             )?,
             progress: Regex::new(r"^\d+/\d+: [a-zA-Z][^\[]+$")?,
-            lead: Regex::new(
+            task_prefix: Regex::new(
                 r"^(?:(?:\d{4}-[\dTt:.-]+[Zz] )?(?:([\w-]+)\.[\w.]+@[\w.-]+|[\w.-]+) +\| ?|\d+/\d+: )",
             )?,
             frame: Regex::new(
@@ -204,9 +211,9 @@ impl Patterns {
             relayed: Regex::new(
                 r#"\(HTTP code \d+\) [a-z ]+ - (.+)|\d{3} (?:Client|Server) Error.*?\("(?:b')?(.+?)'?"\)|API error \(\d+\): (.+)|^\{?"message": ?"(rpc error: .+?)"\}?$|^\{"message": ?"(.+)"\}$"#,
             )?,
-            source: Regex::new(r"(dial (?:tcp|udp)[46]? )\S+?->")?,
+            local_address: Regex::new(r"(dial (?:tcp|udp)[46]? )\S+?->")?,
             status: Regex::new(r#"^"Err(?:or)?": "(.+)"$"#)?,
-            err: Regex::new(r#" err="((?:[^"\\]|\\.)+)""#)?,
+            err_field: Regex::new(r#" err="((?:[^"\\]|\\.)+)""#)?,
             level: Regex::new(
                 r#"^.{0,60}?(?:(\b(?:FATAL|FTL|PANIC|CRITICAL)\b|\[emerg\]|Caused by: |root cause: |^panic: |^fatal error: |^Exception in thread )|(\b(?:ERROR|ERR)\b|\[error\]|"level": ?"error")|(\b(?:WARN|WARNING|WRN)\b|\[(?:warn|Warning)\]|"level": ?"warn)|(\b(?:INFO|INF|DEBUG|DBG|NOTICE)\b|\[(?:info|notice|Note)\]|"level": ?"(?:info|debug)))"#,
             )?,
@@ -232,9 +239,9 @@ impl Patterns {
             .iter()
             .fold(line, |line, (escape, char)| line.replace(escape, char));
 
-        // `docker service logs --timestamps`
+        // `docker service logs --timestamps` puts a time before the name of the task.
         if let Some((time, rest)) = line.split_once(' ')
-            && self.lead.is_match(&line)
+            && self.task_prefix.is_match(&line)
             && time.parse::<Timestamp>().is_ok()
         {
             return rest.to_owned();
@@ -244,15 +251,17 @@ impl Patterns {
             .trim_end()
             .strip_prefix("| ")
             .and_then(|row| row.strip_suffix(" |"));
-        let line = cells.map_or_else(|| line.clone(), |cells| cells.replace(" | ", "  "));
+        let mut line = cells.map_or_else(|| line.clone(), |cells| cells.replace(" | ", "  "));
 
-        // The ellipsis of a cut column, read in another encoding.
-        let line = ["â€¦", "â\u{80}¦", "â¦", "ΓÇª", "\u{fffd}"]
-            .iter()
-            .fold(line, |line, garbled| {
-                line.replace(&format!("{garbled}\""), "…\"")
-            });
+        for garbled in GARBLED_ELLIPSES {
+            line = line.replace(&format!("{garbled}\""), "…\"");
+        }
+        self.replace_monotonic_prefix(line)
+    }
 
+    /// Reduces the prefix of `journalctl -o short-monotonic` to one that the log parser knows: the program's tag, or for the
+    /// kernel a stamp as in `dmesg`.
+    fn replace_monotonic_prefix(&self, line: String) -> String {
         let Some(found) = self.monotonic.captures(&line) else {
             return line;
         };
@@ -266,7 +275,7 @@ impl Patterns {
     /// A message as the docker command would have written it.
     fn strip_framing(&self, text: &str) -> String {
         let text = self.frame.replace_all(text, "");
-        let text = self.source.replace(&text, "$1");
+        let text = self.local_address.replace(&text, "$1");
         let relayed = self
             .relayed
             .captures(&text)
@@ -294,8 +303,10 @@ impl Patterns {
             return Some(line);
         }
         let known = match text.split_once("kernel: ") {
+            // The log parser recognises a kernel message by a stamp as in `dmesg`.
             Some((_, message)) => format!("[0.0] {message}"),
-            None if self.lead.is_match(text) => return None,
+            // The prefix names the container that wrote the line, so it must stay.
+            None if self.task_prefix.is_match(text) => return None,
             None => text[self.logrus.find(text)?.start()..].to_owned(),
         };
         let line = parse_log_line(&known)?;
@@ -308,10 +319,10 @@ impl Patterns {
         if let Some(prompt) = self.prompt.captures(line.trim_end()) {
             return Some(prompt.get(1).map_or("", |command| command.as_str()).into());
         }
-        Some(self.typed.captures(line)?[1].into())
+        Some(self.bare_command.captures(line)?[1].into())
     }
 
-    /// Parses a line of the output of `command`.
+    /// Parses a line of the output of `command`, and advances `end` to the line's timestamp.
     fn parse_entry(&self, line: &mut String, command: &str, end: &mut Option<Timestamp>) -> Entry {
         let mut entry = Entry {
             context: format!("$ {command}\n{line}"),
@@ -338,7 +349,7 @@ impl Patterns {
         }
 
         if entry.logged.is_some()
-            && let Some(error) = self.err.captures(line)
+            && let Some(error) = self.err_field.captures(line)
             && !entry.text.contains(&error[1])
         {
             entry.text = format!("{}: {}", entry.text, unescape_quotes(&error[1]));
@@ -355,10 +366,10 @@ impl Patterns {
 
     fn read_program_output(&self, line: &str, entry: &mut Entry) {
         entry.service = self
-            .lead
+            .task_prefix
             .captures(line)
-            .and_then(|lead| Some(lead.get(1)?.as_str().to_owned()));
-        let text = self.lead.replace(line, "");
+            .and_then(|task_prefix| Some(task_prefix.get(1)?.as_str().to_owned()));
+        let text = self.task_prefix.replace(line, "");
 
         // A container may log in the same format as the engine.
         entry.logged = self
@@ -381,6 +392,7 @@ impl Patterns {
 
 /// Whether a level found in the message's text is that of a program other than the engine.
 fn is_program_level(level: Level, entry: &Entry) -> bool {
+    // A lone `"level": "error"` is one field of pretty-printed JSON, and not a message.
     if entry.text.starts_with("\"level\"") {
         return false;
     }
@@ -471,20 +483,20 @@ fn parse_entries(
     let mut end = None;
     let mut command = String::new();
     let mut in_foreign_message = false;
-    let mut in_note = false;
+    let mut in_journalctl_note = false;
 
     for (line, number) in lines.iter_mut().zip(first_number..) {
-        if let Some(typed) = patterns.parse_command(line) {
-            command = typed;
+        if let Some(bare_command) = patterns.parse_command(line) {
+            command = bare_command;
             line.clear();
         }
 
         // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
-        in_note = line
+        in_journalctl_note = line
             .strip_prefix("-- ")
-            .is_some_and(|rest| in_note || is_sentence(rest));
+            .is_some_and(|rest| in_journalctl_note || is_sentence(rest));
         let is_table_header = line.contains("  CURRENT STATE  ");
-        if line.trim().is_empty() || in_note || is_table_header {
+        if line.trim().is_empty() || in_journalctl_note || is_table_header {
             continue;
         }
 

@@ -54,14 +54,15 @@ pub(super) fn is_gossip_check(check: &Meta) -> bool {
 
 /// Guesses the meaning of a message that `docker service ps` or a pager has cut off.
 pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
-    let is_logged = entry
+    let is_cut_log_error = entry
         .logged
         .as_ref()
         .is_some_and(|line| line.truncated && line.level >= Level::Error);
-    let text = entry
-        .text
-        .strip_suffix('…')
-        .or(is_logged.then_some(&entry.text))?;
+    let text = match entry.text.strip_suffix('…') {
+        Some(beginning) => beginning,
+        None if is_cut_log_error => &entry.text,
+        None => return None,
+    };
 
     // The first letters of a reason fit many more messages than the catalogue has.
     if text
@@ -70,6 +71,7 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
     {
         return None;
     }
+    // No guess is needed if the visible part already has a single meaning.
     if errors
         .find(ErrorSource::Symptom, &entry.text)
         .is_some_and(|symptom| !symptom.row.ambiguous)
@@ -97,7 +99,7 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
 
     let mut answer = answer_from_row(found, entry);
     let service = entry.service.as_deref().unwrap_or("SERVICE");
-    let command = if is_logged {
+    let command = if is_cut_log_error {
         "journalctl -u docker --no-pager -n 200".to_owned()
     } else {
         format!("docker service ps --no-trunc {service}")
@@ -169,7 +171,10 @@ pub(super) fn explain_similar(entry: &Entry, errors: KnownErrors) -> Option<Expl
         return None;
     }
     let (row, sample) = similar::closest_sample(entry.error())?;
-    errors.selected(row, sample).ok()?;
+    // The sample must itself select its row in the catalogue that is in use.
+    if errors.selected(row, sample).is_err() {
+        return None;
+    }
 
     let found = ErrorMatch::of(row, &entry.text);
     let answer = match ErrorSource::Context
@@ -226,26 +231,23 @@ pub(super) fn explain_inner_error(entry: &Entry, errors: KnownErrors) -> Option<
     })
 }
 
+/// Whether a context row stands for an action that can fail, such as a join or a pull.
+fn is_step(context: &Row) -> bool {
+    use ErrorSource::{Deployment, Join, Pull, Request, TaskStart};
+    matches!(
+        place_of(context),
+        Some(Join | Request | Deployment | Pull | TaskStart)
+    )
+}
+
 /// Names the step that failed with an unknown error of the engine or of a task. The reason is quoted, not explained.
 pub(super) fn name_failed_step(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
-    let is_step = |context: &&Row| {
-        matches!(
-            place_of(context),
-            Some(
-                ErrorSource::Join
-                    | ErrorSource::Request
-                    | ErrorSource::Deployment
-                    | ErrorSource::Pull
-                    | ErrorSource::TaskStart
-            )
-        )
-    };
     if !entry.is_daemon_response() && !entry.is_task_error {
         return None;
     }
     let context = errors
         .matching(ErrorSource::Context, &entry.context)
-        .find(is_step)?;
+        .find(|context| is_step(context))?;
 
     let error = entry.error();
     let reason = error
@@ -264,7 +266,7 @@ pub(super) fn name_failed_step(entry: &Entry, errors: KnownErrors) -> Option<Exp
     Some(ExplainedError {
         advice: vec![Advice { text, commands }],
         is_vague: true,
-        is_pointer: !entry.is_task_error,
+        has_reason_elsewhere: !entry.is_task_error,
         ..answer
     })
 }
@@ -298,9 +300,10 @@ pub(super) fn explain_in_any_place(entry: &Entry, errors: KnownErrors) -> Option
         place_of(context),
         Some(ErrorSource::Component | ErrorSource::Join)
     );
-    let is_assumed = needs_engine && entry.logged.is_none() && !entry.is_daemon_response();
+    let assumes_engine_wrote_it =
+        needs_engine && entry.logged.is_none() && !entry.is_daemon_response();
     Some(ExplainedError {
-        is_assumed,
+        assumes_engine_wrote_it,
         ..answer_in_context(context, &context.title, found, entry)
     })
 }
@@ -326,6 +329,7 @@ fn find_best_place(
         } else {
             MARGIN
         };
+        // The lead is `None`, which never wins, if the row does not beat the symptom by the margin.
         let lead = found.weight().checked_sub(symptom_weight + margin);
         if lead > best_lead {
             best_lead = lead;
@@ -335,6 +339,7 @@ fn find_best_place(
     best
 }
 
+/// The place that a context row stands for, which is the second part of its ID.
 fn place_of(context: &Row) -> Option<ErrorSource> {
     let name = context.id.split('/').nth(1)?;
     ErrorSource::ALL
@@ -357,7 +362,7 @@ fn find_in_place(context: &Row, entry: &Entry, errors: KnownErrors) -> Option<Er
 /// The answer of a row, with the check, the words and the commands that its place adds.
 fn answer_in_context(
     context: &'static Row,
-    lead: &str,
+    summary_template: &str,
     found: ErrorMatch,
     entry: &Entry,
 ) -> ExplainedError {
@@ -365,18 +370,23 @@ fn answer_in_context(
         .with("unit", "docker")
         .with("config", "/etc/docker/daemon.json");
     let found = fill_in_service(found, entry);
-    let around = fill_in_service(ErrorMatch::of(context, &entry.text), entry);
+    let context_match = fill_in_service(ErrorMatch::of(context, &entry.text), entry);
 
     let (remedy, commands) = harmless_remedy(&found);
-    let around = around.with("cause", found.cause()).with("remedy", remedy);
+    let context_match = context_match
+        .with("cause", found.cause())
+        .with("remedy", remedy);
     let commands = if commands.is_empty() {
-        harmless_remedy(&around).1
+        let (_, context_commands) = harmless_remedy(&context_match);
+        context_commands
     } else {
         commands
     };
+
     let check = check_of(context);
-    let answer = ExplainedError::new(check, Severity::Error, around.filled(lead), entry);
-    add_advice(answer, found.row, &around.remedy(), commands)
+    let summary = context_match.filled(summary_template);
+    let answer = ExplainedError::new(check, Severity::Error, summary, entry);
+    add_advice(answer, found.row, &context_match.remedy(), commands)
 }
 
 fn answer_from_row(found: ErrorMatch, entry: &Entry) -> ExplainedError {
@@ -396,7 +406,7 @@ fn answer_from_row(found: ErrorMatch, entry: &Entry) -> ExplainedError {
 fn harmless_remedy(found: &ErrorMatch) -> (String, Vec<Command>) {
     let (remedy, commands) = match &found.row.harmless {
         Some(part) => (&part.remedy, &part.commands[..]),
-        // A row of a user may lack the harmless part.
+        // A user's own row may name no harmless part. If its remedy is too risky to base on one text, omit the commands.
         None if found.row.effect.needs_two_facts() => (&found.row.remedy, &[][..]),
         None => (&found.row.remedy, &found.row.commands[..]),
     };
@@ -454,7 +464,7 @@ fn add_advice(
     ExplainedError {
         row: Some(row),
         is_vague: row.ambiguous,
-        is_pointer: row.pointer,
+        has_reason_elsewhere: row.pointer,
         ..answer
     }
 }

@@ -42,33 +42,17 @@ fn judge_log(
     if let Some(diagnosis) = &mut from_checks {
         diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
     }
-    if from_checks.as_ref().is_some_and(|diagnosis| {
+    // The checks have the last word if they found an outage, or something that the user ignores.
+    let is_decided = from_checks.as_ref().is_some_and(|diagnosis| {
         diagnosis.outcome() == Outcome::Unhealthy || !diagnosis.ignored.is_empty()
-    }) {
+    });
+    if is_decided {
         return from_checks;
     }
 
     // The checks found no outage, so look up the single messages too.
     let explained = explain(content, policy.catalogue.errors).ok()?;
-    let mut results: Vec<Findings<'static>> = Vec::new();
-    for error in explained
-        .answers
-        .iter()
-        .filter(|error| error.over.is_none())
-    {
-        let mut found = from_checks.iter().flat_map(Diagnosis::all_findings);
-        let severity = if from_checks.is_some() {
-            error.weight_in_engine_log()
-        } else {
-            Some(error.severity)
-        };
-        if let Some(severity) = severity
-            && !found.any(|finding| finding.check == error.id())
-        {
-            add_finding(error, severity, path, &mut results);
-        }
-    }
-
+    let results = findings_from_errors(&explained.answers, from_checks.as_ref(), path);
     let from_messages = (!results.is_empty()).then(|| judge_results(path, results, SCOPE, policy));
     let mut diagnosis = from_checks
         .into_iter()
@@ -82,6 +66,31 @@ fn judge_log(
         ));
     }
     Some(diagnosis)
+}
+
+/// Reports the known errors that still last at the end of the log, and that no check has reported.
+///
+/// `from_checks` is `None` if the log is not that of an engine.
+fn findings_from_errors(
+    errors: &[ExplainedError],
+    from_checks: Option<&Diagnosis>,
+    path: &str,
+) -> Vec<Findings<'static>> {
+    let mut results = Vec::new();
+    for error in errors.iter().filter(|error| error.over.is_none()) {
+        let is_reported = from_checks
+            .into_iter()
+            .flat_map(Diagnosis::all_findings)
+            .any(|finding| finding.check == error.id());
+        let severity = match from_checks {
+            Some(_) => error.weight_in_engine_log(),
+            None => Some(error.severity),
+        };
+        if !is_reported && let Some(severity) = severity {
+            add_finding(error, severity, path, &mut results);
+        }
+    }
+    results
 }
 
 fn judge_engine_log(path: &str, log: PastedLog, policy: &Policy) -> Diagnosis {

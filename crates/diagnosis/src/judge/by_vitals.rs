@@ -12,6 +12,11 @@ use swarm_model::{
 };
 use tracing::debug;
 
+/// Adjusts the results of the checks in three steps:
+///
+/// 1. weakens or drops the findings that a measurement contradicts;
+/// 2. drops the findings that only repeat a broken vital, if another finding names its cause;
+/// 3. if the user has selected checks, keeps them from passing while a service is still starting.
 pub(super) fn follow_vitals(
     results: &mut [&mut Findings<'_>],
     vitals: &Vitals,
@@ -24,33 +29,34 @@ pub(super) fn follow_vitals(
             .retain_mut(|finding| reconcile_finding(finding, meta, vitals, ctx));
     }
 
-    // A check that only runs as a possible cause is not shown by itself, so it cannot stand in for a vital.
-    // A topic shows the finding of any check.
-    let mut asked: Vec<_> = results
+    // A check that only runs as a possible cause is not shown by itself, so its findings cannot replace others.
+    // But if the user has named a topic, the finding of any check may be shown.
+    let mut shown: Vec<_> = results
         .iter_mut()
         .filter(|out| selection.asks(out.meta) || !selection.topics().is_empty())
         .map(|out| &mut **out)
         .collect();
-    prefer_explanations(&mut asked, vitals);
+    prefer_explanations(&mut shown, vitals);
 
-    if selection.note().is_some() {
-        asked.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
-        wait_for_services(&mut asked, vitals);
+    let is_partial_run = selection.note().is_some();
+    if is_partial_run {
+        shown.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
+        leave_starting_services_undecided(&mut shown, vitals);
     }
 }
 
 /// A selected check of tasks cannot pass while a service starts, even if the check that usually says so is not selected.
-fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
+fn leave_starting_services_undecided(shown: &mut [&mut Findings<'_>], vitals: &Vitals) {
     let is_of_tasks = |meta: &Meta| {
         meta.role
             .broken()
             .any(|condition| condition.layer() == Layer::Task)
     };
-    let Some(first) = asked.iter().position(|out| is_of_tasks(out.meta)) else {
+    let Some(first_task_check) = shown.iter().position(|out| is_of_tasks(out.meta)) else {
         return;
     };
 
-    let open: BTreeSet<_> = asked
+    let already_undecided: BTreeSet<_> = shown
         .iter()
         .flat_map(|out| &out.unknown)
         .map(|(subject, _)| subject.clone())
@@ -60,9 +66,11 @@ fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
         .filter(|vital| matches!(vital.part, Part::Service(_)) && vital.health == Health::Starting)
     {
         if let Some(gap) = vital.gap()
-            && !open.contains(&vital.part.subject())
+            && !already_undecided.contains(&vital.part.subject())
         {
-            asked[first].unknown.push((vital.part.subject(), gap));
+            shown[first_task_check]
+                .unknown
+                .push((vital.part.subject(), gap));
         }
     }
 }
@@ -77,27 +85,28 @@ fn reconcile_finding(
     if is_service_restored(finding, vitals, ctx) {
         return false;
     }
+    // A measurement can only overrule a failure that the check has inferred.
     if finding.grounds != Some(Grounds::Inferred) {
         return true;
     }
 
-    let tried = vitals.trials_of(finding);
-    if tried
+    let measurements = vitals.trials_of(finding);
+    let is_seen_broken = measurements
         .iter()
         .flatten()
-        .any(|(_, health)| *health == Health::Broken)
-    {
+        .any(|(_, health)| *health == Health::Broken);
+    if is_seen_broken {
         return true;
     }
-    let holds = |trials: &Vec<(&Vital, Health)>| {
-        !trials.is_empty() && trials.iter().all(|(_, health)| *health == Health::Holds)
-    };
-    if !tried.is_empty() && tried.iter().all(holds) {
+
+    let is_contradicted =
+        !measurements.is_empty() && measurements.iter().all(|group| is_seen_working(group));
+    if is_contradicted {
         debug!(
             "{} on {} yields to a measurement",
             finding.check, finding.subject
         );
-        let (working, _) = tried[0][0];
+        let (working, _) = measurements[0][0];
         downgrade_to_warning(finding, check, working);
         // A contradicted finding that rests on log lines is dropped entirely.
         return finding.last_logged().is_none();
@@ -114,9 +123,17 @@ fn reconcile_finding(
     true
 }
 
+fn is_seen_working(measurements: &[(&Vital, Health)]) -> bool {
+    !measurements.is_empty()
+        && measurements
+            .iter()
+            .all(|(_, health)| *health == Health::Holds)
+}
+
 /// Whether a finding assumes how an engine sets up its node, for a version that the checks were not tested with.
 fn rests_on_untested_engine(finding: &Finding, ctx: &CheckContext<'_>) -> bool {
-    if finding.role.layer() > Some(Layer::Data) {
+    let is_above_data_plane = finding.role.layer() > Some(Layer::Data);
+    if is_above_data_plane {
         return false;
     }
 
@@ -166,6 +183,7 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
     let Some(id) = finding.logged_service.as_ref() else {
         return false;
     };
+    // A service that has been removed since has no problem either.
     ctx.service(id).is_none_or(|service| {
         vitals
             .of_service(&service.name)
@@ -191,7 +209,7 @@ fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
 fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
     let findings: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
     let mut explained = BTreeSet::<&Part>::new();
-    let mut raised = BTreeSet::new();
+    let mut raised_to_error = BTreeSet::new();
     for (part, positions) in vitals.explanations(&findings) {
         let has_error = positions
             .iter()
@@ -209,7 +227,7 @@ fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
                 .find(|position| findings[**position].subject == subject)
         {
             explained.insert(part);
-            raised.insert(*warning);
+            raised_to_error.insert(*warning);
         }
     }
 
@@ -218,7 +236,7 @@ fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
         .flat_map(|out| &mut out.found)
         .enumerate()
     {
-        if raised.contains(&position) {
+        if raised_to_error.contains(&position) {
             finding.severity = Severity::Error;
         }
     }

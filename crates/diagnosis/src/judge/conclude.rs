@@ -1,7 +1,10 @@
 //! Applies the user's policy to the results of the checks, and groups the findings under their root causes.
+//!
+//! A *gap* is the reason why a check could not judge a subject. A *vital* is a direct measurement of something that users rely
+//! on, such as a service or a link. A finding *counts* unless the user ignores it.
 
 use super::by_vitals::follow_vitals;
-use super::map::OnHosts;
+use super::map::HostMeasurements;
 use super::open_questions::note_open_questions;
 use super::runner::TimedFindings;
 use super::selected::keep_selected;
@@ -27,10 +30,10 @@ pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewa
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
     mut results: Vec<TimedFindings<'_>>,
-    OnHosts {
+    HostMeasurements {
         mut observed,
         links,
-    }: OnHosts,
+    }: HostMeasurements,
     ctx: &CheckContext<'_>,
     header: Header,
     map: Map,
@@ -46,12 +49,12 @@ pub(super) fn conclude(
 
     // Move all findings into one list. Each result keeps its gaps.
     let observer = Observer::of_swarm(snapshot);
-    let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
+    let secret_words = swarm_facts::hidden::withheld_on(&[snapshot]);
     let mut found = Vec::new();
     let mut selected = Vec::new();
     for (index, (out, _)) in results.iter_mut().enumerate() {
         swarm_bundle::leave_unknown(out, manifest);
-        out.withhold_in_gaps(&withheld);
+        out.withhold_in_gaps(&secret_words);
         out.unknown.sort();
         out.unknown.dedup();
         override_severity(out, policy);
@@ -63,14 +66,10 @@ pub(super) fn conclude(
     }
 
     // Adapt the findings to this swarm, and take its secrets out of them.
-    swarm_checks::engine::name_in_effects(&mut found, snapshot);
-    for finding in &mut found {
-        swarm_checks::service::inquiry::inquire(finding, &vitals, ctx);
-    }
-    swarm_model::fit_remedies(&mut found, snapshot);
+    adapt_to_swarm(&mut found, &vitals, ctx);
     swarm_checks::forecast::printed::review_remedies(&mut found, ctx);
     for finding in &mut found {
-        finding.withhold(&withheld, snapshot);
+        finding.withhold(&secret_words, snapshot);
     }
 
     // Decide which findings count.
@@ -80,16 +79,16 @@ pub(super) fn conclude(
             .any(|(out, _)| out.meta.id == id && has_seen_everything(out, header.vantage))
     };
     let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
-    let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
+    let is_counted: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
     let counting: Vec<&Finding> = found
         .iter()
-        .zip(&counts)
-        .filter(|(_, counts)| **counts)
+        .zip(&is_counted)
+        .filter(|(_, is_counted)| **is_counted)
         .map(|(finding, _)| finding)
         .collect();
     vitals.settle(&counting, has_postponed);
-    vitals.withhold(&withheld);
-    let accepted = accept_ignored_doubts(found.iter().zip(&counts), &mut vitals);
+    vitals.withhold(&secret_words);
+    let settled_gaps = accept_ignored_doubts(found.iter().zip(&is_counted), &mut vitals);
 
     // Group the findings under their root causes.
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
@@ -98,29 +97,30 @@ pub(super) fn conclude(
         observed: &observed,
         found: &found,
     };
-    let mut causes = model.root_causes(&counts, &checks);
+    let mut causes = model.root_causes(&is_counted, &checks);
     super::by_vitals::confirm_failed_probes(&mut causes, &mut vitals, policy);
     let outside_selection = keep_selected(&mut causes, &policy.selection, &vitals, ctx);
     model.log_ranking(&causes);
-    let upgrade = causes
+    let upgrade_note = causes
         .first_mut()
         .and_then(|first| super::upgrades::mention(first, snapshot));
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
 
-    // Each selected check gets a verdict, and so does any other that has found the trouble of a topic.
-    let ignored = found.iter().zip(&counts).filter(|(_, counts)| !**counts);
-    let judged: Vec<_> = reported
+    // Each selected check gets a verdict. If the user has named a topic, so does any other check with a reported finding.
+    let ignored = found
         .iter()
-        .map(|finding| (*finding, &true))
-        .chain(ignored)
-        .collect();
+        .zip(&is_counted)
+        .filter(|(_, is_counted)| !**is_counted);
+    let counted = reported.iter().map(|finding| (*finding, &true));
+    let judged: Vec<_> = counted.chain(ignored).collect();
     let mut verdicts = Vec::new();
     for (index, (out, took)) in results.iter_mut().enumerate() {
         let is_of_topic = !policy.selection.topics().is_empty()
             && reported.iter().any(|finding| finding.check == out.meta.id);
         if selected.contains(&index) || is_of_topic {
-            out.unknown.retain(|(_, gap)| !accepted.contains(&gap.why));
+            out.unknown
+                .retain(|(_, gap)| !settled_gaps.contains(&gap.why));
             verdicts.push(verdict(out, judged.iter().copied(), *took));
         }
     }
@@ -132,7 +132,7 @@ pub(super) fn conclude(
         notes.push(LIMITS_OF_API.to_owned());
     }
     notes.extend(ignore_notes);
-    notes.extend(upgrade);
+    notes.extend(upgrade_note);
     notes.extend(swarm_model::engine::tested::untested_engine_note(
         ctx.snapshot,
     ));
@@ -164,6 +164,16 @@ pub(super) fn conclude(
     diagnosis
 }
 
+/// Completes the findings, and fits their remedies to this swarm.
+fn adapt_to_swarm(found: &mut Vec<Finding>, vitals: &Vitals, ctx: &CheckContext<'_>) {
+    swarm_checks::engine::name_in_effects(found, ctx.snapshot);
+    for finding in found.iter_mut() {
+        swarm_checks::service::inquiry::inquire(finding, vitals, ctx);
+    }
+    swarm_model::fit_remedies(found, ctx.snapshot);
+    swarm_checks::forecast::printed::review_remedies(found, ctx);
+}
+
 /// Through the API alone, even a skipped subject may still have the problem.
 fn has_seen_everything(out: &Findings<'_>, vantage: Vantage) -> bool {
     if vantage == Vantage::Api {
@@ -188,7 +198,7 @@ fn accept_ignored_doubts<'f>(
     found: impl Iterator<Item = (&'f Finding, &'f bool)>,
     vitals: &mut Vitals,
 ) -> Vec<GapReason> {
-    let ignored = found.filter(|(finding, counts)| !**counts && !finding.doubts.is_empty());
+    let ignored = found.filter(|(finding, is_counted)| !**is_counted && !finding.doubts.is_empty());
     ignored
         .flat_map(|(finding, _)| vitals.accept_doubts(finding))
         .map(|gap| gap.why)
@@ -233,8 +243,8 @@ pub(super) fn verdict<'f>(
 ) -> Verdict {
     let mut worst = None;
     let mut has_ignored = false;
-    for (finding, counts) in found.filter(|(finding, _)| finding.check == out.meta.id) {
-        if *counts {
+    for (finding, is_counted) in found.filter(|(finding, _)| finding.check == out.meta.id) {
+        if *is_counted {
             worst = worst.max(Some(finding.severity));
         } else {
             has_ignored = true;

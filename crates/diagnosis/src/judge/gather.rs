@@ -15,22 +15,24 @@ pub(super) struct Gathered {
     /// The hosts whose firewall rules were read.
     pub(super) with_firewall: Vec<NodeName>,
     /// For each input bundle, its index in `hosts`. `None` if a later bundle of the same machine replaces it.
-    pub(super) places: Vec<Option<usize>>,
+    pub(super) host_indexes: Vec<Option<usize>>,
     /// The index in `hosts` of the host with the best view of the swarm.
     pub(super) lead: usize,
     /// Anything unusual about this set of hosts.
     pub(super) notes: Vec<String>,
+    /// The name of the host at each address.
     pub(super) names: BTreeMap<IpAddr, NodeName>,
+    /// The examined hosts, and the nodes that they know of.
     pub(super) roster: Roster,
 }
 
 impl Gathered {
     pub(super) fn new(inputs: Vec<Profile>) -> Self {
         let mut notes = Vec::new();
-        let mut places = vec![None; inputs.len()];
+        let mut host_indexes = vec![None; inputs.len()];
         let mut profiles = Vec::new();
         for (input_index, profile) in latest_per_machine(inputs, &mut notes) {
-            places[input_index] = Some(profiles.len());
+            host_indexes[input_index] = Some(profiles.len());
             profiles.push(profile);
         }
 
@@ -56,7 +58,7 @@ impl Gathered {
                 .filter(|profile| profile.has_firewall)
                 .map(|profile| profile.host.clone())
                 .collect(),
-            places,
+            host_indexes,
             lead,
             notes,
             names: names(&profiles),

@@ -101,12 +101,13 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         other_task_nodes: if vantage == swarm_facts::Vantage::Api {
             0
         } else {
-            other_task_nodes(snapshot)
+            count_other_task_nodes(snapshot)
         },
     }
 }
 
-fn other_task_nodes(snapshot: &Snapshot) -> usize {
+/// Counts the nodes that run a task and were not examined.
+fn count_other_task_nodes(snapshot: &Snapshot) -> usize {
     let examined: BTreeSet<_> = snapshot
         .hosts
         .iter()
@@ -193,16 +194,16 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
             let Some(first) = probes.first() else {
                 continue;
             };
-            let broken = row.paths.iter().any(|path| path.state == State::Refuted);
+            let has_broken_path = row.paths.iter().any(|path| path.state == State::Refuted);
+            let probes_pass = probes
+                .iter()
+                .all(|probe| probe.outcome == Outcome::Open || is_inconclusive(probe));
             peers.push(PeerAnswers {
                 name: peer_name(host, &first.peer),
                 addr: row.addr,
                 answers: probes.iter().map(describe_probe).collect(),
                 paths: row.paths,
-                all_open: !broken
-                    && probes
-                        .iter()
-                        .all(|probe| probe.outcome == Outcome::Open || is_inconclusive(probe)),
+                all_open: probes_pass && !has_broken_path,
                 echoes: echoes.get(&first.peer.addr).copied(),
             });
         }

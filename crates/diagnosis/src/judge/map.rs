@@ -86,8 +86,10 @@ const SAMPLED_PATHS: usize = 3;
 
 /// Measurements of single hosts, taken before most of their facts are dropped.
 #[derive(Default)]
-pub(super) struct OnHosts {
+pub(super) struct HostMeasurements {
+    /// The conditions that were seen to hold or to fail.
     pub(super) observed: Vec<Observation>,
+    /// The measured health of links between nodes.
     pub(super) links: Vec<Vital>,
 }
 
@@ -96,9 +98,9 @@ pub(super) fn observe_host(
     host: &Host,
     ctx: &CheckContext<'_>,
     host_count: usize,
-    measured: &mut OnHosts,
+    measured: &mut HostMeasurements,
 ) -> Vec<PathsTo> {
-    let OnHosts { observed, links } = measured;
+    let HostMeasurements { observed, links } = measured;
     links.extend(sampled_links(host, ctx, host_count));
     observed.extend(observe::host(host));
 
@@ -111,6 +113,7 @@ pub(super) fn observe_host(
         let name = ctx.name_of_peer(&peer);
         paths.retain(|path| matches!(path.state, State::Proven | State::Refuted));
         for path in &mut paths {
+            // To save memory in a large swarm, only a sample of the working paths is recorded, and none keeps its texts.
             let is_routine = host_count > MAX_FULLY_DESCRIBED_NODES && path.state == State::Proven;
             if !is_routine || to_peers.len() < SAMPLED_PATHS {
                 observed.extend(observer.probes(&name, path));
@@ -133,7 +136,7 @@ pub(super) fn observe_host(
 #[derive(Default)]
 struct MapBuilder {
     /// Each node with its ID, which is empty if unknown.
-    spots: Vec<(MapNode, String)>,
+    nodes: Vec<(MapNode, String)>,
     by_id: BTreeMap<String, usize>,
     by_addr: BTreeMap<String, usize>,
     by_label: BTreeMap<String, usize>,
@@ -235,7 +238,7 @@ impl MapBuilder {
             )
         });
 
-        if let Some((map_node, _)) = self.spots.get_mut(index) {
+        if let Some((map_node, _)) = self.nodes.get_mut(index) {
             map_node.looked_at = true;
         }
         index
@@ -278,7 +281,7 @@ impl MapBuilder {
     }
 
     fn add(&mut self, map_node: MapNode, id: &str) -> usize {
-        let index = self.spots.len();
+        let index = self.nodes.len();
         if !id.is_empty() {
             self.by_id.insert(id.to_owned(), index);
         }
@@ -286,13 +289,13 @@ impl MapBuilder {
             self.by_addr.insert(addr.clone(), index);
         }
         self.by_label.insert(map_node.label.clone(), index);
-        self.spots.push((map_node, id.to_owned()));
+        self.nodes.push((map_node, id.to_owned()));
         index
     }
 
     /// Sorts the nodes, so that the map does not depend on which host was examined first.
     fn finish(self, mut links: Vec<Link>) -> Map {
-        let mut nodes: Vec<_> = self.spots.into_iter().enumerate().collect();
+        let mut nodes: Vec<_> = self.nodes.into_iter().enumerate().collect();
         nodes.sort_by_cached_key(|(_, (node, id))| {
             let group = match node.role {
                 Role::Leader => Role::Manager,
@@ -302,10 +305,10 @@ impl MapBuilder {
         });
 
         let mut new_index = vec![0; nodes.len()];
-        let mut spots = Vec::new();
+        let mut sorted = Vec::new();
         for (old_index, (node, _)) in nodes {
-            new_index[old_index] = spots.len();
-            spots.push(node);
+            new_index[old_index] = sorted.len();
+            sorted.push(node);
         }
 
         for link in &mut links {
@@ -313,7 +316,10 @@ impl MapBuilder {
             link.to = new_index[link.to];
         }
         links.sort_by_key(|link| (link.from, link.to));
-        Map { spots, links }
+        Map {
+            spots: sorted,
+            links,
+        }
     }
 }
 

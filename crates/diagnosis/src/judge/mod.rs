@@ -27,7 +27,7 @@ mod upgrades;
 
 use crate::policy::Policy;
 use conclude::conclude;
-use map::OnHosts;
+use map::HostMeasurements;
 use runner::run_all;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Manifest;
@@ -70,10 +70,12 @@ pub fn judge<'a>(
         .filter(|check| policy.selection.judges(check.meta()))
         .collect();
 
+    // Several hosts are judged by `judge_swarm`.
+    let host_count = 1;
     let mut paths = Vec::new();
-    let mut measured = OnHosts::default();
+    let mut measured = HostMeasurements::default();
     for host in &snapshot.hosts {
-        paths.push(map::observe_host(host, &ctx, 1, &mut measured));
+        paths.push(map::observe_host(host, &ctx, host_count, &mut measured));
     }
     let header = Header {
         peers: header::peers(snapshot, policy.thresholds),

@@ -36,7 +36,7 @@ impl MountedSecrets {
             .iter()
             .filter_map(swarm_facts::Host::own_id)
             .collect();
-        let is_in_reach = |task: &Task| {
+        let can_read_files_of = |task: &Task| {
             is_root
                 && task
                     .node
@@ -44,7 +44,8 @@ impl MountedSecrets {
                     .is_some_and(|node| examined.contains(node))
         };
         let is_unreadable = |task: &Task| match &task.state {
-            TaskState::Running => !is_in_reach(task),
+            TaskState::Running => !can_read_files_of(task),
+            // The output of an ended task may be quoted, but its secret files are gone.
             TaskState::Failed | TaskState::Complete => true,
             _ => false,
         };

@@ -1,4 +1,9 @@
 //! Detects a run that could not see what the user asked about, although none of its checks is incomplete.
+//!
+//! For example, a run that asks only the API skips all firewall checks, and must not pass if those were the question. Each `find_`
+//! function looks for one such case, and returns it as a [`Gap`], the reason for a missing answer.
+//!
+//! The user selects checks with *words*: a check's ID, a category or a topic. The *vantage* is where the doctor looks from.
 
 use super::{Diagnosis, Outcome, Status, Verdict};
 use crate::policy::Selection;
@@ -25,26 +30,27 @@ pub(super) fn note_open_questions(
         return;
     }
 
-    let wrong_engine = wrong_engine(diagnosis, selection, snapshot);
+    let wrong_engine = find_wrong_engine(diagnosis, selection, snapshot);
     let lacks_required_swarm = wrong_engine.is_some() && selection.coverage().require_swarm;
     let gap = match wrong_engine {
         Some(gap) => Some(gap),
+        // Without a swarm, or without a specific question, skipped checks are expected.
         None if diagnosis.header.is_outside_swarm || selection.words().is_empty() => None,
-        None => missing_fact(diagnosis, selection, manifest)
-            .or_else(|| failed_probe(diagnosis, selection))
-            .or_else(|| untried_links(diagnosis, selection))
-            .or_else(|| nothing_checked(diagnosis, snapshot))
-            .or_else(|| unchecked_word(diagnosis, selection, snapshot)),
+        None => find_missing_fact(diagnosis, selection, manifest)
+            .or_else(|| find_failed_probe(diagnosis, selection))
+            .or_else(|| find_untried_link(diagnosis, selection))
+            .or_else(|| find_all_checks_skipped(diagnosis, snapshot))
+            .or_else(|| find_unchecked_word(diagnosis, selection, snapshot)),
     };
     let Some(gap) = gap else { return };
 
+    let check = if lacks_required_swarm {
+        NO_SWARM
+    } else {
+        NOT_SEEN
+    };
     diagnosis.verdicts.push(Verdict {
-        check: if lacks_required_swarm {
-            NO_SWARM
-        } else {
-            NOT_SEEN
-        }
-        .into(),
+        check: check.into(),
         title: "the run could not see what it was asked about".into(),
         healthy: "".into(),
         status: Status::Unknown,
@@ -54,7 +60,11 @@ pub(super) fn note_open_questions(
 }
 
 /// The engine cannot answer for a swarm, and the user's options say that it has to.
-fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapshot) -> Option<Gap> {
+fn find_wrong_engine(
+    diagnosis: &Diagnosis,
+    selection: &Selection,
+    snapshot: &Snapshot,
+) -> Option<Gap> {
     let coverage = selection.coverage();
     let name = &diagnosis.header.host;
     let host = snapshot.hosts.first()?;
@@ -79,7 +89,11 @@ fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapsho
 }
 
 /// A topic depends on a kind of fact that does not exist from this vantage.
-fn missing_fact(diagnosis: &Diagnosis, selection: &Selection, manifest: &Manifest) -> Option<Gap> {
+fn find_missing_fact(
+    diagnosis: &Diagnosis,
+    selection: &Selection,
+    manifest: &Manifest,
+) -> Option<Gap> {
     for need in selection.topics().iter().flat_map(|topic| &topic.needs) {
         let Some(entry) = manifest.entries.iter().find(|entry| entry.need == *need) else {
             continue;
@@ -107,7 +121,8 @@ fn missing_fact(diagnosis: &Diagnosis, selection: &Selection, manifest: &Manifes
     None
 }
 
-fn failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
+/// A measurement that belongs to a selected topic has failed, but no check explains it.
+fn find_failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
     let doubt = diagnosis.vitals.iter().find(|vital| {
         selection
             .topics()
@@ -124,8 +139,9 @@ fn failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
 }
 
 /// A port between the nodes was not tried on any link. That happens until gossip has announced an endpoint to probe.
-fn untried_links(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
-    if diagnosis.open().next().is_some() {
+fn find_untried_link(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
+    let is_already_incomplete = diagnosis.open().next().is_some();
+    if is_already_incomplete {
         return None;
     }
 
@@ -148,7 +164,7 @@ fn untried_links(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
 }
 
 /// Every selected check was skipped, because this vantage lacks its facts.
-fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
+fn find_all_checks_skipped(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
     if diagnosis.count(Status::Skipped) < diagnosis.verdicts.len() {
         return None;
     }
@@ -163,7 +179,7 @@ fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
         return Some(open_question(FactGroup::Info, reason.to_owned()));
     };
 
-    is_out_of_sight(gap, diagnosis, snapshot).then(|| {
+    is_due_to_vantage(gap, diagnosis, snapshot).then(|| {
         open_question(
             gap.source.need,
             format!(
@@ -175,7 +191,7 @@ fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
 }
 
 /// One of several words names a check or a category that this vantage cannot run.
-fn unchecked_word(
+fn find_unchecked_word(
     diagnosis: &Diagnosis,
     selection: &Selection,
     snapshot: &Snapshot,
@@ -185,15 +201,12 @@ fn unchecked_word(
             verdict.check == *word || verdict.check.split('/').next() == Some(word)
         };
         let mut named = diagnosis.verdicts.iter().filter(is_named);
-        if named
+        let are_all_skipped = named
             .clone()
-            .any(|verdict| verdict.status != Status::Skipped)
-        {
-            continue;
-        }
-
-        if let Some((_, gap)) = named.find_map(|verdict| verdict.unknown.first())
-            && is_out_of_sight(gap, diagnosis, snapshot)
+            .all(|verdict| verdict.status == Status::Skipped);
+        if are_all_skipped
+            && let Some((_, gap)) = named.find_map(|verdict| verdict.unknown.first())
+            && is_due_to_vantage(gap, diagnosis, snapshot)
         {
             let reason = format!(
                 "{word} cannot run here ({}); run this as root on a manager",
@@ -206,7 +219,7 @@ fn unchecked_word(
 }
 
 /// Whether a check was skipped because of where the doctor runs, and not because there was nothing to judge.
-fn is_out_of_sight(gap: &Gap, diagnosis: &Diagnosis, snapshot: &Snapshot) -> bool {
+fn is_due_to_vantage(gap: &Gap, diagnosis: &Diagnosis, snapshot: &Snapshot) -> bool {
     matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy)
         || (super::swarm::is_cluster_wide(gap.source.need) && is_worker(snapshot))
 }

@@ -29,7 +29,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The exit code, unless the user's options make a gate stricter or milder.
+    /// The exit code, before `--fail-on` and `--allow-unknown` are applied.
     pub fn exit_code(self) -> ExitCode {
         match self {
             Self::Unhealthy => ExitCode::Errors,
@@ -42,9 +42,10 @@ impl Outcome {
 }
 
 impl Diagnosis {
-    /// Gives the verdict, from the question, the vantage and what was seen.
+    /// Returns the worst outcome that applies.
     pub fn outcome(&self) -> Outcome {
         let worst = self.worst_severity();
+        let has_incomplete_check = self.open().next().is_some();
         let has_remarks =
             worst.is_some() || !self.ignored.is_empty() || !self.open_steps.is_empty();
         // A preflight that has a next step expects a host outside the swarm.
@@ -55,7 +56,7 @@ impl Diagnosis {
             Outcome::Unhealthy
         } else if self.is_starting() {
             Outcome::Starting
-        } else if self.open().next().is_some() {
+        } else if has_incomplete_check {
             Outcome::Incomplete
         } else if is_outside {
             Outcome::OutsideSwarm
@@ -109,6 +110,7 @@ impl Diagnosis {
         let mut gaps = self.verdicts.iter().flat_map(Verdict::open);
         gaps.any(|(_, gap)| match (&gap.why, self.header.vantage) {
             (GapReason::Denied { .. }, _) => true,
+            // From a container or through the API, facts of the host itself stay out of reach.
             (
                 GapReason::Unreachable { .. } | GapReason::Undecidable { .. },
                 Vantage::Container | Vantage::Api,
@@ -117,7 +119,7 @@ impl Diagnosis {
         })
     }
 
-    /// The vitals that bear on what the user asked.
+    /// The direct measurements that bear on what the user asked.
     pub fn asked_vitals(&self) -> Vec<&Vital> {
         let Extent::Narrowed(words) = &self.extent else {
             return self.vitals.iter().collect();

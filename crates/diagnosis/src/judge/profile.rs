@@ -24,7 +24,7 @@ pub struct Profile {
     pub(super) node_id: Option<String>,
     /// The MAC addresses of the plain interfaces, which no two machines share.
     pub(super) macs: Vec<String>,
-    leads: bool,
+    is_leader: bool,
     pub(super) lists_nodes: bool,
     /// The nodes in the host's node list, by address.
     listed: Vec<(IpAddr, NodeName)>,
@@ -96,7 +96,7 @@ impl Profile {
             host: manifest.host.clone(),
             taken: manifest.taken,
             cluster: host.and_then(particulars::cluster_id),
-            leads: nodes
+            is_leader: nodes
                 .iter()
                 .any(|node| node.is_leader() && Some(node.id.as_str()) == node_id.as_deref()),
             lists_nodes: !nodes.is_empty(),
@@ -116,7 +116,12 @@ impl Profile {
 
     /// Ranks how complete and recent the host's view of the swarm is. Greater is better.
     pub(super) fn authority(&self) -> impl Ord {
-        (self.leads, self.lists_nodes, self.is_manager(), self.taken)
+        (
+            self.is_leader,
+            self.lists_nodes,
+            self.is_manager(),
+            self.taken,
+        )
     }
 }
 

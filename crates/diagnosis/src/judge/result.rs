@@ -190,8 +190,9 @@ impl Diagnosis {
         found.map(|(_, gap)| gap)
     }
 
-    /// What a gate still waits for, although a single run may pass: a rolling update, a job, a task that has only just started.
+    /// What a waiting run still waits for, although a single run may pass: a rolling update, a job, a task that has only just started.
     pub fn awaited(&self) -> impl Iterator<Item = &Vital> {
+        // A timeout is reported under this check, so nothing is awaited unless the check is selected.
         let is_asked = self
             .verdicts
             .iter()
@@ -203,7 +204,7 @@ impl Diagnosis {
         of_workloads.filter(move |vital| is_asked && vital.is_awaited())
     }
 
-    /// Makes the run incomplete, because a gate has timed out on the [awaited](Self::awaited) vitals.
+    /// Makes the run incomplete, because the wait for the [awaited](Self::awaited) vitals has timed out.
     pub fn give_up_waiting(&mut self) {
         let gaps: Vec<(Subject, Gap)> = self
             .awaited()

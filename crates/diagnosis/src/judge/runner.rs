@@ -65,6 +65,7 @@ pub(super) fn run_check<'c>(
         out.inconclusive(Subject::Cluster, gap_after_panic(check));
     }
 
+    // Record whether each finding was observed or inferred, because a measurement may later overrule an inference.
     for finding in &mut out.found {
         finding.grounds = if finding.outages.is_empty() {
             check.grounds()

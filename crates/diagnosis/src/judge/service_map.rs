@@ -76,18 +76,12 @@ impl ServiceMap {
         vitals: &Vitals,
         found: &[&Finding],
     ) -> Option<Self> {
-        ctx.snapshot.tasks.peek()?;
-        ctx.snapshot.nodes.peek()?;
+        if ctx.snapshot.tasks.peek().is_none() || ctx.snapshot.nodes.peek().is_none() {
+            return None;
+        }
         let listed = ctx.snapshot.services.peek()?;
 
-        // Later entries overwrite earlier ones, so go backwards to keep each subject's first error.
-        let errors = found
-            .iter()
-            .rev()
-            .filter(|finding| finding.severity == Severity::Error);
-        let errors: BTreeMap<&Subject, &String> = errors
-            .map(|finding| (&finding.subject, &finding.summary))
-            .collect();
+        let errors = first_error_by_subject(found);
 
         let mut services = Vec::new();
         for service in listed {
@@ -97,18 +91,19 @@ impl ServiceMap {
             } else {
                 BTreeMap::new()
             };
+            // A service that needs no further task is shown as complete, whatever its spec asks for.
+            let wanted = if state.lacks_tasks() {
+                state.wanted
+            } else {
+                state.running.len()
+            };
+            let ports: BTreeSet<_> = service.ports.iter().map(|port| port.published).collect();
             services.push(Mapped {
                 name: service.name.clone(),
                 tasks: state.nodes.clone(),
-                wanted: if state.lacks_tasks() {
-                    state.wanted
-                } else {
-                    state.running.len()
-                },
-                ports: BTreeSet::from_iter(service.ports.iter().map(|port| port.published))
-                    .into_iter()
-                    .collect(),
-                error: errors.get(&Subject::from(service)).copied().cloned(),
+                wanted,
+                ports: ports.into_iter().collect(),
+                error: errors.get(&Subject::from(service)).map(ToString::to_string),
                 calls,
             });
         }
@@ -127,7 +122,9 @@ impl ServiceMap {
                     .into_iter()
                     .map(|(published, _)| published)
                     .collect(),
-                error: errors.get(&Subject::workload(proxy.name)).copied().cloned(),
+                error: errors
+                    .get(&Subject::workload(proxy.name))
+                    .map(ToString::to_string),
                 calls: connections_from(proxy.name, vitals, listed),
             });
         }
@@ -210,6 +207,19 @@ impl ServiceMap {
     }
 }
 
+/// The summary of the first error about each subject.
+fn first_error_by_subject<'a>(found: &[&'a Finding]) -> BTreeMap<&'a Subject, &'a str> {
+    let mut errors = BTreeMap::new();
+    for finding in found {
+        if finding.severity == Severity::Error {
+            errors
+                .entry(&finding.subject)
+                .or_insert(finding.summary.as_str());
+        }
+    }
+    errors
+}
+
 /// The names of the proxies that run as plain containers, outside any service.
 fn plain_proxy_names<'a>(ctx: &CheckContext<'a>) -> BTreeSet<&'a str> {
     ctx.snapshot
@@ -224,15 +234,19 @@ fn plain_proxy_names<'a>(ctx: &CheckContext<'a>) -> BTreeSet<&'a str> {
 /// The services that a workload connects to, by their position, with the state of each connection.
 fn connections_from(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeMap<usize, State> {
     let mut calls = BTreeMap::new();
-    for (vital, to) in vitals
+    for (vital, connection) in vitals
         .connections()
-        .filter(|(_, to)| to.client == client && to.server != client)
+        .filter(|(_, connection)| connection.client == client && connection.server != client)
     {
-        let Some(index) = listed.iter().position(|service| service.name == to.server) else {
+        let Some(index) = listed
+            .iter()
+            .position(|service| service.name == connection.server)
+        else {
             continue;
         };
         let state = vital.state();
         // Several settings may name one server, and only some of them have a port to probe.
+        // So a broken connection wins, and then any that was measured.
         let known = calls.entry(index).or_insert(state);
         if state == State::Broken || *known == State::Unknown {
             *known = state;

@@ -1,4 +1,7 @@
 //! Decides whether a finding that is missing from a later run is resolved, or was only not visible to that run.
+//!
+//! The finding counts as resolved if the later run examined the same nodes, and its check has no new *gap* that concerns the
+//! finding. A gap is the reason why a check could not judge a subject. A failed request is resolved once its URLs answer.
 
 use super::swarm::is_cluster_wide;
 use super::{Diagnosis, NOT_EXAMINED};
@@ -8,6 +11,8 @@ use swarm_facts::connection::request::Reply;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeName};
 use swarm_model::requests::{unsent_requests, visits};
 use swarm_model::{CheckContext, Evidence, Finding, Subject};
+
+const TOO_MANY_REQUESTS: u16 = 429;
 
 /// The outcome of one URL that a run was to request.
 #[derive(Clone, Debug)]
@@ -22,10 +27,10 @@ impl Requested {
     pub(super) fn all(ctx: &CheckContext<'_>) -> Vec<Self> {
         let mut requested = Vec::new();
         for request in visits(ctx).iter().map(|visit| visit.sent.request) {
-            // A rate limit says nothing about the site behind it.
+            // A rate limit says nothing about the site behind it, so only lower statuses count as an answer.
             let is_answered = matches!(
                 request.front.reply,
-                Reply::Status(..429) | Reply::Unfinished(_)
+                Reply::Status(..TOO_MANY_REQUESTS) | Reply::Unfinished(_)
             );
             requested.push(Self {
                 digest: request.digest.clone(),
@@ -65,6 +70,7 @@ impl Sighting {
     pub fn of(finding: &Finding, diagnosis: &Diagnosis) -> Self {
         let witnesses = match &finding.vantage {
             Some(node) => BTreeSet::from([node.clone()]),
+            // Any manager has the same lists, so no particular node is needed.
             None if sources(finding).all(is_cluster_wide) => BTreeSet::new(),
             None => examined_nodes(diagnosis)
                 .iter()
@@ -99,28 +105,28 @@ impl Sighting {
 
     /// Whether a later run would have the finding if the problem were still there.
     pub fn is_rechecked_by(&self, later: &Diagnosis) -> bool {
-        if self
-            .witnesses
-            .iter()
-            .any(|node| is_out_of_sight(node, later))
-        {
+        if self.witnesses.iter().any(|node| was_missed(node, later)) {
             return false;
         }
 
-        if !self.urls.is_empty() || self.check == swarm_checks::service::REQUEST_FAILED.id {
-            let is_own = |requested: &&Requested| {
+        let is_failed_request =
+            !self.urls.is_empty() || self.check == swarm_checks::service::REQUEST_FAILED.id;
+        if is_failed_request {
+            // If the failed URLs were not recorded, every URL has to answer.
+            let is_relevant = |requested: &&Requested| {
                 self.urls.is_empty() || self.urls.contains(&requested.digest)
             };
             return later
                 .requested
                 .iter()
-                .filter(is_own)
+                .filter(is_relevant)
                 .all(|requested| requested.is_answered);
         }
 
         !gaps_of_check(later, &self.check).any(|unknown| self.is_hidden_by(unknown))
     }
 
+    /// Whether this gap of a later run may be the reason why that run lacks the finding.
     fn is_hidden_by(&self, unknown: &(Subject, Gap)) -> bool {
         let (subject, gap) = unknown;
         // A manager that was demoted skips the checks of the swarm.
@@ -135,8 +141,9 @@ impl Sighting {
             Subject::Node(node) | Subject::Link { from: node, .. } => self.witnesses.contains(node),
             Subject::Service(_) | Subject::Network(_) => false,
         };
-        subject.to_string() == self.subject
-            || (is_related && !self.harmless_gaps.contains(&digest(unknown)))
+        let is_same_subject = subject.to_string() == self.subject;
+        let is_new_gap = !self.harmless_gaps.contains(&digest(unknown));
+        is_same_subject || (is_related && is_new_gap)
     }
 }
 
@@ -159,8 +166,10 @@ fn examined_nodes(diagnosis: &Diagnosis) -> &[NodeName] {
     }
 }
 
-/// A node that was removed from the swarm is not out of sight. One that ssh missed may be listed by its address alone.
-fn is_out_of_sight(node: &NodeName, diagnosis: &Diagnosis) -> bool {
+/// Whether the run did not examine a node that may still be in the swarm.
+///
+/// A node that ssh missed may be listed by its address alone, so after any miss an unlisted name does not count as removed.
+fn was_missed(node: &NodeName, diagnosis: &Diagnosis) -> bool {
     let is_member = diagnosis
         .map
         .spots

@@ -7,7 +7,7 @@
 
 use super::conclude::conclude;
 use super::gather::Gathered;
-use super::map::{OnHosts, PathsTo, observe_host};
+use super::map::{HostMeasurements, PathsTo, observe_host};
 use super::runner::run_check;
 use super::scattered::note_scattered_causes;
 use super::{Diagnosis, Header, Map, header};
@@ -38,8 +38,8 @@ const ALWAYS_KEPT: [FactGroup; 8] = [
     FactGroup::EngineProcess,
 ];
 
-/// Findings are ordered by the index ("place") of their host. Those of swarm-wide checks come last.
-const OF_SWARM: usize = usize::MAX;
+/// Findings are ordered by the index of their host. Swarm-wide checks use this index, so their findings come last.
+const SWARM_WIDE_INDEX: usize = usize::MAX;
 
 /// Runs the checks over several hosts, and returns their common snapshot as well; `None` without any host.
 pub fn judge_swarm<'a>(
@@ -82,10 +82,11 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
             scope.spawn(move || judging.work(&receiver, judged));
         }
 
-        let mut places = judging.gathered.places.iter();
+        let mut host_indexes = judging.gathered.host_indexes.iter();
         let read = read(&mut |member| {
-            if let Some(Some(place)) = places.next() {
-                let _ = sender.send((*place, member));
+            // An input has no index if a later bundle of the same machine replaces it.
+            if let Some(Some(host_index)) = host_indexes.next() {
+                let _ = sender.send((*host_index, member));
             }
         });
         // Closing the channel ends the workers.
@@ -111,17 +112,17 @@ struct JudgedHost<'a> {
     cluster: Snapshot,
     manifest: Manifest,
     /// One for each check; `None` for a check of the swarm.
-    outs: Vec<Option<(Findings<'a>, Duration)>>,
+    by_check: Vec<Option<(Findings<'a>, Duration)>>,
 }
 
 /// The facts that are kept of a host after its checks have run.
 struct KeptFacts {
-    place: usize,
+    host_index: usize,
     host: Host,
     paths: Vec<PathsTo>,
-    measured: OnHosts,
+    measured: HostMeasurements,
     /// Whether its log has errors that its own findings do not explain. They are compared with the findings of all nodes.
-    unexplained: bool,
+    has_unexplained_errors: bool,
 }
 
 /// All that was judged so far.
@@ -129,18 +130,19 @@ struct Progress<'a> {
     hosts: Vec<KeptFacts>,
     /// The view of the swarm from the host at index `lead`.
     lead_view: Option<(Snapshot, Manifest)>,
+    /// The index of the host with the best view of the swarm.
     lead: usize,
-    outs: Vec<CheckResults<'a>>,
+    by_check: Vec<CheckResults<'a>>,
 }
 
 /// The results of one check on all hosts.
 struct CheckResults<'a> {
     check: &'a dyn Check,
-    /// Each finding with the place of its host.
+    /// Each finding with the index of its host.
     found: Vec<(usize, Finding)>,
     unknown: Vec<(Subject, Gap)>,
     /// Whether any host passed. If so, hosts to which the check does not apply no longer keep it from passing.
-    healthy: bool,
+    has_any_host_passed: bool,
     took: Duration,
 }
 
@@ -168,14 +170,14 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
             check: *check,
             found: Vec::new(),
             unknown: Vec::new(),
-            healthy: false,
+            has_any_host_passed: false,
             took: Duration::ZERO,
         };
         Progress {
             hosts: Vec::new(),
             lead_view: None,
             lead: self.gathered.lead,
-            outs: self.checks.iter().map(empty_results).collect(),
+            by_check: self.checks.iter().map(empty_results).collect(),
         }
     }
 
@@ -188,8 +190,10 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         loop {
             // A separate statement, so that the lock is released before the host is judged.
             let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
-            let Ok((place, member)) = next else { break };
-            if let Some(host) = self.judge_host(place, member.into()) {
+            let Ok((host_index, member)) = next else {
+                break;
+            };
+            if let Some(host) = self.judge_host(host_index, member.into()) {
                 judged
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
@@ -204,24 +208,24 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         host: &NodeName,
         ctx: &CheckContext<'_>,
     ) -> Vec<Option<(Findings<'a>, Duration)>> {
-        let mut outs = Vec::new();
+        let mut by_check = Vec::new();
         for check in &self.checks {
             let runs_first = check.each_host() && !check.meta().remaining;
-            outs.push(runs_first.then(|| self.run_host_check(*check, host, ctx, &[])));
+            by_check.push(runs_first.then(|| self.run_host_check(*check, host, ctx, &[])));
         }
 
         // Some checks report only what the others have left unexplained, so they run last.
-        let earlier: Vec<Finding> = outs
+        let earlier: Vec<Finding> = by_check
             .iter()
             .flatten()
             .flat_map(|(out, _)| out.found.iter().cloned())
             .collect();
-        for (check, out) in self.checks.iter().zip(&mut outs) {
+        for (check, out) in self.checks.iter().zip(&mut by_check) {
             if check.each_host() && check.meta().remaining {
                 *out = Some(self.run_host_check(*check, host, ctx, &earlier));
             }
         }
-        outs
+        by_check
     }
 
     fn run_host_check(
@@ -242,12 +246,12 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
     }
 
     /// Runs the checks of one host, and drops the facts that no other check reads.
-    fn judge_host(&self, place: usize, member: Member) -> Option<JudgedHost<'a>> {
+    fn judge_host(&self, host_index: usize, member: Member) -> Option<JudgedHost<'a>> {
         let Member {
             mut snapshot,
             mut manifest,
         } = member;
-        if let Some(name) = self.gathered.hosts.get(place) {
+        if let Some(name) = self.gathered.hosts.get(host_index) {
             manifest.host.clone_from(name);
             for host in &mut snapshot.hosts {
                 host.name.clone_from(name);
@@ -255,11 +259,11 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         }
 
         let ctx = build_context(&snapshot, &self.gathered, self.policy);
-        let outs = self.run_host_checks(&manifest.host, &ctx);
-        let unexplained = self.checks.iter().zip(&outs).any(|(check, out)| {
+        let by_check = self.run_host_checks(&manifest.host, &ctx);
+        let has_unexplained_errors = self.checks.iter().zip(&by_check).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
-        let mut measured = OnHosts::default();
+        let mut measured = HostMeasurements::default();
         let paths = observe_host(
             snapshot.hosts.first()?,
             &ctx,
@@ -270,7 +274,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
-            && !unexplained
+            && !has_unexplained_errors
         {
             // Checks of the swarm look for errors and restarts in the logs of the nodes.
             log.value.lines.retain(|line| {
@@ -282,17 +286,17 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         }
 
         let host = KeptFacts {
-            place,
+            host_index,
             host,
             paths,
             measured,
-            unexplained,
+            has_unexplained_errors,
         };
         Some(JudgedHost {
             host,
             cluster: snapshot,
             manifest,
-            outs,
+            by_check,
         })
     }
 
@@ -302,51 +306,45 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
             hosts: mut finished_hosts,
             lead_view,
             lead,
-            mut outs,
+            mut by_check,
         } = judged;
         let (mut snapshot, manifest) = lead_view?;
 
         // The workers finish in any order. Put the host with the best view of the swarm first.
-        finished_hosts.sort_by_key(|host| (host.place != lead, host.place));
+        finished_hosts.sort_by_key(|host| (host.host_index != lead, host.host_index));
         let mut paths = Vec::new();
-        let mut places = Vec::new();
-        let mut measured = OnHosts::default();
+        let mut reviews = Vec::new();
+        let mut measured = HostMeasurements::default();
         for KeptFacts {
-            place,
+            host_index,
             host,
             paths: from_host,
             measured: on_host,
-            unexplained,
+            has_unexplained_errors,
         } in finished_hosts
         {
             measured.observed.extend(on_host.observed);
             measured.links.extend(on_host.links);
             snapshot.hosts.push(host);
             paths.push(from_host);
-            places.push((place, unexplained));
+            reviews.push(HostToReview {
+                host_index,
+                has_unexplained_errors,
+            });
         }
 
         let Gathered { hosts, notes, .. } = &self.gathered;
         let ctx = build_context(&snapshot, &self.gathered, self.policy);
-        for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
-            let began = Instant::now();
-            let mut judged = run_check(out.check, &ctx, &[]);
-            update_sources(&mut judged, |source| {
-                if is_cluster_wide(source.need) {
-                    source.set_node(&manifest.host);
-                }
-            });
-            out.add(OF_SWARM, judged, began.elapsed());
-        }
-        explain_remaining(
+        run_swarm_checks(&mut by_check, &ctx, &manifest.host);
+        review_unexplained_errors(
             &mut snapshot,
-            &places,
-            &mut outs,
+            &reviews,
+            &mut by_check,
             &self.gathered,
             self.policy,
         );
 
-        let results = outs.into_iter().map(|out| out.merge(hosts)).collect();
+        let results = by_check.into_iter().map(|out| out.merge(hosts)).collect();
         let header = Header {
             members: hosts.clone(),
             ..header::header(&snapshot, &manifest)
@@ -368,32 +366,53 @@ impl<'a> Progress<'a> {
             host,
             cluster,
             manifest,
-            outs,
+            by_check,
         } = host;
-        for (results, out) in self.outs.iter_mut().zip(outs) {
+        for (results, out) in self.by_check.iter_mut().zip(by_check) {
             if let Some((out, took)) = out {
-                results.add(host.place, out, took);
+                results.add(host.host_index, out, took);
             }
         }
-        if host.place == self.lead {
+        if host.host_index == self.lead {
             self.lead_view = Some((cluster, manifest));
         }
         self.hosts.push(host);
     }
 }
 
-/// Runs the checks that explain what is left again, with the findings of all nodes, on the hosts where they found something.
-fn explain_remaining(
+/// Runs the swarm-wide checks. `lead` is the host whose lists of nodes, services and tasks they read.
+fn run_swarm_checks(by_check: &mut [CheckResults<'_>], ctx: &CheckContext<'_>, lead: &NodeName) {
+    for out in by_check.iter_mut().filter(|out| !out.check.each_host()) {
+        let began = Instant::now();
+        let mut judged = run_check(out.check, ctx, &[]);
+        update_sources(&mut judged, |source| {
+            if is_cluster_wide(source.need) {
+                source.set_node(lead);
+            }
+        });
+        out.add(SWARM_WIDE_INDEX, judged, began.elapsed());
+    }
+}
+
+struct HostToReview {
+    host_index: usize,
+    has_unexplained_errors: bool,
+}
+
+/// Repeats the checks that report unexplained errors, because a finding on another node may explain such an error.
+///
+/// `reviews` has one entry for each host of the snapshot, in the same order.
+fn review_unexplained_errors(
     snapshot: &mut Snapshot,
-    places: &[(usize, bool)],
-    outs: &mut [CheckResults<'_>],
+    reviews: &[HostToReview],
+    by_check: &mut [CheckResults<'_>],
     gathered: &Gathered,
     policy: &Policy,
 ) {
-    if !places.iter().any(|(_, unexplained)| *unexplained) {
+    if !reviews.iter().any(|review| review.has_unexplained_errors) {
         return;
     }
-    let others = outs.iter().filter(|out| !out.check.meta().remaining);
+    let others = by_check.iter().filter(|out| !out.check.meta().remaining);
     let found: Vec<Finding> = others
         .flat_map(|out| &out.found)
         .map(|(_, finding)| finding.clone())
@@ -402,21 +421,20 @@ fn explain_remaining(
     // Each host is judged alone, so the snapshot holds one host at a time and is restored afterwards.
     let taken = snapshot.taken;
     let mut finished_hosts = Vec::new();
-    for (host, (place, unexplained)) in std::mem::take(&mut snapshot.hosts).into_iter().zip(places)
-    {
+    for (host, review) in std::mem::take(&mut snapshot.hosts).into_iter().zip(reviews) {
         snapshot.taken = host.taken;
         snapshot.hosts.push(host);
-        for out in outs
+        for out in by_check
             .iter_mut()
-            .filter(|out| *unexplained && out.check.meta().remaining)
+            .filter(|out| review.has_unexplained_errors && out.check.meta().remaining)
         {
             let began = Instant::now();
             let ctx = build_context(snapshot, gathered, policy);
             let mut judged = run_check(out.check, &ctx, &found);
             attribute_to_host(&mut judged, snapshot.hosts.first());
             out.found
-                .retain(|(finding_place, _)| finding_place != place);
-            out.add(*place, judged, began.elapsed());
+                .retain(|(host_index, _)| *host_index != review.host_index);
+            out.add(review.host_index, judged, began.elapsed());
         }
         finished_hosts.append(&mut snapshot.hosts);
     }
@@ -424,43 +442,55 @@ fn explain_remaining(
     snapshot.taken = taken;
 }
 
+/// Decides whose finding about a subject is kept. The first field that differs decides, and the greater rank wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FindingRank {
+    severity: Severity,
+    confidence: Confidence,
+    is_about_itself: bool,
+}
+
 impl<'a> CheckResults<'a> {
-    fn add(&mut self, place: usize, out: Findings<'_>, took: Duration) {
+    fn add(&mut self, host_index: usize, out: Findings<'_>, took: Duration) {
         self.took += took;
-        if out.found.is_empty() && out.unknown.is_empty() && !self.healthy {
-            self.healthy = true;
+        if out.found.is_empty() && out.unknown.is_empty() && !self.has_any_host_passed {
+            self.has_any_host_passed = true;
             self.unknown.retain(|(_, gap)| gap.why.is_inconclusive());
         }
         self.found
-            .extend(out.found.into_iter().map(|finding| (place, finding)));
-        let counts = |(_, gap): &(Subject, Gap)| !self.healthy || gap.why.is_inconclusive();
+            .extend(out.found.into_iter().map(|finding| (host_index, finding)));
+        let counts =
+            |(_, gap): &(Subject, Gap)| !self.has_any_host_passed || gap.why.is_inconclusive();
         self.unknown.extend(out.unknown.into_iter().filter(counts));
     }
 
     /// Merges the results. For each subject, one host's findings are kept: the most severe, the most confident, or the subject's own.
     fn merge(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
         // The workers finish in any order.
-        self.found.sort_by_key(|(place, _)| *place);
-        let mut best_by_subject: BTreeMap<Subject, (usize, (Severity, Confidence, bool))> =
-            BTreeMap::new();
-        for (place, finding) in &self.found {
+        self.found.sort_by_key(|(host_index, _)| *host_index);
+        let mut best_by_subject: BTreeMap<Subject, (usize, FindingRank)> = BTreeMap::new();
+        for (host_index, finding) in &self.found {
             let is_about_itself = hosts
-                .get(*place)
+                .get(*host_index)
                 .is_some_and(|host| finding.subject == Subject::Node(host.clone()));
-            let rank = (finding.severity, finding.confidence, is_about_itself);
-            let (best_place, best_rank) = best_by_subject
+            let rank = FindingRank {
+                severity: finding.severity,
+                confidence: finding.confidence,
+                is_about_itself,
+            };
+            let (best_host, best_rank) = best_by_subject
                 .entry(finding.subject.clone())
-                .or_insert((*place, rank));
+                .or_insert((*host_index, rank));
             if rank > *best_rank {
-                *best_place = *place;
+                *best_host = *host_index;
                 *best_rank = rank;
             }
         }
 
         let mut merged = Findings::new(self.check.meta());
-        for (place, finding) in self.found {
-            let (best_place, _) = best_by_subject[&finding.subject];
-            if place == best_place {
+        for (host_index, finding) in self.found {
+            let (best_host, _) = best_by_subject[&finding.subject];
+            if host_index == best_host {
                 merged.found.push(finding);
             }
         }

@@ -60,9 +60,10 @@ fn postpone_symptoms(
         observed,
         found: &found,
     };
-    let all_count = vec![true; found.len()];
+    // The user's ignore rules apply later, so every finding counts here.
+    let is_counted = vec![true; found.len()];
 
-    for cause in model.root_causes(&all_count, &checks) {
+    for cause in model.root_causes(&is_counted, &checks) {
         let Some(gap) = settling.postpones(&cause.finding, ctx) else {
             continue;
         };

@@ -104,7 +104,8 @@ impl File {
             ..Self::default()
         };
         if let Some(value) = raw.fail_on {
-            let severity = FailOn::from_str(value.as_ref(), false);
+            let ignore_case = false;
+            let severity = FailOn::from_str(value.as_ref(), ignore_case);
             let why = format!("{:?} is not one of error, warning, never", value.as_ref());
             file.fail_on = Some(severity.map_err(|_| (value.span().start, why))?);
         }

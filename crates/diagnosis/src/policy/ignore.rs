@@ -89,6 +89,7 @@ impl Ignore {
             return None;
         }
 
+        // Patterns and lists are not supported, and the name must have the exact case and no spaces around it.
         let may_be_meant = |finding: &&Finding| {
             written.contains(['*', ','])
                 || is_named(&finding.subject, written.trim().to_lowercase().as_str())

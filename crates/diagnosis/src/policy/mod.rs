@@ -123,7 +123,12 @@ impl Policy {
             .baseline
             .clone()
             .or_else(|| file.baseline.map(relative_to_file));
-        let policy = Self {
+
+        // A user who names checks does not ask for the file's URLs. Exclusions, such as `!host`, name none.
+        let names_checks = chosen.iter().any(|check| !check.starts_with('!'));
+        let urls = if names_checks { Vec::new() } else { file.urls };
+
+        let mut policy = Self {
             catalogue,
             selection,
             severities,
@@ -132,24 +137,27 @@ impl Policy {
             baseline: baseline.map(|path| Baseline::read(&path)).transpose()?,
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
-            urls: if chosen.iter().all(|check| check.starts_with('!')) {
-                file.urls
-            } else {
-                Vec::new()
-            },
+            urls,
             sites: false,
             interest: Interest::default(),
             notices,
         };
-        Ok(policy.with_sites(false))
+        policy.select_request_check();
+        Ok(policy)
     }
 
-    /// Applies `--sites`. A requested URL is always judged, whichever checks are selected.
+    /// Applies `--sites`.
     pub fn with_sites(mut self, sites: bool) -> Self {
-        if sites || !self.urls.is_empty() {
+        self.sites = sites;
+        self.select_request_check();
+        self
+    }
+
+    /// A requested URL is always judged, whichever checks are selected.
+    fn select_request_check(&mut self) {
+        if self.sites || !self.urls.is_empty() {
             self.selection.add(swarm_checks::service::REQUEST_FAILED);
         }
-        Self { sites, ..self }
     }
 
     /// Adapts the policy to a question, which may be about anything. Only the checks that the user excludes are left out,

@@ -1,4 +1,7 @@
 //! Which checks run, and which facts they need.
+//!
+//! The user selects with *words*: the ID of a check, a category such as `host`, or a [`Topic`] such as `ports`. The checks that
+//! they select are *asked*. Checks that may find the cause of an asked check's finding run as well.
 
 use super::Topic;
 use super::current_check_id;
@@ -32,6 +35,7 @@ pub enum Extent {
 /// Which checks run: all but those on request, unless the user chooses.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
+    /// `None` if the user made no choice.
     chosen: Option<Chosen>,
     coverage: Coverage,
 }
@@ -72,18 +76,7 @@ impl Selection {
             chosen.add_word(word, catalogue)?;
         }
 
-        for check in catalogue
-            .metas()
-            .filter(|check| category(check) != ON_REQUEST)
-        {
-            if chosen.words.is_empty() {
-                chosen.asked.insert(id(check));
-            } else if chosen.topics.iter().any(|topic| topic.has_check(check))
-                && chosen.asked.insert(id(check))
-            {
-                chosen.only_for_topics.insert(id(check));
-            }
-        }
+        chosen.add_implied_checks(catalogue);
         // Nothing shows what an unreadable rule is about, so it belongs to every selection.
         chosen.asked.extend(catalogue.unreadable_rules());
 
@@ -258,7 +251,7 @@ impl Chosen {
             catalogue,
         ) {
             Ok(checks) => checks,
-            // Released gates rely on a topic's word also selecting the checks that have it in their title.
+            // Users' scripts rely on a topic's word also selecting the checks that have it in their title. That needs no notice.
             Err(_) if topic.is_some() => {
                 search_checks(word, catalogue, &mut BTreeSet::new()).unwrap_or_default()
             }
@@ -268,6 +261,24 @@ impl Chosen {
         Ok(())
     }
 
+    /// Asks for the checks of the chosen topics, or for all usual checks if the user has only excluded some.
+    fn add_implied_checks(&mut self, catalogue: &Catalogue) {
+        for check in catalogue
+            .metas()
+            .filter(|check| category(check) != ON_REQUEST)
+        {
+            if self.words.is_empty() {
+                self.asked.insert(id(check));
+            } else if self.topics.iter().any(|topic| topic.has_check(check)) {
+                let is_newly_asked = self.asked.insert(id(check));
+                if is_newly_asked {
+                    self.only_for_topics.insert(id(check));
+                }
+            }
+        }
+    }
+
+    /// Adds the causes of the asked checks, the causes of those, and so on.
     fn add_possible_causes(&mut self, catalogue: &Catalogue) {
         let mut unvisited: Vec<&'static str> = self.asked.iter().copied().collect();
         if !self.topics.is_empty() {
@@ -277,13 +288,17 @@ impl Chosen {
             {
                 self.add_cause(id(&check.meta));
             }
+            // That covers the built-in checks, so only the causes of the user's rules are left to follow.
             unvisited.retain(|check| catalogue.rules().any(|rule| rule.meta().id == *check));
         }
 
         while let Some(next) = unvisited.pop() {
             for check in catalogue.metas().filter(|check| id(check) == next) {
-                let causes = direct_causes(check, catalogue);
-                unvisited.extend(causes.into_iter().filter(|cause| self.add_cause(cause)));
+                for cause in direct_causes(check, catalogue) {
+                    if self.add_cause(cause) {
+                        unvisited.push(cause);
+                    }
+                }
             }
         }
     }

@@ -1,4 +1,6 @@
 //! Topics: the questions that users ask, such as "ports". `topics.toml` says what belongs to each.
+//!
+//! A topic covers checks, their findings, and *vitals*: direct measurements of a link, a route or a service.
 
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -29,13 +31,21 @@ pub struct Topic {
     /// A scenario in which it finds a fault.
     pub sample: String,
     aliases: Vec<String>,
+    /// The names of other topics that are part of this one.
     includes: Vec<String>,
+    /// IDs of checks, or whole categories.
     checks: Vec<String>,
+    /// Names of [`Condition`]s. A check that finds one of them broken belongs to the topic.
     conditions: Vec<String>,
+    /// The kinds of traffic between nodes that the topic is about.
     channels: Vec<Channel>,
+    /// Whether a connection that fails because of a hosts file belongs to the topic.
     hosts_file: bool,
+    /// Every finding about the network with this name belongs to the topic.
     network: Option<String>,
+    /// Every finding about this application belongs to the topic.
     program: Option<String>,
+    /// The facts without which the topic cannot pass.
     pub(crate) needs: Vec<FactGroup>,
 }
 
@@ -86,16 +96,15 @@ impl Topic {
         match &vital.part {
             Part::Link { channel, .. } => self.channels.contains(channel),
             Part::Route(_) | Part::Dependency(_) => {
-                let passes_own_condition = vital.hops().any(|hop| {
-                    hop.condition == Condition::Vip && self.has_condition(hop.condition)
-                });
-                passes_own_condition || (self.hosts_file && vital.fails_by_hosts_file)
+                let is_about_vip = self.has_condition(Condition::Vip)
+                    && vital.hops().any(|hop| hop.condition == Condition::Vip);
+                is_about_vip || (self.hosts_file && vital.fails_by_hosts_file)
             }
             Part::Control => self.has_condition(Condition::Quorum),
             Part::Member { program, .. } => self
                 .program
                 .as_ref()
-                .is_some_and(|own| own.eq_ignore_ascii_case(program)),
+                .is_some_and(|name| name.eq_ignore_ascii_case(program)),
             _ => false,
         }
     }
@@ -138,8 +147,10 @@ impl Topic {
 
     /// One check reports the rules for all ports of the swarm, and a rule for 4789 is no fault of 2377.
     fn is_about_other_ports(&self, finding: &Finding) -> bool {
-        let is_own = |flow: &Flow| self.has_condition(condition_of_flow(*flow));
-        !self.channels.is_empty() && !finding.flows.is_empty() && !finding.flows.iter().any(is_own)
+        let is_of_topic = |flow: &Flow| self.has_condition(condition_of_flow(*flow));
+        !self.channels.is_empty()
+            && !finding.flows.is_empty()
+            && !finding.flows.iter().any(is_of_topic)
     }
 
     fn is_about_network(&self, finding: &Finding) -> bool {
@@ -157,11 +168,11 @@ impl Topic {
         let is_its_error = finding
             .known_error
             .is_some_and(|row| row.split(['/', '-']).any(|word| word == program));
-        let members = visible_members(ctx, &mut |_, _| ());
+        let app_instances = visible_members(ctx, &mut |_, _| ());
         is_its_error
-            || members.iter().any(|member| {
-                member.program.name == program
-                    && finding.places().any(|place| *place == member.subject())
+            || app_instances.iter().any(|instance| {
+                instance.program.name == program
+                    && finding.places().any(|place| *place == instance.subject())
             })
     }
 }

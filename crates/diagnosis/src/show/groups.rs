@@ -15,27 +15,25 @@ impl<'a> SheetBuilder<'a> {
             .items()
             .iter()
             .map(|node| row(&node.name, node::summarize(node)));
-        let unlisted = snapshot
-            .services
-            .get()
-            .err()
-            .map(|_| row("", self.listing()));
+        // Without the managers' list of services, show the names that this node knows.
+        let lacks_services = snapshot.services.get().is_err();
+        let known_names = lacks_services.then(|| row("", self.list_known_names()));
         vec![
             Section::new("Nodes", nodes),
             self.services(|_| true),
-            Section::new("Known here", unlisted),
+            Section::new("Known here", known_names),
         ]
     }
 
     pub(super) fn stack(&self, name: &str) -> Vec<Section> {
-        let is_member = |service: &Service| service.stack() == Some(name);
+        let is_in_stack = |service: &Service| service.stack() == Some(name);
         let findings = self.findings(
-            |place| matches!(place, Subject::Service(own) if self.ctx.services_called(own).any(is_member)),
+            |place| matches!(place, Subject::Service(subject) if self.ctx.services_called(subject).any(is_in_stack)),
         );
 
         let mut calls = BTreeSet::new();
         for client in &self.client_services {
-            if client.service.is_some_and(is_member) {
+            if client.service.is_some_and(is_in_stack) {
                 let servers: BTreeSet<_> = client
                     .dependencies
                     .iter()
@@ -47,10 +45,10 @@ impl<'a> SheetBuilder<'a> {
 
         vec![
             findings,
-            self.services(is_member),
+            self.services(is_in_stack),
             Section::new(
                 "Connections",
-                calls.into_iter().map(|(name, to)| row(name, to)),
+                calls.into_iter().map(|(name, servers)| row(name, servers)),
             )
             .untrusted(),
         ]
@@ -128,7 +126,7 @@ impl<'a> SheetBuilder<'a> {
         }
 
         vec![
-            self.findings(|place| matches!(place, Subject::Network(own) if own == name)),
+            self.findings(|place| matches!(place, Subject::Network(subject) if subject == name)),
             Section::new("Settings", network_settings(network)),
             self.services(|service| {
                 service.networks.iter().any(|id| id == network.id.as_str())
@@ -166,7 +164,7 @@ impl<'a> SheetBuilder<'a> {
 
         vec![
             self.findings(
-                |place| matches!(place, Subject::Service(own) if users.iter().any(|user| user.key == *own)),
+                |place| matches!(place, Subject::Service(subject) if users.iter().any(|user| user.key == *subject)),
             ),
             Section::new("Mounted by", users),
             Section::new(

@@ -11,8 +11,13 @@ use swarm_model::tasks::exit_output::is_error;
 pub(super) const EXCERPT_LINES: usize = 20;
 /// How many lines are shown if the sheet has only the log.
 pub(super) const FULL_LINES: usize = 60;
+/// How many of the engine's latest warnings and errors are folded and searched.
+const MAX_ENGINE_LINES: usize = 1000;
+/// The search text that every line contains.
+pub(super) const ANY_TEXT: &str = "";
 
 impl SheetBuilder<'_> {
+    /// Shows the longest log that a node has collected of the service, or else only its error lines.
     pub(super) fn service_log(&self, name: &str, containing: &str, max_lines: usize) -> Section {
         let full_log = self
             .details(name)
@@ -43,12 +48,15 @@ impl SheetBuilder<'_> {
             .hosts()
             .filter_map(|host| host.apps.peek())
             .flat_map(|apps| &apps.exited);
-        let own = exited.filter(|exited| {
+        let exits_of_service = exited.filter(|exited| {
             self.ctx
                 .service(&exited.service)
                 .is_some_and(|service| service.name == name)
         });
-        let mut lines: Vec<&String> = own.take(1).flat_map(|exited| &exited.lines).collect();
+        let mut lines: Vec<&String> = exits_of_service
+            .take(1)
+            .flat_map(|exited| &exited.lines)
+            .collect();
 
         let log_source = self
             .client_services
@@ -94,7 +102,7 @@ impl SheetBuilder<'_> {
             .iter()
             .rev()
             .filter(|line| line.level >= Level::Warning)
-            .take(1000)
+            .take(MAX_ENGINE_LINES)
             .map(|line| (line.at, line.text()))
             .collect();
         self.log_section(
@@ -133,14 +141,12 @@ impl SheetBuilder<'_> {
             let time = at
                 .map(|at| at.strftime("%H:%M:%S").to_string())
                 .unwrap_or_default();
-            rows.push(row(
-                if count > 1 {
-                    format!("{time} {count} x")
-                } else {
-                    time
-                },
-                line,
-            ));
+            let label = if count > 1 {
+                format!("{time} {count} x")
+            } else {
+                time
+            };
+            rows.push(row(label, line));
         }
         if rows.is_empty() {
             rows.push(row("", "(no lines, apart from requests)"));

@@ -24,11 +24,13 @@ use swarm_terminal::text::{cut_end, duration};
 const MAX_VALUE_COLUMNS: usize = 400;
 /// How many valid names an error lists.
 const MAX_LISTED_NAMES: usize = 40;
+const MAX_FINDINGS: usize = 8;
 
 /// What a sheet is made from.
 struct SheetBuilder<'a> {
     examination: &'a Examination,
     ctx: CheckContext<'a>,
+    /// The services and plain containers, each with the servers that it connects to.
     client_services: Vec<ClientService<'a>>,
 }
 
@@ -50,20 +52,18 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
         ObjectKind::Volume => builder.volume(&name),
     };
 
-    let is_plain = builder
+    // A container outside any service is looked up like a service, and differs only in its heading.
+    let is_plain_container = builder
         .client_services
         .iter()
         .any(|client_service| client_service.name == name && client_service.is_plain())
         || swarm_model::paths::stopped_container(&name, &builder.ctx).is_some();
-    Ok(builder.sheet(
-        if kind == ObjectKind::Service && is_plain {
-            "container"
-        } else {
-            kind.word()
-        },
-        name,
-        sections,
-    ))
+    let heading = if kind == ObjectKind::Service && is_plain_container {
+        "container"
+    } else {
+        kind.word()
+    };
+    Ok(builder.sheet(heading, name, sections))
 }
 
 /// A sheet with only the log of a service or of a node's engine, or its lines that contain a text.
@@ -92,7 +92,7 @@ pub fn logs(
 
 /// The names of all objects, for an error.
 pub fn valid_names(examination: &Examination) -> String {
-    SheetBuilder::new(examination).listing()
+    SheetBuilder::new(examination).list_known_names()
 }
 
 /// If two objects have the same name, the earlier kind wins.
@@ -161,10 +161,11 @@ impl<'a> SheetBuilder<'a> {
         names
     }
 
+    /// Resolves `NAME` or `KIND/NAME` to an object's kind and full name.
     fn find(&self, typed: &str) -> Result<(ObjectKind, String), ExpectedError> {
-        let (wanted, name) = typed.split_once('/').unwrap_or(("", typed));
+        let (wanted_kind, name) = typed.split_once('/').unwrap_or(("", typed));
         let mut names = self.names();
-        names.retain(|(kind, _)| wanted.is_empty() || kind.word() == wanted);
+        names.retain(|(kind, _)| wanted_kind.is_empty() || kind.word() == wanted_kind);
         if let Some((kind, _)) = names.iter().find(|(_, candidate)| *candidate == name) {
             return Ok((*kind, name.to_owned()));
         }
@@ -185,13 +186,14 @@ impl<'a> SheetBuilder<'a> {
                 let hint = hint(name, names.iter().map(|(_, name)| *name));
                 Err(ExpectedError::usage(format!(
                     "nothing is called {typed:?}{hint} ({})",
-                    self.listing()
+                    self.list_known_names()
                 )))
             }
         }
     }
 
-    fn listing(&self) -> String {
+    /// Lists all known names by kind, such as `services: web, db; nodes: node1`.
+    fn list_known_names(&self) -> String {
         let names = Vec::from_iter(self.names());
         let mut parts = Vec::new();
         for group in names.chunk_by(|(kind, _), (next, _)| kind == next) {
@@ -211,12 +213,14 @@ impl<'a> SheetBuilder<'a> {
         parts.join("; ")
     }
 
+    /// Completes a sheet: drops empty sections, masks secrets and shortens long texts.
     fn sheet(&self, kind: &'static str, name: String, mut sections: Vec<Section>) -> Sheet {
         sections.retain(|section| !section.rows.is_empty());
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
             for text in [&mut row.key, &mut row.value] {
-                *text = cut_end(&withheld.mask(text), MAX_VALUE_COLUMNS, false).into_owned();
+                let ascii_only = false;
+                *text = cut_end(&withheld.mask(text), MAX_VALUE_COLUMNS, ascii_only).into_owned();
             }
         }
         Sheet {
@@ -234,7 +238,7 @@ impl<'a> SheetBuilder<'a> {
             .all_findings()
             .filter(|finding| finding.places().any(&is_about));
         Section::up_to(
-            8,
+            MAX_FINDINGS,
             "Findings",
             found.map(|finding| row(finding.severity.as_str(), &finding.summary)),
         )

@@ -37,11 +37,11 @@ impl SheetBuilder<'_> {
             sections.extend([
                 Section::new(
                     "Interfaces",
-                    rows_or_gap(&host.interfaces, |interfaces| interface_rows(interfaces)),
+                    rows_or_reason(&host.interfaces, |interfaces| interface_rows(interfaces)),
                 ),
                 Section::new(
                     "Routes",
-                    rows_or_gap(&host.routes, |routes| route_rows(routes)),
+                    rows_or_reason(&host.routes, |routes| route_rows(routes)),
                 ),
                 Section::new("Policy rules", policy_rule_rows(host)),
                 Section::new("Listening on the host", listener_rows(host)),
@@ -52,7 +52,7 @@ impl SheetBuilder<'_> {
                 Section::new("Unlike other nodes", self.differences(host)),
             ]);
         }
-        sections.push(self.engine_log(name, "", log::EXCERPT_LINES / 2));
+        sections.push(self.engine_log(name, log::ANY_TEXT, log::EXCERPT_LINES / 2));
         sections
     }
 
@@ -128,7 +128,7 @@ fn value_or_none<'a>(settings: &'a BTreeMap<String, String>, name: &str) -> &'a 
 }
 
 /// The rows of a fact, or the reason why there is none.
-fn rows_or_gap<T>(fact: &Fact<T>, rows: impl FnOnce(&T) -> Vec<Row>) -> Vec<Row> {
+fn rows_or_reason<T>(fact: &Fact<T>, rows: impl FnOnce(&T) -> Vec<Row>) -> Vec<Row> {
     match fact.get() {
         Ok(fact) => rows(&fact.value),
         Err(gap) => vec![row("not seen", gap.why)],
@@ -154,7 +154,7 @@ pub(super) fn summarize(node: &Node) -> String {
 }
 
 fn own_view(host: &Host) -> Vec<Row> {
-    let mut rows = rows_or_gap(&host.info, |info| {
+    let mut rows = rows_or_reason(&host.info, |info| {
         let swarm = &info.swarm;
         vec![
             row(
@@ -186,6 +186,7 @@ fn own_view(host: &Host) -> Vec<Row> {
         ));
     }
 
+    // Other values than booleans and numbers may hold secrets, so only their names are shown.
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
     rows.push(row(
         "daemon.json",
@@ -202,7 +203,7 @@ fn own_view(host: &Host) -> Vec<Row> {
 
 fn name_server_rows(host: &Host) -> Vec<Row> {
     let Some(answers) = host.name_servers.peek() else {
-        return rows_or_gap(&host.resolv_conf, |file| {
+        return rows_or_reason(&host.resolv_conf, |file| {
             file.servers
                 .iter()
                 .map(|server| row(server, "not asked"))
@@ -324,14 +325,14 @@ fn lost_probe_rows(host: &Host) -> Vec<Row> {
 }
 
 fn firewall_rows(host: &Host) -> Vec<Row> {
-    rows_or_gap(&host.firewall, |ruleset| {
+    rows_or_reason(&host.firewall, |ruleset| {
         let rules = swarm_checks::host::notable_rules(ruleset);
         rules.into_iter().map(|rule| row("", rule)).collect()
     })
 }
 
 fn disk_rows(host: &Host) -> Vec<Row> {
-    let mut rows = rows_or_gap(&host.disk, |_| Vec::new());
+    let mut rows = rows_or_reason(&host.disk, |_| Vec::new());
     for disk in host.disk.peek().into_iter().chain(host.other_disks.items()) {
         rows.push(row(
             &disk.path,

@@ -2,6 +2,8 @@
 
 use super::SheetBuilder;
 use super::sheet::{Row, Section, join_present, row};
+use swarm_facts::NodeName;
+use swarm_facts::connection::Client;
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_model::paths::{ClientService, listening, place_of, stopped_container};
 
@@ -49,53 +51,59 @@ impl SheetBuilder<'_> {
         name: &str,
         client_service: Option<&ClientService<'_>>,
     ) -> Section {
-        let mut rows = Vec::new();
-        if let Some(workload) = client_service
+        let rows = if let Some(workload) = client_service
             && workload.is_plain()
-            && let Some((client, node)) = workload.container
+            && let Some((container, node)) = workload.container
         {
-            rows.extend([
-                row("runs on", node),
-                row("started", self.ago(client.started)),
-                row("image", client.image.as_deref().unwrap_or_default()),
-                row(
-                    "networks",
-                    join_present(client.attachments.iter().map(|attachment| &attachment.name)),
-                ),
-                row(
-                    "ports",
-                    join_present(
-                        client
-                            .published
-                            .iter()
-                            .map(|(outside, inside)| format!("{outside}:{inside}")),
-                    ),
-                ),
-                row("listens on", listening::describe_sockets(&client.listeners)),
-            ]);
-        } else if let Some((host, stopped)) = stopped_container(name, &self.ctx) {
-            rows.extend([
-                row(
-                    "stopped",
-                    format!(
-                        "on {} {}, with exit code {}",
-                        host.name,
-                        self.ago(stopped.ended),
-                        stopped.exit_code
-                    ),
-                ),
-                row("image", &stopped.image),
-                row("networks", join_present(&stopped.networks)),
-                row("ports", join_present(&stopped.ports)),
-            ]);
-            rows.extend(
-                stopped
-                    .errors
-                    .iter()
-                    .chain([&stopped.start_error])
-                    .map(|error| row("error", error)),
-            );
-        }
+            self.running_container_rows(container, node)
+        } else {
+            self.stopped_container_rows(name)
+        };
         Section::new("Plain container", rows).untrusted()
+    }
+
+    fn running_container_rows(&self, container: &Client, node: &NodeName) -> Vec<Row> {
+        let networks = container
+            .attachments
+            .iter()
+            .map(|attachment| &attachment.name);
+        let ports = container
+            .published
+            .iter()
+            .map(|(outside, inside)| format!("{outside}:{inside}"));
+        vec![
+            row("runs on", node),
+            row("started", self.ago(container.started)),
+            row("image", container.image.as_deref().unwrap_or_default()),
+            row("networks", join_present(networks)),
+            row("ports", join_present(ports)),
+            row(
+                "listens on",
+                listening::describe_sockets(&container.listeners),
+            ),
+        ]
+    }
+
+    fn stopped_container_rows(&self, name: &str) -> Vec<Row> {
+        let Some((host, stopped)) = stopped_container(name, &self.ctx) else {
+            return Vec::new();
+        };
+
+        let exit = format!(
+            "on {} {}, with exit code {}",
+            host.name,
+            self.ago(stopped.ended),
+            stopped.exit_code
+        );
+        let mut rows = vec![
+            row("stopped", exit),
+            row("image", &stopped.image),
+            row("networks", join_present(&stopped.networks)),
+            row("ports", join_present(&stopped.ports)),
+        ];
+        for error in stopped.errors.iter().chain([&stopped.start_error]) {
+            rows.push(row("error", error));
+        }
+        rows
     }
 }

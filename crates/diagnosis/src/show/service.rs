@@ -1,4 +1,6 @@
 //! A service as it runs: its tasks, its connections, its use of limits and its data.
+//!
+//! A [`ClientService`] is a service or a plain container, with the servers that it connects to.
 
 use super::sheet::{Row, Section, join_present, row};
 use super::{SheetBuilder, log, settings};
@@ -14,6 +16,10 @@ use swarm_model::paths::{ClientService, Server, listening};
 use swarm_model::tasks::usage::usage_of;
 use swarm_terminal::text::count;
 
+const MAX_FILE_LINES: usize = 80;
+const MAX_TASKS: usize = 12;
+const MAX_CONTAINERS: usize = 4;
+
 impl<'a> SheetBuilder<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {
         let service = self
@@ -25,8 +31,9 @@ impl<'a> SheetBuilder<'a> {
             .iter()
             .find(|client_service| client_service.name == name);
 
-        let mut sections =
-            vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
+        let mut sections = vec![
+            self.findings(|place| matches!(place, Subject::Service(subject) if subject == name)),
+        ];
         if let Some(service) = service {
             sections.extend(self.settings(service));
             sections.push(self.tasks(service));
@@ -55,7 +62,7 @@ impl<'a> SheetBuilder<'a> {
             .untrusted(),
             Section::new("Data", self.data_rows(name, service)).untrusted(),
             Section::new("Not seen", self.not_seen(name, service)),
-            self.service_log(name, "", log::EXCERPT_LINES),
+            self.service_log(name, log::ANY_TEXT, log::EXCERPT_LINES),
         ]);
         sections.extend(self.file_sections(name));
         sections
@@ -75,7 +82,7 @@ impl<'a> SheetBuilder<'a> {
                 .filter(|(_, line)| !line.trim_start().starts_with('#'));
             sections.push(
                 Section::up_to(
-                    80,
+                    MAX_FILE_LINES,
                     &file.path,
                     lines.map(|(number, line)| row(number, line.trim_end())),
                 )
@@ -85,6 +92,7 @@ impl<'a> SheetBuilder<'a> {
         sections
     }
 
+    /// The log, the files and the written data of a service, from each node that has collected them.
     pub(super) fn details(
         &self,
         service: &str,
@@ -122,7 +130,7 @@ impl<'a> SheetBuilder<'a> {
             )
         });
         let rows = tasks.into_iter().map(|task| self.task_row(task, service));
-        Section::up_to(12, "Tasks", rows).untrusted()
+        Section::up_to(MAX_TASKS, "Tasks", rows).untrusted()
     }
 
     fn task_row(&self, task: &Task, service: &Service) -> Row {
@@ -150,10 +158,9 @@ impl<'a> SheetBuilder<'a> {
                 .iter()
                 .map(|container| (&host.name, container))
         });
-        for (node, container) in containers
-            .filter(|(_, container)| container.service_name == name && container.pid != 0)
-            .take(4)
-        {
+        let running = containers
+            .filter(|(_, container)| container.service_name == name && container.pid != 0);
+        for (node, container) in running.take(MAX_CONTAINERS) {
             rows.extend(container_rows(node, container));
             rows.extend(self.usage_rows(name, container, client_service));
         }

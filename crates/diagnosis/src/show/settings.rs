@@ -8,6 +8,8 @@ use swarm_model::phrase::format_bytes;
 use swarm_model::tasks::last_update::{changed_files, describe_edits};
 use swarm_redaction::Harmless;
 
+const MAX_VARIABLES_OR_LABELS: usize = 60;
+
 impl SheetBuilder<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
         let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
@@ -19,41 +21,38 @@ impl SheetBuilder<'_> {
         let attempts = (service.restart_attempts > 0)
             .then(|| format!(", at most {} times", service.restart_attempts));
         let vips = join_present(service.vips.iter().map(|(_, vip)| vip));
+        let endpoint = if service.dnsrr {
+            "dnsrr".to_owned()
+        } else {
+            format!("vip {vips}")
+        };
+        let command = [&service.command[..], &service.args].concat();
+        let networks = service
+            .networks
+            .iter()
+            .map(|id| network_name(id, &self.ctx));
+        let secrets = service
+            .secrets
+            .iter()
+            .map(|(name, path)| format!("{name} as {path}"));
+        let configs = service
+            .configs
+            .iter()
+            .map(|config| format!("{} as {}", config.name, config.path));
 
         let rows = [
             row("image", &service.image),
             row("replicas", self.replicas(service)),
-            row(
-                "command",
-                redact_command(
-                    &mut harmless,
-                    &[&service.command[..], &service.args].concat(),
-                ),
-            ),
+            row("command", redact_command(&mut harmless, &command)),
             row(
                 "health check",
                 redact_command(&mut harmless, &service.health_test),
             ),
             row("user", &service.user),
             row("hostname", service.hostname.as_deref().unwrap_or_default()),
-            row(
-                "networks",
-                join_present(
-                    service
-                        .networks
-                        .iter()
-                        .map(|id| network_name(id, &self.ctx)),
-                ),
-            ),
+            row("networks", join_present(networks)),
             row("aliases", join_present(service.aliases())),
-            row(
-                "endpoint",
-                if service.dnsrr {
-                    "dnsrr".to_owned()
-                } else {
-                    format!("vip {vips}")
-                },
-            ),
+            row("endpoint", endpoint),
             row(
                 "ports",
                 join_present(service.ports.iter().map(describe_port)),
@@ -63,24 +62,8 @@ impl SheetBuilder<'_> {
             row("limits", describe_resources(service.limits)),
             row("reserved", describe_resources(service.reserved)),
             row("capabilities", join_present(&service.capabilities)),
-            row(
-                "secrets",
-                join_present(
-                    service
-                        .secrets
-                        .iter()
-                        .map(|(name, path)| format!("{name} as {path}")),
-                ),
-            ),
-            row(
-                "configs",
-                join_present(
-                    service
-                        .configs
-                        .iter()
-                        .map(|config| format!("{} as {}", config.name, config.path)),
-                ),
-            ),
+            row("secrets", join_present(secrets)),
+            row("configs", join_present(configs)),
             row(
                 "log driver",
                 service.log_driver.as_deref().unwrap_or_default(),
@@ -101,22 +84,17 @@ impl SheetBuilder<'_> {
             let user_entries = entries
                 .iter()
                 .filter(|(name, _)| !name.starts_with("com.docker.stack."));
-            sections.push(
-                Section::up_to(
-                    60,
-                    title,
-                    user_entries
-                        .map(|(name, value)| row("", harmless.entry(&format!("{name}={value}")))),
-                )
-                .untrusted(),
-            );
+            let rows = user_entries
+                .map(|(name, value)| row("", harmless.entry(&format!("{name}={value}"))));
+            sections.push(Section::up_to(MAX_VARIABLES_OR_LABELS, title, rows).untrusted());
         }
         sections.push(self.last_update(service, &mut harmless));
         sections
     }
 
     fn last_update(&self, service: &Service, harmless: &mut Harmless) -> Section {
-        if service.previous_image.is_none() {
+        let was_never_updated = service.previous_image.is_none();
+        if was_never_updated {
             return Section::new(
                 "Last update",
                 [row(

@@ -1,4 +1,6 @@
 //! Finds the periods in which a node was away, according to each single source: its own log, its peers' gossip, the managers.
+//!
+//! A [`Sign`] is a log line with a known meaning, such as the start of dockerd. A period without an end still lasts.
 
 use super::Proof;
 use super::period::{Period, after, group_by_time};
@@ -10,6 +12,10 @@ use swarm_facts::{SignedDuration, Timestamp};
 
 /// The longest time between two tries of a session.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
+/// A line of dockerd that is written this long after a crash shows that another program has crashed.
+const CRASH_OUTPUT_SECS: i64 = 10;
+/// Lines this shortly before dockerd announces its start already belong to the new process.
+const STARTUP_OUTPUT_SECS: i64 = 2;
 
 /// One source's record that a node was away.
 #[derive(Clone, Debug)]
@@ -25,10 +31,13 @@ pub(super) struct Absence {
 pub(super) enum Seen {
     /// The node's own log shows that dockerd did not run.
     Engine(Ending),
-    /// Gossip on the node `by` lost this node.
+    /// Gossip on another node lost this node.
     Gossip {
-        by: String,
+        /// The node that logged the loss.
+        witness: String,
+        /// The lost node announced that it was leaving.
         left: bool,
+        /// The lost node came back with a new gossip ID.
         restarted: bool,
     },
     /// The node's gossip lost all other nodes.
@@ -74,11 +83,11 @@ pub(super) fn find(records: &Records<'_>) -> Vec<Absence> {
 fn engine_downtimes(history: &NodeHistory<'_>) -> Vec<Absence> {
     let mut absences = Vec::new();
     // The sign that began the current downtime, and what is known about it so far.
-    let mut open: Option<(&Sign<'_>, Ending)> = None;
+    let mut ongoing: Option<(&Sign<'_>, Ending)> = None;
 
     for sign in &history.signs {
         if sign.kind == SignKind::Ready {
-            if let Some((first, ending)) = open.take() {
+            if let Some((first, ending)) = ongoing.take() {
                 absences.push(downtime(history, first, ending, Some(sign.at)));
             }
             continue;
@@ -93,21 +102,19 @@ fn engine_downtimes(history: &NodeHistory<'_>) -> Vec<Absence> {
         };
         if shows_downtime {
             let (_, ending) =
-                open.get_or_insert_with(|| (sign, Ending::new(how.clone(), sign, history)));
+                ongoing.get_or_insert_with(|| (sign, Ending::new(how.clone(), sign, history)));
             ending.update(how, sign);
         }
     }
 
-    if let Some((first, ending)) = open {
+    if let Some((first, ending)) = ongoing {
         // If the engine answers, a failed start alone was that of a second dockerd, started by hand.
         let is_running = history.host.ping.get().is_ok();
-        if !is_running || ending.how.is_some() || ending.rebooted {
-            absences.push(downtime(
-                history,
-                first,
-                ending,
-                is_running.then_some(first.at),
-            ));
+        let is_second_dockerd = is_running && ending.how.is_none() && !ending.rebooted;
+        if !is_second_dockerd {
+            // A running engine is back, but no line says since when, so the period gets no length.
+            let end = is_running.then_some(first.at);
+            absences.push(downtime(history, first, ending, end));
         }
     }
     absences
@@ -176,23 +183,23 @@ fn classify_exit(sign: &Sign<'_>, history: &NodeHistory<'_>) -> Option<ExitKind>
 /// containerd dates some lines of the same start in whole seconds, so the last second before the sign is skipped.
 fn last_line_before(sign: &Sign<'_>, history: &NodeHistory<'_>) -> Option<Timestamp> {
     let earlier = history
-        .written
+        .line_times
         .partition_point(|at| *at < after(sign.at, -1));
-    history.written[..earlier].last().copied()
+    history.line_times[..earlier].last().copied()
 }
 
 /// Whether dockerd wrote more lines, well after this one and before its next start.
 fn keeps_running_after(history: &NodeHistory<'_>, sign: &Sign<'_>) -> bool {
-    let later = history.within(Period {
+    let later = history.signs_within(Period {
         start: sign.at,
         end: None,
     });
     let end = later
         .iter()
         .find(|next| next.kind == SignKind::Starting)
-        .map(|next| after(next.at, -2));
-    history.wrote(Period {
-        start: after(sign.at, 10),
+        .map(|next| after(next.at, -STARTUP_OUTPUT_SECS));
+    history.has_logged_in(Period {
+        start: after(sign.at, CRASH_OUTPUT_SECS),
         end,
     })
 }
@@ -252,11 +259,11 @@ struct StateChange<'a> {
 /// Finds the periods from when the managers marked a node Down until its next session.
 fn marked_down(records: &Records<'_>) -> Vec<Absence> {
     let mut absences = Vec::new();
-    let mut open: BTreeMap<&str, Proof> = BTreeMap::new();
+    let mut ongoing: BTreeMap<&str, Proof> = BTreeMap::new();
     for change in state_changes(records) {
         if change.is_down {
-            open.entry(change.node_id).or_insert(change.proof);
-        } else if let Some(first) = open.remove(change.node_id) {
+            ongoing.entry(change.node_id).or_insert(change.proof);
+        } else if let Some(first) = ongoing.remove(change.node_id) {
             absences.push(down_until(
                 records.name(change.node_id),
                 first,
@@ -265,7 +272,7 @@ fn marked_down(records: &Records<'_>) -> Vec<Absence> {
         }
     }
 
-    for (id, proof) in open {
+    for (id, proof) in ongoing {
         // Another leader may have seen the node return, so the node list decides.
         let is_still_down = records
             .nodes

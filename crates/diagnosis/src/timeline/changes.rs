@@ -9,6 +9,8 @@ use swarm_facts::service::{Service, Task};
 
 /// If only the tasks show an update, tasks that are at most this far apart belong to the same one.
 const MAX_GAP_WITHIN_UPDATE: SignedDuration = SignedDuration::from_mins(2);
+/// How far the times of one update may differ between the events and the tasks.
+const TOLERANCE_SECS: i64 = 5;
 
 pub(super) fn find(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes = updates_from_events(records);
@@ -25,7 +27,7 @@ fn updates_without_events(known: &[Episode], records: &Records<'_>) -> Vec<Episo
         by_service.entry(&task.service).or_default().push(task);
     }
 
-    let mut remembered = Vec::new();
+    let mut reconstructed = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
         let was_updated =
@@ -34,21 +36,25 @@ fn updates_without_events(known: &[Episode], records: &Records<'_>) -> Vec<Episo
             continue;
         }
         tasks.sort_by_key(|task| task.created);
-        remembered.extend(remembered_updates(service, &tasks, records));
+        reconstructed.extend(reconstruct_updates(service, &tasks, records));
     }
 
-    remembered.retain(|update| !known.iter().any(|episode| is_same_update(episode, update)));
-    remembered
+    reconstructed.retain(|update| !known.iter().any(|episode| is_same_update(episode, update)));
+    reconstructed
 }
 
 fn is_same_update(known: &Episode, update: &Episode) -> bool {
-    known.subject == update.subject && known.period().widened(5, 5).overlaps(update.period())
+    known.subject == update.subject
+        && known
+            .period()
+            .widened(TOLERANCE_SECS, TOLERANCE_SECS)
+            .overlaps(update.period())
 }
 
 fn scalings(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes = Vec::new();
     for (event, replicas) in records.changes("replicas") {
-        let name = records.service(&event.id);
+        let name = records.service_name(&event.id);
         let old = event
             .changes
             .get("replicas.old")
@@ -114,42 +120,43 @@ fn is_in_progress(state: &str) -> bool {
     matches!(state, "updating" | "rollback_started")
 }
 
+/// Joins the events of each update, from `updating` to its final state, into one episode.
 fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
-    let mut open: BTreeMap<&str, Episode> = BTreeMap::new();
+    let mut in_progress: BTreeMap<&str, Episode> = BTreeMap::new();
     for (event, state) in records
         .changes("updatestate")
         .filter(|(_, state)| !matches!(*state, "nil" | "unknown"))
     {
-        let mut before = open.remove(event.id.as_str());
+        let mut so_far = in_progress.remove(event.id.as_str());
         // A new update ends the one before it.
         if state == "updating"
-            && let Some(mut superseded) = before.take()
+            && let Some(mut superseded) = so_far.take()
         {
             superseded.end = Some(event.at);
             episodes.push(superseded);
         }
 
-        let start = before.as_ref().map_or(event.at, |episode| episode.start);
+        let start = so_far.as_ref().map_or(event.at, |episode| episode.start);
         let period = Period {
             start,
             end: (!is_in_progress(state)).then_some(event.at),
         };
-        let evidence = before.map(|episode| episode.evidence).unwrap_or_default();
+        let evidence = so_far.map(|episode| episode.evidence).unwrap_or_default();
         let episode = Episode {
             evidence,
-            ..update_episode(&records.service(&event.id), state, period)
+            ..update_episode(&records.service_name(&event.id), state, period)
         }
         .with(records.proof(event));
         if is_in_progress(state) {
-            open.insert(&event.id, episode);
+            in_progress.insert(&event.id, episode);
         } else {
             episodes.push(episode);
         }
     }
 
-    // An update that never ended is still running only if its service still exists.
-    for (id, mut episode) in open {
+    // An update that never ended is still running only if its service still exists. Without a list of services, it may.
+    for (id, mut episode) in in_progress {
         let may_exist = records.services.is_empty()
             || records
                 .services
@@ -164,7 +171,7 @@ fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
 }
 
 /// Reconstructs updates from the tasks whose spec changed, and from the status of the service's last update.
-fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
+fn reconstruct_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
     let status = service
         .update
         .as_ref()

@@ -1,6 +1,8 @@
 //! The times in which the managers had no leader.
+//!
+//! Each manager's log shows when that manager had none. Overlapping periods of several managers make one election.
 
-use super::period::{Period, group_by_time};
+use super::period::{Period, group_overlapping};
 use super::records::{NodeHistory, Records};
 use super::signs::SignKind;
 use super::{Episode, Kind, Proof};
@@ -48,7 +50,7 @@ pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .map(|node| node.name.as_str());
 
     let mut episodes = Vec::new();
-    let mut elections = group_by_time(vacancies, 0, |vacancy| vacancy.period)
+    let mut elections = group_overlapping(vacancies, |vacancy| vacancy.period)
         .into_iter()
         .peekable();
     while let Some((period, seen)) = elections.next() {
@@ -74,14 +76,15 @@ pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
 /// The periods in which one manager had no leader.
 fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vacancy<'r>> {
     let mut vacancies = Vec::new();
-    let mut open = None;
+    let mut ongoing = None;
     for sign in &history.signs {
-        if open.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged) {
+        if ongoing.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged)
+        {
             let period = Period {
                 start: sign.at,
                 end: None,
             };
-            open = Some(Vacancy {
+            ongoing = Some(Vacancy {
                 manager: &history.name,
                 period,
                 next: None,
@@ -89,7 +92,7 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
             });
         }
         if matches!(sign.kind, SignKind::LeaderChanged | SignKind::Elected)
-            && let Some(mut ended) = open.take()
+            && let Some(mut ended) = ongoing.take()
         {
             ended.next = Some(sign.value);
             ended.period.end = Some(sign.at);
@@ -97,9 +100,9 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
         }
     }
 
-    // A vacancy stays open only if no node list exists and the node is still a manager. A demoted one sees no further election.
+    // A node list proves that there is a leader now, and a demoted manager sees no further election. Otherwise the vacancy lasts.
     if records.nodes.is_empty() && history.host.is_manager() != Ok(false) {
-        vacancies.extend(open);
+        vacancies.extend(ongoing);
     }
     vacancies
 }
@@ -122,20 +125,20 @@ fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> 
 /// The episode of one election. Its cause is the outage of a manager, else any trouble on one.
 fn election_episode(mut period: Period, outages: &[&Episode], records: &Records<'_>) -> Episode {
     let noticed = period.start;
-    let led_to_it = |earlier: Period| {
+    let may_have_caused_election = |earlier: Period| {
         earlier
             .widened(0, MAX_DETECTION_DELAY.as_secs())
             .contains(noticed)
     };
     let causes: Vec<_> = outages
         .iter()
-        .filter(|outage| led_to_it(outage.period()))
+        .filter(|outage| may_have_caused_election(outage.period()))
         .collect();
     // The swarm lost its leader when the last of these managers went away.
     let starts = causes
         .iter()
         .map(|outage| outage.start)
-        .filter(|start| led_to_it(Period::at(*start)));
+        .filter(|start| may_have_caused_election(Period::at(*start)));
     period.start = starts.max().unwrap_or(noticed);
 
     let mut reasons: Vec<_> = causes.iter().map(|outage| outage.what.clone()).collect();
@@ -151,9 +154,11 @@ fn election_episode(mut period: Period, outages: &[&Episode], records: &Records<
         }
     }
 
+    // An election concerns the whole swarm, and not one node or service.
+    let no_subject = "";
     let mut episode = Episode::new(
         Kind::Election,
-        "",
+        no_subject,
         period,
         "the managers had no leader".into(),
     );

@@ -1,9 +1,10 @@
 //! Finds absences in the nodes' gossip logs.
 //!
 //! When gossip breaks, both sides lose each other. The node that more of the others have lost counts as the absent one.
+//! A node that loses all its peers at once counts as isolated itself.
 
 use super::absences::{Absence, Seen};
-use super::period::{Period, group_by_time};
+use super::period::{Period, group_overlapping};
 use super::records::{NodeHistory, Records};
 use super::signs::{Sign, SignKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,10 @@ use swarm_facts::SignedDuration;
 
 /// How long gossip may suspect a member before it gives the member up.
 const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(45);
+/// Two nodes that lose each other may log that this many seconds apart.
+const MUTUAL_LOSS_SECS: i64 = 5;
+/// A node that loses a single peer cannot tell which of the two is cut off.
+const MIN_PEERS_FOR_ISOLATION: usize = 2;
 
 /// Overlapping losses of one node, and the period that covers them.
 type Incident = (Period, Vec<Absence>);
@@ -20,7 +25,7 @@ pub(super) fn find_absences(records: &Records<'_>) -> Vec<Absence> {
     let mut losses_by_node: BTreeMap<String, Vec<Absence>> = BTreeMap::new();
     for history in &records.histories {
         let (losses, peer_count) = lost_members(history, records);
-        for (period, mut losses) in group_by_time(losses, 0, |loss| loss.period) {
+        for (period, mut losses) in group_overlapping(losses, |loss| loss.period) {
             if has_lost_all_peers(&losses, peer_count) {
                 absences.push(Absence {
                     node: history.name.clone(),
@@ -41,7 +46,7 @@ pub(super) fn find_absences(records: &Records<'_>) -> Vec<Absence> {
 
     let incidents: BTreeMap<String, Vec<Incident>> = losses_by_node
         .into_iter()
-        .map(|(node, losses)| (node, group_by_time(losses, 0, |loss| loss.period)))
+        .map(|(node, losses)| (node, group_overlapping(losses, |loss| loss.period)))
         .collect();
     for (node, node_incidents) in &incidents {
         for (period, losses) in node_incidents {
@@ -69,7 +74,8 @@ fn has_lost_all_peers(losses: &[Absence], peer_count: usize) -> bool {
         )
     });
 
-    nodes.len() >= peer_count.max(2) && last_start <= first_end && all_failed
+    let are_simultaneous = last_start <= first_end;
+    nodes.len() >= peer_count.max(MIN_PEERS_FOR_ISOLATION) && are_simultaneous && all_failed
 }
 
 /// A witness is not credible if it was itself lost by more nodes at that time. The names break a tie.
@@ -85,7 +91,7 @@ fn has_credible_witness(
             .get(witness)
             .into_iter()
             .flatten()
-            .filter(|(their_period, _)| their_period.widened(0, 5).overlaps(period))
+            .filter(|(their_period, _)| their_period.widened(0, MUTUAL_LOSS_SECS).overlaps(period))
             .any(|(_, their_losses)| {
                 (witnesses_of(their_losses).len(), witness) > (witnesses.len(), node)
             });
@@ -101,7 +107,7 @@ fn witnesses_of(losses: &[Absence]) -> BTreeSet<&str> {
     losses
         .iter()
         .filter_map(|loss| match &loss.seen {
-            Seen::Gossip { by, .. } => Some(by.as_str()),
+            Seen::Gossip { witness, .. } => Some(witness.as_str()),
             _ => None,
         })
         .collect()
@@ -117,6 +123,7 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
     for sign in membership_changes(history) {
         let (id, addr) = id_and_address(sign).unwrap_or_default();
         let node = records.name(addr);
+        // A node also logs its own membership.
         if node == history.name {
             continue;
         }
@@ -166,7 +173,7 @@ fn id_and_address<'a>(sign: &Sign<'a>) -> Option<(&'a str, &'a str)> {
 /// Dates the loss of a member by the lines around it. The period has an end only if the member is already back.
 fn describe_loss(node: String, gone: &Sign<'_>, history: &NodeHistory<'_>) -> Absence {
     let (id, addr) = id_and_address(gone).unwrap_or_default();
-    let nearby = history.within(Period::at(gone.at).widened(MAX_SUSPICION.as_secs(), 1));
+    let nearby = history.signs_within(Period::at(gone.at).widened(MAX_SUSPICION.as_secs(), 1));
     let left = nearby
         .iter()
         .any(|sign| sign.kind == SignKind::MemberLeaves && sign.value == gone.value);
@@ -199,7 +206,7 @@ fn describe_loss(node: String, gone: &Sign<'_>, history: &NodeHistory<'_>) -> Ab
         node,
         period,
         seen: Seen::Gossip {
-            by: history.name.clone(),
+            witness: history.name.clone(),
             left,
             restarted: successor.is_some(),
         },

@@ -12,6 +12,8 @@ use swarm_terminal::text::{count, duration};
 
 /// A running member of a swarm logs the statistics of its gossip every five minutes.
 const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
+/// A log may end this long before the end of the timeline without a remark.
+const MAX_MISSING_END_SECS: i64 = 60;
 
 pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<Hole> {
     let mut holes = Vec::new();
@@ -68,7 +70,7 @@ fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<Hol
     let on_common_clock = |at| corrected(at, history.ahead_ms);
     let mut holes = Vec::new();
 
-    if let Some(&first) = history.written.first()
+    if let Some(&first) = history.line_times.first()
         && first > after(window.since, MAX_SILENCE.as_secs())
     {
         holes.push(node_hole(
@@ -103,7 +105,7 @@ fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<Hol
     }
 
     let end = on_common_clock(log.now(history.host.taken));
-    if after(end, 60) < window.until {
+    if after(end, MAX_MISSING_END_SECS) < window.until {
         holes.push(node_hole(history, "the log ends at", Some(end)));
     }
     holes
@@ -114,6 +116,7 @@ fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<Hole> {
         return Some(node_hole(history, "events were not read", None));
     };
 
+    // dockerd keeps its events in memory, so it has none from before its last start.
     let last_start = history
         .signs
         .iter()

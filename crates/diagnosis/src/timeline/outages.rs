@@ -11,6 +11,10 @@ use swarm_terminal::text::duration;
 
 /// Sources notice the same absence up to this far apart.
 const MAX_SOURCE_SPREAD: SignedDuration = SignedDuration::from_secs(5);
+/// A frozen dockerd may still log this long after its peers date the start of its silence.
+const FREEZE_START_MARGIN_SECS: i64 = 1;
+/// A dockerd that runs again may log this long before its peers notice.
+const FREEZE_END_MARGIN_SECS: i64 = 2;
 
 /// The episodes in which nodes were away. Sessions alone are left to [`find_unexplained_sessions`].
 pub(super) fn find(absences: &[Absence], records: &Records<'_>) -> Vec<Episode> {
@@ -139,6 +143,8 @@ struct Outage {
     cause: String,
 }
 
+/// Takes the first explanation that fits: a downtime in the node's own log, a stop or restart that its peers saw, a frozen
+/// dockerd, missed heartbeats, and otherwise a failure of gossip alone.
 fn outage_episode(
     node: &str,
     period: Period,
@@ -148,7 +154,7 @@ fn outage_episode(
     let symptoms = Symptoms::from_sources(sources);
     let own_log = records
         .history(node)
-        .filter(|history| !history.written.is_empty());
+        .filter(|history| !history.line_times.is_empty());
     let outage = logged_downtime(node, period, &symptoms.endings)
         .or_else(|| downtime_seen_by_gossip(node, period, &symptoms))
         .or_else(|| freeze(node, symptoms.gossip_silence?, own_log?))
@@ -182,26 +188,26 @@ fn logged_downtime(
 
     // The host was already down before its boot. Unless a peer noticed, only its last line says since when.
     let was_noticed_earlier = period.start < first.start;
-    let went_silent = if ending.rebooted && !was_noticed_earlier {
+    let silent_since = if ending.rebooted && !was_noticed_earlier {
         ending.last_line
     } else {
         None
     };
-    period.start = went_silent.unwrap_or(period.start);
+    period.start = silent_since.unwrap_or(period.start);
 
     let rebooted = endings.iter().any(|(_, ending)| ending.rebooted);
     let what = match endings.len() {
-        _ if went_silent.is_some() => format!("{node} went silent and later rebooted"),
+        _ if silent_since.is_some() => format!("{node} went silent and later rebooted"),
         _ if rebooted => format!("{node} rebooted"),
         1 => format!("dockerd on {node} was down"),
         times => format!("dockerd on {node} was down {times} times"),
     };
-    let is_dated = was_noticed_earlier || went_silent.is_some();
+    let starts_at_exit = was_noticed_earlier || silent_since.is_some();
     Some(Outage {
         kind: if rebooted { Kind::Reboot } else { Kind::Engine },
         period,
         what,
-        cause: describe_ending(ending, first, is_dated),
+        cause: describe_ending(ending, first, starts_at_exit),
     })
 }
 
@@ -280,19 +286,19 @@ fn gossip_failure(node: &str, period: Period, own_log: Option<&NodeHistory<'_>>)
 
 /// Whether dockerd logged nothing while the others missed it. One that is cut off logs its failed probes every second.
 fn is_frozen(history: &NodeHistory<'_>, period: Period) -> bool {
-    let inner = period.widened(-1, -2);
-    let covers = history
-        .written
+    let inner = period.widened(-FREEZE_START_MARGIN_SECS, -FREEZE_END_MARGIN_SECS);
+    let log_reaches_back = history
+        .line_times
         .first()
         .is_some_and(|first| *first < period.start);
-    let lasts = period
+    let is_long_enough = period
         .end
         .is_none_or(|end| end.duration_since(period.start) >= MAX_SOURCE_SPREAD);
-    covers && lasts && !history.wrote(inner)
+    log_reaches_back && is_long_enough && !history.has_logged_in(inner)
 }
 
-/// Why dockerd ended. `is_dated` says whether the episode already begins at that time.
-fn describe_ending(ending: &Ending, downtime: Period, is_dated: bool) -> String {
+/// Why dockerd ended. Unless the episode `starts_at_exit`, the text says how much earlier the exit may have been.
+fn describe_ending(ending: &Ending, downtime: Period, starts_at_exit: bool) -> String {
     let mut text = match (&ending.how, ending.rebooted) {
         (Some(ExitKind::Stopped), true) => "the host was shut down in order".to_owned(),
         (Some(ExitKind::Stopped), false) => {
@@ -311,7 +317,7 @@ fn describe_ending(ending: &Ending, downtime: Period, is_dated: bool) -> String 
         (None, false) => "it ended without a log line, as after SIGKILL or a power loss".to_owned(),
     };
 
-    if !is_dated && let Some(last_line) = ending.last_line {
+    if !starts_at_exit && let Some(last_line) = ending.last_line {
         let millis =
             u64::try_from(downtime.start.duration_since(last_line).as_millis()).unwrap_or(0);
         text += &format!("; that was up to {} earlier", duration(millis));
@@ -322,6 +328,7 @@ fn describe_ending(ending: &Ending, downtime: Period, is_dated: bool) -> String 
     text
 }
 
+/// Appends the other problems that the node logged around that time, such as a lack of memory.
 fn with_troubles(cause: String, node: &str, period: Period, records: &Records<'_>) -> String {
     let troubles = records
         .history(node)

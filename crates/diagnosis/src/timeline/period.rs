@@ -75,3 +75,11 @@ pub(super) fn group_by_time<T>(
     }
     groups
 }
+
+/// Groups the items whose periods overlap. Each group comes with its whole period.
+pub(super) fn group_overlapping<T>(
+    items: Vec<T>,
+    period_of: impl Fn(&T) -> Period,
+) -> Vec<(Period, Vec<T>)> {
+    group_by_time(items, 0, period_of)
+}

@@ -11,16 +11,19 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, Host, Snapshot, Timestamp};
 
+/// A problem that a node logs this long before an episode is still named with it.
+const TROUBLE_LOOKBACK_SECS: i64 = 30;
+
 /// An examined node.
 pub(super) struct NodeHistory<'a> {
     pub(super) host: &'a Host,
     pub(super) name: String,
     /// By how many milliseconds the node's clock is ahead. `None` if no other node has measured it.
     pub(super) ahead_ms: Option<i64>,
-    /// In the order of time.
+    /// The log lines with a known meaning, in the order of time.
     pub(super) signs: Vec<Sign<'a>>,
     /// When dockerd wrote a line, in order.
-    pub(super) written: Vec<Timestamp>,
+    pub(super) line_times: Vec<Timestamp>,
 }
 
 pub(super) struct Records<'a> {
@@ -72,7 +75,7 @@ impl<'a> Records<'a> {
     }
 
     /// The name of a service. Only the ID is known of a removed service, or on a worker that does not run it.
-    pub(super) fn service(&self, id: &str) -> String {
+    pub(super) fn service_name(&self, id: &str) -> String {
         self.names
             .get(id)
             .cloned()
@@ -141,19 +144,19 @@ impl<'a> Records<'a> {
 impl<'a> NodeHistory<'a> {
     fn new(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
         let mut signs = Vec::new();
-        let mut written = Vec::new();
+        let mut line_times = Vec::new();
         if let Ok(log) = host.log.get() {
             signs = signs::find(log, |at| corrected(at, ahead_ms));
             for line in &log.lines {
                 if line.program == Program::Engine
                     && let Some(at) = line.at
                 {
-                    written.push(corrected(at, ahead_ms));
+                    line_times.push(corrected(at, ahead_ms));
                 }
             }
         }
         signs.sort_by_key(|sign| sign.at);
-        written.sort();
+        line_times.sort();
 
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
         Self {
@@ -161,31 +164,32 @@ impl<'a> NodeHistory<'a> {
             name: name.unwrap_or_else(|| host.name.to_string()),
             ahead_ms,
             signs,
-            written,
+            line_times,
         }
     }
 
-    pub(super) fn within(&self, period: Period) -> &[Sign<'a>] {
+    pub(super) fn signs_within(&self, period: Period) -> &[Sign<'a>] {
         let from = self.signs.partition_point(|sign| sign.at < period.start);
         let signs = &self.signs[from..];
         &signs[..signs.partition_point(|sign| sign.at <= period.last())]
     }
 
     /// Whether dockerd wrote a line in this period.
-    pub(super) fn wrote(&self, period: Period) -> bool {
-        self.written
-            .get(self.written.partition_point(|at| *at < period.start))
+    pub(super) fn has_logged_in(&self, period: Period) -> bool {
+        self.line_times
+            .get(self.line_times.partition_point(|at| *at < period.start))
             .is_some_and(|at| period.contains(*at))
     }
 
     /// Other problems of the node in this period or shortly before.
     pub(super) fn troubles(&self, period: Period) -> Vec<String> {
-        let near = self.within(Period {
-            start: period::after(period.start, -30),
+        let near = self.signs_within(Period {
+            start: period::after(period.start, -TROUBLE_LOOKBACK_SECS),
             end: period.end,
         });
         let troubles = near.iter().filter_map(|sign| match sign.kind {
             SignKind::Trouble => Some(sign.value.to_owned()),
+            // A killed dockerd is an outage of its own.
             SignKind::OutOfMemory if sign.value != "dockerd" => {
                 Some("it ran out of memory".to_owned())
             }

@@ -57,7 +57,7 @@ pub(super) struct Sign<'a> {
     /// By the clock of the swarm.
     pub(super) at: Timestamp,
     pub(super) kind: SignKind,
-    /// The part that the pattern captures, such as a signal or a node ID, or else the row's cause.
+    /// The row's cause if it has one, or else the part that the pattern captures, such as a signal or a node ID.
     pub(super) value: &'a str,
     pub(super) line: &'a Line,
 }

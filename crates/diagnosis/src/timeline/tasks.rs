@@ -16,6 +16,12 @@ use swarm_terminal::text::count;
 const MAX_GAP_WITHIN_EPISODE: SignedDuration = SignedDuration::from_mins(2);
 /// How long after its return a node reports the tasks that it lost.
 const MAX_REPORT_DELAY: SignedDuration = SignedDuration::from_secs(10);
+/// How far two sources may differ on the time of one event.
+const TOLERANCE_SECS: i64 = 1;
+/// How long before the failure of a task the kernel may log that it killed the process.
+const MAX_KILL_DELAY_SECS: i64 = 3;
+/// How the error of a task shows the exit code after SIGKILL.
+const SIGKILL_EXIT: &str = "(137)";
 
 /// A task that failed.
 struct Failure {
@@ -28,7 +34,9 @@ struct Failure {
 
 impl Failure {
     fn follows_engine_outage(&self, episode: &Episode) -> bool {
-        let period = episode.period().widened(1, MAX_REPORT_DELAY.as_secs());
+        let period = episode
+            .period()
+            .widened(TOLERANCE_SECS, MAX_REPORT_DELAY.as_secs());
         episode.breaks(Condition::Engine)
             && Some(&episode.subject) == self.node.as_ref()
             && period.contains(self.proof.at)
@@ -37,7 +45,10 @@ impl Failure {
     fn caused_rollback(&self, episode: &Episode) -> bool {
         episode.kind == Kind::Rollback
             && episode.subject == self.service
-            && episode.period().widened(1, 1).contains(self.proof.at)
+            && episode
+                .period()
+                .widened(TOLERANCE_SECS, TOLERANCE_SECS)
+                .contains(self.proof.at)
     }
 }
 
@@ -54,30 +65,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             .extend(describe_moves(episode, &successors, records));
     }
 
-    let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
-    for failure in find_failures(records) {
-        if episodes
-            .iter()
-            .any(|episode| failure.follows_engine_outage(episode))
-        {
-            continue;
-        }
-        match episodes
-            .iter_mut()
-            .find(|episode| failure.caused_rollback(episode))
-        {
-            Some(update) => {
-                update.cause.get_or_insert_with(|| {
-                    format!("a new task failed: {}", describe_cause(&failure, records))
-                });
-                update.evidence.push(failure.proof);
-            }
-            None => by_service
-                .entry(failure.service.clone())
-                .or_default()
-                .push(failure),
-        }
-    }
+    let by_service = assign_failures(episodes, records);
     if by_service.is_empty() {
         return;
     }
@@ -100,6 +88,39 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             ));
         }
     }
+}
+
+/// Adds each failed task to the rollback that it caused. Returns the failures that belong to no episode, by service.
+fn assign_failures(
+    episodes: &mut [Episode],
+    records: &Records<'_>,
+) -> BTreeMap<String, Vec<Failure>> {
+    let mut unassigned: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
+    for failure in find_failures(records) {
+        // The outage of an engine already accounts for the tasks that ended with it.
+        if episodes
+            .iter()
+            .any(|episode| failure.follows_engine_outage(episode))
+        {
+            continue;
+        }
+
+        let rollback = episodes
+            .iter_mut()
+            .find(|episode| failure.caused_rollback(episode));
+        if let Some(rollback) = rollback {
+            rollback.cause.get_or_insert_with(|| {
+                format!("a new task failed: {}", describe_cause(&failure, records))
+            });
+            rollback.evidence.push(failure.proof);
+        } else {
+            unassigned
+                .entry(failure.service.clone())
+                .or_default()
+                .push(failure);
+        }
+    }
+    unassigned
 }
 
 /// The episode lasts until a replacement for the last failed task runs, if that happens soon.
@@ -150,11 +171,8 @@ fn failure_episode(
 
 /// Identifies the slot that a task shares with its replacements. A global service has one slot on each node.
 pub(super) fn slot_of(task: &Task) -> impl Ord {
-    let node = if task.slot == 0 {
-        task.node.as_ref()
-    } else {
-        None
-    };
+    let is_global = task.slot == 0;
+    let node = if is_global { task.node.as_ref() } else { None };
     (&task.service, task.slot, node)
 }
 
@@ -176,7 +194,9 @@ fn describe_moves(
     successors: &[(&Task, &Task)],
     records: &Records<'_>,
 ) -> Vec<String> {
-    let period = episode.period().widened(1, MAX_REPORT_DELAY.as_secs());
+    let period = episode
+        .period()
+        .widened(TOLERANCE_SECS, MAX_REPORT_DELAY.as_secs());
     let replaced = successors.iter().filter(|(old, new)| {
         records
             .correct_leader_time(new.created)
@@ -186,7 +206,7 @@ fn describe_moves(
     let mut targets: BTreeMap<String, BTreeSet<Option<String>>> = BTreeMap::new();
     for (_, new) in replaced {
         targets
-            .entry(records.service(new.service.as_str()))
+            .entry(records.service_name(new.service.as_str()))
             .or_default()
             .insert(records.node_of(new));
     }
@@ -243,7 +263,7 @@ fn find_failures(records: &Records<'_>) -> Vec<Failure> {
             };
             failures.push(Failure {
                 task: field("task.id").unwrap_or_default(),
-                service: records.service(&service),
+                service: records.service_name(&service),
                 node: Some(history.name.clone()),
                 proof: history.proof(sign),
                 error: sign.line.error().to_owned(),
@@ -263,7 +283,7 @@ fn find_failures(records: &Records<'_>) -> Vec<Failure> {
         let Some(at) = records.since(task) else {
             continue;
         };
-        let service = records.service(task.service.as_str());
+        let service = records.service_name(task.service.as_str());
         let proof = Proof {
             at,
             source: format!("docker service ps {service}"),
@@ -283,14 +303,15 @@ fn find_failures(records: &Records<'_>) -> Vec<Failure> {
 
 fn describe_cause(failure: &Failure, records: &Records<'_>) -> String {
     let error = failure.error.trim_start_matches("task: ");
-    let is_killed = error.contains("(137)");
+    let is_killed = error.contains(SIGKILL_EXIT);
     let history = if is_killed {
         failure.node.as_ref().and_then(|node| records.history(node))
     } else {
         None
     };
+    let kill_period = Period::at(failure.proof.at).widened(MAX_KILL_DELAY_SECS, TOLERANCE_SECS);
     let near = history
-        .map(|history| history.within(Period::at(failure.proof.at).widened(3, 1)))
+        .map(|history| history.signs_within(kill_period))
         .unwrap_or_default();
 
     if shows(Error::Unhealthy, error) {

@@ -1,4 +1,6 @@
-//! The hops of a connection from a container.
+//! Answers whether a container reaches a host, as a list of *hops*: steps such as "db resolves" and "db listens".
+//!
+//! The run has already measured each connection as a [`Vital`]. The `show_` methods copy its hops into the answer.
 
 use super::{AnswerBuilder, State, UnknownName, words};
 use crate::judge::Diagnosis;
@@ -22,7 +24,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 
     pub(super) fn show_local_tasks(&mut self, client_service: &ClientService<'a>) {
-        if !self.show_replicas(client_service.name) {
+        let has_shown_replicas = self.show_replicas(client_service.name);
+        if !has_shown_replicas {
             // Without the list of services, one container does not show that its service has all its tasks.
             let part = if client_service.is_plain() {
                 ""
@@ -67,24 +70,26 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         host: &str,
         port: Option<u16>,
     ) -> Option<(&'v Vital, &'v Connection)> {
-        let matching = self.vitals.connections().filter(|(_, to)| {
-            to.client == client
-                && to.host.eq_ignore_ascii_case(host)
-                && (to.port == port || port.is_none())
+        let matching = self.vitals.connections().filter(|(_, connection)| {
+            connection.client == client
+                && connection.host.eq_ignore_ascii_case(host)
+                && (connection.port == port || port.is_none())
         });
-        matching.max_by_key(|(vital, to)| (vital.state() == State::Broken, to.port.is_some()))
+        matching.max_by_key(|(vital, connection)| {
+            (vital.state() == State::Broken, connection.port.is_some())
+        })
     }
 
     /// The hops from a client to a host, up to the first that is broken.
     pub(super) fn show_path(&mut self, client: &str, host: &str, port: Option<u16>) {
-        let Some((vital, to)) = self.connection_to(client, host, port) else {
+        let Some((vital, connection)) = self.connection_to(client, host, port) else {
             return self.show_unprobed(client, host, port, "it was not probed");
         };
 
         for hop in vital.hops() {
-            // A service that is stopped on purpose is healthy, but still answers no connection.
+            // A server that is stopped on purpose is healthy, but answers no connection, so its replicas replace this hop.
             let has_shown_tasks =
-                hop.condition == Condition::Replicas && self.show_replicas(&to.server);
+                hop.condition == Condition::Replicas && self.show_replicas(&connection.server);
             if !has_shown_tasks {
                 self.show_hop(vital, hop);
             }
@@ -93,7 +98,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .elsewhere
             .extend(vital.elsewhere.iter().cloned());
 
-        let finding = self.attach_path_findings(vital, to);
+        // If the connection fails although no single hop does, add a hop for the connection as a whole.
+        let finding = self.attach_path_findings(vital, connection);
         if !self.has_broken_hop() {
             if let Some(finding) = finding {
                 self.show_finding(
@@ -107,7 +113,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             }
         }
 
-        if to.server == to.host && vital.state() == State::Holds {
+        // `server` repeats the host if no service or container is behind it.
+        let is_external = connection.server == connection.host;
+        if is_external && vital.state() == State::Holds {
             self.show_mtu_doubt(&vital.vantage);
         }
     }
@@ -131,12 +139,12 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// One hop for each host that the client is known to need.
     pub(super) fn show_dependencies(&mut self, client: &str) {
-        for (vital, to) in self
+        for (vital, connection) in self
             .vitals
             .connections()
-            .filter(|(_, to)| to.client == client)
+            .filter(|(_, connection)| connection.client == client)
         {
-            let finding = self.attach_path_findings(vital, to);
+            let finding = self.attach_path_findings(vital, connection);
             let resolved = vital
                 .hops()
                 .find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
@@ -147,12 +155,14 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                     client,
                     finding,
                 ),
+                // A connection that shows no sign of use is left out, unless it is broken.
                 _ if vital.is_unused && vital.state() != State::Broken => {}
                 // Without a port there was nothing to connect to.
                 (None, Some(hop))
-                    if to.port.is_none() && vital.hops().all(|hop| hop.state == State::Holds) =>
+                    if connection.port.is_none()
+                        && vital.hops().all(|hop| hop.state == State::Holds) =>
                 {
-                    self.show(format!("{client} resolves {}", to.host), hop);
+                    self.show(format!("{client} resolves {}", connection.host), hop);
                 }
                 (None, _) => self.show_vital(vital),
             }
@@ -163,21 +173,25 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     pub(super) fn attach_path_findings(
         &mut self,
         vital: &Vital,
-        to: &Connection,
+        connection: &Connection,
     ) -> Option<&'v Finding> {
-        let ends = (to.client.clone(), to.target.clone());
-        let server = Subject::workload(&to.server);
+        let ends = (connection.client.clone(), connection.target.clone());
+        let server = Subject::workload(&connection.server);
         let has_failed = has_failed(vital);
-        let on_link = error_on_link(vital, self.diagnosis, self.ctx);
+        let link_error = error_on_link(vital, self.diagnosis, self.ctx);
 
         self.attach_findings(|finding| {
-            let is_of_route = matches!(vital.part, Part::Route(_))
-                && (finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded))
+            let names_connection = finding.connections.contains(&ends);
+            let is_proxy_fault =
+                finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded);
+            // A fault of a proxy that names no single connection affects all its routes to the server.
+            let breaks_route = matches!(vital.part, Part::Route(_))
+                && is_proxy_fault
                 && finding.connections.is_empty()
                 && finding.cuts_off(&server);
-            on_link == Some(finding)
-                || finding.connections.contains(&ends)
-                || is_of_route
+            link_error == Some(finding)
+                || names_connection
+                || breaks_route
                 || (has_failed && vital.is_explained_by(finding))
         })
     }

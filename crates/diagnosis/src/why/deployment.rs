@@ -1,13 +1,15 @@
-//! The verdict on a deployment, with one hop for each service.
+//! The verdict on a deployment, with one line of the answer (a [`Hop`]) for each service.
+//!
+//! The verdict is final as soon as one service has failed for good, or once no service needs more time.
 
 mod dependencies;
-mod standing;
+mod status;
 
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
-use dependencies::failed_connections;
-use standing::Standing;
+use dependencies::warn_of_failed_connections;
+use status::ServiceStatus;
 use std::collections::BTreeSet;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration};
@@ -18,7 +20,7 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
 /// A service that was last changed this long before the others is no longer in the stack file.
-const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
+const MIN_LEFT_OVER_AGE: SignedDuration = SignedDuration::from_mins(15);
 
 /// The services that were just deployed.
 pub struct Deployment {
@@ -61,14 +63,18 @@ impl Deployment {
             ))
         })?;
 
-        let mut members: Vec<&Service> = listed
+        let mut named_services: Vec<&Service> = listed
             .iter()
             .filter(|service| service.stack() == Some(name))
             .collect();
-        if members.is_empty() {
-            members.extend(CheckContext::new(&examination.snapshot).service_meant(name));
+        if named_services.is_empty() {
+            named_services.extend(CheckContext::new(&examination.snapshot).service_meant(name));
         }
-        let Some(newest) = members.iter().map(|service| changed_at(service)).max() else {
+        let Some(newest) = named_services
+            .iter()
+            .map(|service| changed_at(service))
+            .max()
+        else {
             let hint = hint(
                 name,
                 listed
@@ -83,9 +89,10 @@ impl Deployment {
         let is_old = |service: &&Service| {
             newest
                 .zip(service.updated)
-                .is_some_and(|(newest, updated)| newest.duration_since(updated) > LEFT_OVER)
+                .is_some_and(|(newest, updated)| newest.duration_since(updated) > MIN_LEFT_OVER_AGE)
         };
-        let (old, new): (Vec<&Service>, Vec<&Service>) = members.into_iter().partition(is_old);
+        let (old, new): (Vec<&Service>, Vec<&Service>) =
+            named_services.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
             services: new.into_iter().map(|service| service.id.clone()).collect(),
@@ -100,27 +107,27 @@ impl Deployment {
     pub fn verdict(&self, examination: &Examination) -> Progress {
         let ctx = CheckContext::new(&examination.snapshot);
         let diagnosis = &examination.diagnosis;
-        let mut standings = Vec::new();
+        let mut statuses = Vec::new();
         for service in examination.snapshot.services.items() {
             if self.services.contains(&service.id)
-                && let Some(standing) = self.standing(service, diagnosis, &ctx)
+                && let Some(status) = self.status(service, diagnosis, &ctx)
             {
-                standings.push((service, standing));
+                statuses.push((service, status));
             }
         }
 
-        let reason_to_wait = if standings.len() < self.services.len() {
+        let reason_to_wait = if statuses.len() < self.services.len() {
             Some("the managers do not list all of its services".to_owned())
         } else {
             diagnosis.start_of_swarm().map(|gap| gap.why.to_string())
         };
-        let has_failed = standings
+        let has_failed = statuses
             .iter()
-            .any(|(_, standing)| standing.is_final && standing.seen.state == State::Broken);
+            .any(|(_, status)| status.is_final && status.seen.state == State::Broken);
         let has_settled =
-            reason_to_wait.is_none() && standings.iter().all(|(_, standing)| standing.is_final);
+            reason_to_wait.is_none() && statuses.iter().all(|(_, status)| status.is_final);
 
-        let hops = self.hops(&standings, reason_to_wait, &ctx);
+        let hops = self.hops(&statuses, reason_to_wait, &ctx);
         let worst = hops
             .iter()
             .map(|hop| hop.state)
@@ -136,9 +143,9 @@ impl Deployment {
 
         let mut causes = Vec::new();
         if worst == State::Holds {
-            notes.extend(caveats_on_success(&standings, diagnosis));
+            notes.extend(caveats_on_success(&statuses, diagnosis));
         } else {
-            causes = find_causes(worst, &standings, diagnosis);
+            causes = find_causes(worst, &statuses, diagnosis);
         }
         if let Some(warning) = diagnosis
             .secrets
@@ -167,13 +174,13 @@ impl Deployment {
     /// One hop for each service, and an unknown hop if the deployment as a whole has to wait.
     fn hops(
         &self,
-        standings: &[(&Service, Standing<'_>)],
+        statuses: &[(&Service, ServiceStatus<'_>)],
         reason_to_wait: Option<String>,
         ctx: &CheckContext<'_>,
     ) -> Vec<Hop> {
-        let mut observations: Vec<_> = standings
+        let mut observations: Vec<_> = statuses
             .iter()
-            .map(|(service, standing)| (service.name.as_str(), standing.seen.clone()))
+            .map(|(service, status)| (service.name.as_str(), status.seen.clone()))
             .collect();
         if let Some(reason) = reason_to_wait {
             observations.push((
@@ -195,15 +202,15 @@ impl Deployment {
 /// The root causes that concern the services in this state.
 fn find_causes(
     state: State,
-    standings: &[(&Service, Standing<'_>)],
+    statuses: &[(&Service, ServiceStatus<'_>)],
     diagnosis: &Diagnosis,
 ) -> Vec<Cause> {
     let is_relevant = |finding: &Finding| {
-        standings
+        statuses
             .iter()
-            .filter(|(_, standing)| standing.seen.state == state)
-            .any(|(service, standing)| {
-                is_about(finding, &service.name) || standing.error == Some(finding)
+            .filter(|(_, status)| status.seen.state == state)
+            .any(|(service, status)| {
+                is_about(finding, &service.name) || status.error == Some(finding)
             })
     };
     diagnosis
@@ -215,7 +222,7 @@ fn find_causes(
 }
 
 fn caveats_on_success(
-    standings: &[(&Service, Standing<'_>)],
+    statuses: &[(&Service, ServiceStatus<'_>)],
     diagnosis: &Diagnosis,
 ) -> Vec<String> {
     let mut caveats = Vec::new();
@@ -225,6 +232,6 @@ fn caveats_on_success(
                 .to_owned(),
         );
     }
-    caveats.extend(failed_connections(standings, diagnosis));
+    caveats.extend(warn_of_failed_connections(statuses, diagnosis));
     caveats
 }

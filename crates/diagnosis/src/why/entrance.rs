@@ -1,4 +1,8 @@
 //! The hops of a published port: which workload has it, and whether clients reach it.
+//!
+//! A *hop* is one step that a request depends on, and a *workload* is a service or a plain container. The run has measured each
+//! port as a [`Vital`]. Its hops are shown in this order: the port is published, the routing mesh works, tasks run, the load
+//! balancer knows them, the nodes accept connections, and a program listens.
 
 use super::way_in::WayIn;
 use super::{AnswerBuilder, Hop, State, words};
@@ -9,6 +13,9 @@ use swarm_model::conditions::observe::entrance::unpublished_port;
 use swarm_model::phrase::{counted, join_names};
 use swarm_model::vitals::{Channel, Health, Part, Vital};
 use swarm_model::{Condition, Severity, Subject};
+
+/// More nodes than this are counted instead of named.
+const MAX_NAMED_NODES: usize = 3;
 
 impl<'v> AnswerBuilder<'_, 'v> {
     /// Shows the port, and the connections of the workload behind it.
@@ -49,7 +56,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
             // A user who asks about a port expects it to answer, even if its service is stopped on purpose.
             if !self.has_broken_hop()
                 && let Some(without_task) =
-                    hops_about(vital, Condition::Published).find(|hop| hop.object.is_none())
+                    hops_about(vital, Condition::Published).find(|hop| !is_about_listener(hop))
             {
                 self.show_hop(vital, without_task);
             }
@@ -62,11 +69,11 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// A port that no workload publishes. A program of the host may have it.
     fn show_unpublished_port(&mut self, number: u16) {
         let seen = unpublished_port(number, self.ctx);
-        let what = match seen.state {
+        let statement = match seen.state {
             State::Holds => format!("port {number} is open").into(),
             _ => words::describe_port(number, Condition::Settings, "", None),
         };
-        self.show(what, seen);
+        self.show(statement, seen);
     }
 
     /// The hops from the nodes to the listener.
@@ -88,7 +95,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
         }
 
         self.show_node_probes(vital, hops_about(vital, Condition::Entrance).collect());
-        for listener in hops_about(vital, Condition::Published).filter(|hop| hop.object.is_some()) {
+        for listener in hops_about(vital, Condition::Published).filter(is_about_listener) {
             self.show_hop(vital, listener);
         }
 
@@ -98,7 +105,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
         self.show_port_findings(vital);
     }
 
-    /// Relates the findings about a port. An error that no hop shows gets a hop of its own.
+    /// Adds the findings about a port to the answer. An error that no hop shows gets a hop of its own.
     fn show_port_findings(&mut self, vital: &Vital) {
         let Part::Port { port, .. } = vital.part else {
             return;
@@ -106,10 +113,10 @@ impl<'v> AnswerBuilder<'_, 'v> {
         let has_failed = (vital.failed_hops().next().is_some() && !vital.is_unused)
             || vital.health == Health::Broken;
         let finding = self.attach_findings(|finding| {
-            let is_own =
+            let is_about_workload =
                 finding.subject == vital.part.subject() && finding.shows(Condition::Published);
             let covers_port = finding.flows.is_empty() || finding.flows.contains(&port);
-            (is_own && covers_port) || (has_failed && vital.is_explained_by(finding))
+            (is_about_workload && covers_port) || (has_failed && vital.is_explained_by(finding))
         });
 
         match finding
@@ -128,14 +135,14 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// Shows why the mesh of a node does not reach the tasks on others.
     fn show_broken_overlay(&mut self, node: &NodeName) {
-        let is_own = |link: &Vital| match &link.part {
+        let is_overlay_from_node = |link: &Vital| match &link.part {
             Part::Link { from, channel, .. } => from == node && *channel == Channel::Overlay,
             _ => false,
         };
         if let Some(link) = self
             .vitals
             .iter()
-            .find(|link| is_own(link) && link.state() == State::Broken)
+            .find(|link| is_overlay_from_node(link) && link.state() == State::Broken)
         {
             self.show_vital(link);
             self.attach_findings(|finding| link.is_explained_by(finding));
@@ -149,7 +156,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
         };
         probes.retain(|probe| probe.state == worst);
         let nodes: Vec<&Subject> = probes.iter().map(|probe| &probe.subject).collect();
-        let place = if nodes.len() > 3 {
+        let place = if nodes.len() > MAX_NAMED_NODES {
             counted(nodes.len(), "node")
         } else {
             join_names(&nodes)
@@ -181,13 +188,18 @@ impl<'v> AnswerBuilder<'_, 'v> {
             let seen = self.model.reported_by(worst, Condition::Entrance, subject);
             // A fault of the task's own interface may stop only some packets.
             let is_partial = worst.broken().all(|broken| broken == Condition::Egress);
-            let what = statement!(
+            let statement = statement!(
                 "clients reach port {port}",
                 "clients cannot reach port {port}"
             );
-            self.show(what, if is_partial { seen.in_doubt() } else { seen });
+            self.show(statement, if is_partial { seen.in_doubt() } else { seen });
         }
     }
+}
+
+/// Whether a `Published` hop is about the listener in a task. One without an object says that the port has no task.
+fn is_about_listener(hop: &Observation) -> bool {
+    hop.object.is_some()
 }
 
 fn hops_about(vital: &Vital, condition: Condition) -> impl Iterator<Item = Observation> {

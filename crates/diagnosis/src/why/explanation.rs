@@ -22,7 +22,7 @@ pub struct Explanation {
     pub is_masked: bool,
     /// How the request ended, if one was sent.
     pub reply: Option<Reply>,
-    /// What has to hold.
+    /// The steps that have to work, such as "db resolves".
     pub hops: Vec<Hop>,
     /// The root causes, the worst first.
     pub causes: Vec<Cause>,
@@ -46,6 +46,7 @@ impl Explanation {
                 "{earlier}Note that {}.",
                 crate::judge::LIMITS_OF_API
             ));
+            // Through the API, no other node would show more.
             self.elsewhere.clear();
         }
 
@@ -118,17 +119,7 @@ pub fn explain(
         reply,
     } = super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(unknown_name_error)?;
 
-    let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
-    for text in hops
-        .iter_mut()
-        .flat_map(|hop| [&mut hop.what, &mut hop.failure, &mut hop.detail])
-        .chain(&mut leads)
-    {
-        *text = withheld.mask(text);
-    }
-    for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
-        observation.evidence = withheld.mask(&observation.evidence);
-    }
+    mask_secrets(&mut hops, &mut leads, snapshot);
 
     let is_on_path = |cause: &&Cause| cause.findings().any(|finding| related.contains(finding));
     let causes: Vec<Cause> = diagnosis
@@ -137,6 +128,7 @@ pub fn explain(
         .filter(is_on_path)
         .cloned()
         .collect();
+    // If the first cause only says that a service fails for an unknown reason, that service is the one to look at.
     if let Some(Cause { finding, .. }) = causes.first()
         && let Some(name) = finding.unexplained_service()
     {
@@ -150,6 +142,7 @@ pub fn explain(
     let warning = diagnosis
         .secrets
         .warning_for(causes.iter().flat_map(Cause::findings));
+    // Leads may quote the output of the suspect.
     let quoted = if leads.is_empty() {
         None
     } else {
@@ -174,6 +167,21 @@ pub fn explain(
         note,
     }
     .with_missing_nodes(diagnosis))
+}
+
+fn mask_secrets(hops: &mut [Hop], leads: &mut [String], snapshot: &Snapshot) {
+    let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
+    for hop in hops {
+        for text in [&mut hop.what, &mut hop.failure, &mut hop.detail] {
+            *text = withheld.mask(text);
+        }
+        for observation in &mut hop.observations {
+            observation.evidence = withheld.mask(&observation.evidence);
+        }
+    }
+    for lead in leads {
+        *lead = withheld.mask(lead);
+    }
 }
 
 fn unknown_name_error(unknown: super::UnknownName) -> ExpectedError {
@@ -206,6 +214,7 @@ fn quote_question(question: &Question, typed: &str) -> String {
 
 /// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.
 fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
+    // The path follows the third slash of `scheme://host/path`.
     let path = typed.split('#').next()?.splitn(4, '/').nth(3)?;
     Some(swarm_os::sha256::of(
         Url {

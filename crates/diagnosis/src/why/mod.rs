@@ -1,7 +1,7 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
 //!
 //! A hop is one step that a request depends on, such as "db resolves". A question judges nothing itself: it selects its hops
-//! from the vitals of the run, and its causes from the run's root causes.
+//! from the run's *vitals*, which are its measurements of services, ports and connections, and its causes from the run's root causes.
 
 /// The [`Statement`] of a hop, from two format strings with the same arguments.
 macro_rules! statement {
@@ -64,9 +64,10 @@ struct UnknownName {
     known: Vec<String>,
 }
 
-/// Builds the answer to one question.
+/// Builds the answer to one question. Each `show_` method appends hops to it.
 struct AnswerBuilder<'a, 'v> {
     ctx: &'v CheckContext<'a>,
+    /// The services and plain containers, each with the servers that it connects to.
     client_services: &'v [ClientService<'a>],
     model: Model<'v>,
     diagnosis: &'v Diagnosis,
@@ -119,17 +120,17 @@ fn answer<'a>(
 }
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
-    fn show(&mut self, what: impl Into<Statement>, seen: Observation) {
-        self.answer.hops.push(Hop::new(what, seen));
+    fn show(&mut self, statement: impl Into<Statement>, seen: Observation) {
+        self.answer.hops.push(Hop::new(statement, seen));
     }
 
     fn show_all(
         &mut self,
-        what: impl Into<Statement> + Clone,
+        statement: impl Into<Statement> + Clone,
         seen: impl IntoIterator<Item = Observation>,
     ) {
         for observation in seen {
-            self.show(what.clone(), observation);
+            self.show(statement.clone(), observation);
         }
     }
 
@@ -159,13 +160,13 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// Shows what a finding says about a workload.
     fn show_finding(
         &mut self,
-        what: Statement,
+        statement: Statement,
         condition: Condition,
         workload: &str,
         finding: &Finding,
     ) {
         self.show(
-            what,
+            statement,
             self.model
                 .reported_by(finding, condition, Subject::workload(workload)),
         );
@@ -198,16 +199,16 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 
     /// Shows an evaluation as one hop, unless it has no observations.
-    fn show_evaluation(&mut self, what: Statement, evaluation: Evaluation<'_>) {
+    fn show_evaluation(&mut self, statement: Statement, evaluation: Evaluation<'_>) {
         self.answer
             .related
             .extend(evaluation.findings.into_iter().cloned());
         self.answer
             .hops
-            .extend(Hop::summing_up(what, evaluation.deciding));
+            .extend(Hop::summing_up(statement, evaluation.deciding));
     }
 
-    /// A service, a container, a stack or a node.
+    /// Shows the first that has this name: a service, a container, a stack, a node, or a service without its stack's prefix.
     fn show_named(&mut self, name: &str) -> Result<(), UnknownName> {
         let ctx = self.ctx;
         let snapshot = ctx.snapshot;
@@ -240,19 +241,23 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             self.show_node(node);
         } else if let Some(service) = ctx.service_meant(name) {
             self.show_service(service);
-        } else if snapshot.services.peek().is_some()
-            && self
-                .model
-                .found
-                .iter()
-                .any(|finding| finding.subject == Subject::workload(name))
-        {
-            // A container that is gone.
+        } else if self.is_removed_container(name) {
             self.show_other_errors(name);
         } else {
             return self.handle_unknown_name(name);
         }
         Ok(())
+    }
+
+    /// Whether a finding is about this name. If the managers' list has no such service, it was a container that is gone.
+    fn is_removed_container(&self, name: &str) -> bool {
+        let subject = Subject::workload(name);
+        self.ctx.snapshot.services.peek().is_some()
+            && self
+                .model
+                .found
+                .iter()
+                .any(|finding| finding.subject == subject)
     }
 
     fn show_container(&mut self, container: &ClientService<'a>) {

@@ -1,4 +1,6 @@
-//! Turns an answer into a diagnosis, so that every output format of `run` can show it.
+//! Turns an answer of `why` into a diagnosis, so that every output format of `run` can show it.
+//!
+//! An answer is a list of *hops*: steps that have to work, such as "db resolves".
 
 use super::{Explanation, Hop, State};
 use crate::judge::{Diagnosis, Status, Verdict};
@@ -29,6 +31,7 @@ impl Explanation {
             first.finding.severity = Severity::Error;
         }
 
+        // Of the run's checks, only those with a remaining finding keep their verdict.
         let mut verdicts = Vec::new();
         for mut verdict in std::mem::take(&mut diagnosis.verdicts) {
             let worst = diagnosis

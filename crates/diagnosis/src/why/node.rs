@@ -1,4 +1,4 @@
-//! The hops of a node: the conditions of each layer, from the host to the overlays.
+//! Answers `why NODE` with one line (a *hop*) for each layer, from the host to the overlays.
 
 use super::AnswerBuilder;
 use swarm_facts::NodeName;
@@ -44,7 +44,7 @@ impl AnswerBuilder<'_, '_> {
             .filter(|finding| finding.severity == Severity::Error);
         let failing: Vec<&Subject> = errors.map(|finding| &finding.subject).collect();
         let subject = Subject::Node(node.clone());
-        let is_asked = |place: &Subject| match place {
+        let concerns_node = |place: &Subject| match place {
             // A broken link to a failing node is that node's problem, not this one's.
             Subject::Link { from, to } if from == node => {
                 !failing.contains(&&Subject::Node(to.clone()))
@@ -60,7 +60,8 @@ impl AnswerBuilder<'_, '_> {
             conditions.retain(|condition| {
                 condition.layer() == layer && *condition != Condition::Firewall
             });
-            let evaluation = self.model.evaluate(&conditions, &is_asked);
+            let evaluation = self.model.evaluate(&conditions, &concerns_node);
+            // A layer without observations is left out, unless that is because the node was not examined.
             if evaluation.deciding.is_empty() && !is_examined {
                 self.show(what.clone(), observer.misses_node(conditions[0], node));
             }
@@ -87,10 +88,11 @@ impl AnswerBuilder<'_, '_> {
             self.show(statement!("{node} works", "{node} has an error"), seen);
         }
 
+        // Without any error, the node may still have been measured as starting or broken.
         let vital = self
             .vitals
             .get(&Part::Node(node.clone()))
-            .filter(|vital| vital.health > Health::NotTried);
+            .filter(|vital| matches!(vital.health, Health::Starting | Health::Broken));
         if let Some(vital) = vital
             && !self.has_broken_hop()
         {

@@ -1,4 +1,7 @@
-//! The hops of a request that was sent.
+//! Answers `why URL` after a request was sent, as a list of *hops*: the steps that the request depends on.
+//!
+//! The hops are the published port, the replies, any firewall on the way in, and the backends behind a proxy. A [`Visit`] holds the
+//! requests for the URL, and `request.front` is the exchange with the published port.
 
 use super::{AnswerBuilder, State, words};
 use std::collections::BTreeMap;
@@ -58,7 +61,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             .vitals
             .ports()
             .find(|(_, name, port)| Some(*name) == visit.workload && port.port == visit.port());
-        let port = port
+        let troubled_port = port
             .map(|(vital, ..)| vital)
             .filter(|vital| vital.state() == State::Broken || vital.gap().is_some());
         self.answer.hops.retain(|hop| {
@@ -66,16 +69,16 @@ impl<'a> AnswerBuilder<'a, '_> {
                 hop.observations[0].condition,
                 Condition::Entrance | Condition::Mesh
             );
-            hop.state == State::Holds || (is_of_port && port.is_some())
+            hop.state == State::Holds || (is_of_port && troubled_port.is_some())
         });
 
-        self.answer.elsewhere = port
+        self.answer.elsewhere = troubled_port
             .iter()
             .flat_map(|vital| vital.elsewhere.clone())
             .collect();
         self.answer
             .related
-            .retain(|finding| port.is_some_and(|vital| vital.is_explained_by(finding)));
+            .retain(|finding| troubled_port.is_some_and(|vital| vital.is_explained_by(finding)));
     }
 
     /// Shows the certificate and the replies: from the port, from the public addresses and from the backend.
@@ -84,65 +87,64 @@ impl<'a> AnswerBuilder<'a, '_> {
             .failed_hops()
             .any(|hop| hop.condition == Condition::Certificate);
         for hop in site.hops() {
-            let mut what = words::describe_hop(&site.part, &hop);
+            let mut statement = words::describe_hop(&site.part, &hop);
             if hop.condition == Condition::Request {
                 if let Reply::Status(status @ 400..) = reply {
-                    what.fails = format!("the request fails with {status}");
+                    statement.fails = format!("the request fails with {status}");
                 }
                 if has_bad_certificate {
-                    what.holds = "the server answers anyway".to_owned();
+                    statement.holds = "the server answers anyway".to_owned();
                 }
             }
-            self.show(what, hop);
+            self.show(statement, hop);
         }
     }
 
     /// A login page or one good task can hide a broken backend, so what the run has found on the route counts too.
+    ///
+    /// After a redirect, `first_backends` are those of the URL that was asked for, and `backends` those of the last one.
     fn show_backends(&mut self, proxy: &str, visit: &Visit<'a>) {
         let request = visit.sent.request;
         let mut shown = Vec::new();
         for backends in [&request.first_backends, &request.backends] {
             for backend in backends {
-                let Some((vital, to)) =
+                let Some((vital, connection)) =
                     self.connection_to(proxy, &backend.host, Some(backend.port))
                 else {
                     continue;
                 };
-                if is_clear(vital) || shown.contains(&to) {
+                if shows_no_fault(vital) || shown.contains(&connection) {
                     continue;
                 }
-                shown.push(to);
-                let Some(seen) = self.observe_backend(vital, to, visit) else {
+                shown.push(connection);
+                let Some(seen) = self.observe_backend(vital, connection, visit) else {
                     continue;
                 };
 
                 // With several backends, this one may not be the one that serves the URL.
-                self.show(
-                    words::describe_vital(&vital.part),
-                    if backends.len() == 1 {
-                        seen
-                    } else {
-                        seen.in_doubt()
-                    },
-                );
+                let seen = if backends.len() == 1 {
+                    seen
+                } else {
+                    seen.in_doubt()
+                };
+                self.show(words::describe_vital(&vital.part), seen);
             }
         }
 
+        // The asked page was not served if the request was refused, or was redirected to another route.
         let is_refused = request.first_backends.is_empty() && !request.front.succeeded();
-        self.show_app_behind_login(
-            proxy,
-            if is_refused {
-                &request.backends
-            } else {
-                &request.first_backends
-            },
-        );
+        let unserved = if is_refused {
+            &request.backends
+        } else {
+            &request.first_backends
+        };
+        self.show_app_behind_login(proxy, unserved);
     }
 
     fn observe_backend(
         &mut self,
         vital: &Vital,
-        to: &Connection,
+        connection: &Connection,
         visit: &Visit<'a>,
     ) -> Option<Observation> {
         let request = visit.sent.request;
@@ -151,11 +153,11 @@ impl<'a> AnswerBuilder<'a, '_> {
             && request.first_backends.is_empty();
 
         // If the page was served, only a finding about this very connection counts against it.
-        let ends = (to.client.clone(), to.target.clone());
+        let ends = (connection.client.clone(), connection.target.clone());
         let finding = if is_served {
             self.attach_findings(|finding| finding.connections.contains(&ends))
         } else {
-            self.attach_path_findings(vital, to)
+            self.attach_path_findings(vital, connection)
         };
         match finding {
             Some(finding) => Some(self.model.reported_by(
@@ -170,16 +172,18 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// The page that was asked for was never served, so an error of its application still stands.
     fn show_app_behind_login(&mut self, proxy: &str, backends: &[Backend]) {
+        // With several backends, the application behind the URL is not known.
         let [backend] = backends else { return };
-        let Some((_, to)) = self.connection_to(proxy, &backend.host, Some(backend.port)) else {
+        let Some((_, connection)) = self.connection_to(proxy, &backend.host, Some(backend.port))
+        else {
             return;
         };
 
-        let name = &to.server;
+        let name = &connection.server;
         let application = Subject::workload(name);
-        let is_its_own =
+        let is_app_fault =
             |finding: &Finding| finding.leads_to.is_empty() && finding.cuts_off(&application);
-        if let Some(finding) = self.attach_findings(is_its_own) {
+        if let Some(finding) = self.attach_findings(is_app_fault) {
             self.show_finding(
                 statement!("{name} works", "{name} fails"),
                 Condition::Response,
@@ -222,16 +226,20 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// If the run has only a hint at the cause, lists the nodes on which more can be seen.
     fn add_nodes_to_examine(&mut self, visit: &Visit<'a>) {
         for cause in &self.diagnosis.findings {
-            let Some(own) = cause
+            let Some(url_finding) = cause
                 .findings()
                 .find(|finding| finding.urls.contains(&visit.sent.request.digest))
             else {
                 continue;
             };
             let is_hint = cause.finding.confidence == Confidence::Low;
-            if is_hint || own.shows(Condition::Delivery) || own.shows(Condition::Entrance) {
+            if is_hint
+                || url_finding.shows(Condition::Delivery)
+                || url_finding.shows(Condition::Entrance)
+            {
                 self.answer.elsewhere.extend(
-                    own.on_nodes
+                    url_finding
+                        .on_nodes
                         .iter()
                         .filter(|node| !self.ctx.is_examined(node))
                         .cloned(),
@@ -241,7 +249,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 }
 
-fn is_clear(connection: &Vital) -> bool {
+fn shows_no_fault(connection: &Vital) -> bool {
     let has_all_replicas = connection
         .hops()
         .filter(|hop| hop.condition == Condition::Replicas)
@@ -254,14 +262,14 @@ fn is_clear(connection: &Vital) -> bool {
 fn count_requests_by_target(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for sent in &visit.all {
-        *counts.entry(sent.node(ctx).to_string()).or_default() += 1
-            + sent.request.redirects.followed.len()
-            + sent.request.discarded.len()
-            + sent.request.repeats.len();
-        for public in &sent.request.public {
-            *counts
-                .entry(public.exchange.addr.ip().to_string())
-                .or_default() += 1 + public.redirects.followed.len();
+        let request = sent.request;
+        let follow_ups =
+            request.redirects.followed.len() + request.discarded.len() + request.repeats.len();
+        *counts.entry(sent.node(ctx).to_string()).or_default() += 1 + follow_ups;
+
+        for public in &request.public {
+            let address = public.exchange.addr.ip().to_string();
+            *counts.entry(address).or_default() += 1 + public.redirects.followed.len();
         }
         for Backend { host, port, tasks } in sent
             .request

@@ -1,4 +1,4 @@
-//! The hops of a service: its tasks, its published ports, and what it connects to.
+//! Answers `why SERVICE` as a list of *hops*, the steps that have to work: its tasks, its published ports, its connections.
 
 use super::{AnswerBuilder, State, is_about, words};
 use swarm_facts::host::{Listener, Protocol};
@@ -38,6 +38,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         };
         self.show_workload(name, listeners);
 
+        // A management UI such as Portainer also needs its data and the Docker socket.
         if let Some(known) = Panel::in_image(&service.image) {
             self.show_all(
                 statement!(
@@ -89,7 +90,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
     }
 
-    /// Relates all findings about a service, and shows an error that none of the hops so far does.
+    /// Adds all findings about a service to the answer. An error gets a hop of its own if no hop is broken so far.
     pub(super) fn show_other_errors(&mut self, service: &str) {
         let worst = self.attach_findings(|finding| is_about(finding, service));
         if let Some(error) =
@@ -103,6 +104,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             );
         }
 
+        // A service that is still starting must not pass.
         if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
             && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
         {

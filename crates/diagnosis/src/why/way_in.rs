@@ -11,6 +11,7 @@ use swarm_model::{CheckContext, Finding, Flow, Severity, Subject};
 /// The path that clients take to a published port.
 pub(super) struct WayIn<'w> {
     port: u16,
+    /// The service or plain container behind the port.
     workload: Option<&'w str>,
     /// The examined nodes that serve the port.
     nodes: Vec<Subject>,
@@ -54,6 +55,7 @@ impl<'w> WayIn<'w> {
                     .flat_map(|host| host.networks.items());
                 ingress = networks.find(|network| network.ingress).map(Subject::from);
             } else {
+                // A port in host mode is open only on the nodes that run a task.
                 let with_task = nodes_of(
                     ctx.state_of(service)
                         .running
@@ -73,6 +75,8 @@ impl<'w> WayIn<'w> {
         }
     }
 
+    /// Whether a finding stops clients: a rule against this very port, an error of the ingress network, or an error that
+    /// affects all ports of a serving node.
     pub(super) fn is_blocked_by(&self, finding: &Finding) -> bool {
         if finding.flows.contains(&Flow::tcp(self.port)) {
             return finding.breaks_any(&[Entrance, ForwardRules]);
@@ -81,14 +85,16 @@ impl<'w> WayIn<'w> {
             return false;
         }
 
-        // These depend on the client's address, or on the size of the answer, so no probe clears them.
+        // Errors of the ingress network or of the MTU depend on the client's address or on the size of the answer. So they
+        // count even if a probe has passed.
         if let Some(ingress) = &self.ingress
             && (finding.places().any(|place| place == ingress) || finding.breaks_any(&[PathMtu]))
         {
             return true;
         }
 
-        finding.flows.is_empty()
+        let affects_all_ports = finding.flows.is_empty();
+        affects_all_ports
             && self.breaks_part_of_path(finding)
             && self.nodes.iter().any(|node| finding.affected_by(node))
     }
@@ -103,9 +109,9 @@ impl<'w> WayIn<'w> {
         if self.workload.is_some_and(|name| is_about(finding, name)) {
             return breaks_forwarding || finding.breaks_any(&[Egress]);
         }
-        breaks_forwarding
-            && !finding
-                .places()
-                .any(|place| matches!(place, Subject::Service(_)))
+        let is_about_other_service = finding
+            .places()
+            .any(|place| matches!(place, Subject::Service(_)));
+        breaks_forwarding && !is_about_other_service
     }
 }

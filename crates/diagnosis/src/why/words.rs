@@ -1,14 +1,16 @@
-//! The wording of hops: one sentence for a hop that holds, and one for a hop that fails.
+//! The wording of *hops*, the steps in an answer of `why`: one sentence for a hop that works, and one for a hop that fails.
 
 use swarm_model::conditions::{Observation, Statement};
 use swarm_model::vitals::{Connection, Part};
 use swarm_model::{Condition, Subject};
 
-/// The wording for a vital as a whole.
+/// The wording for a whole *vital*: a measured service, port or connection.
 pub(super) fn describe_vital(part: &Part) -> Statement {
     match part {
         Part::Service(name) => runs(name),
-        Part::Route(to) | Part::Dependency(to) => reaches(&to.client, &to.target),
+        Part::Route(connection) | Part::Dependency(connection) => {
+            reaches(&connection.client, &connection.target)
+        }
         other => Statement {
             holds: other.success(),
             fails: other.failure(),
@@ -49,21 +51,25 @@ pub(super) fn describe_hop(part: &Part, hop: &Observation) -> Statement {
                 "the mesh on {node} cannot reach {name}"
             )
         }
-        (_, Part::Route(to) | Part::Dependency(to)) => describe_connection(to, hop.condition, name),
+        (_, Part::Route(connection) | Part::Dependency(connection)) => {
+            describe_connection(connection, hop.condition, name)
+        }
         (condition, Part::Port { port, .. }) => describe_port(port.port, condition, name, object),
-        (condition, Part::Member { program, .. }) => describe_member(program, condition, object),
+        (condition, Part::Member { program, .. }) => {
+            describe_clustered_app(program, condition, object)
+        }
         (condition, _) => describe_request(condition, object),
     }
 }
 
-fn describe_connection(to: &Connection, condition: Condition, server: &str) -> Statement {
+fn describe_connection(connection: &Connection, condition: Condition, server: &str) -> Statement {
     let Connection {
         client,
         host,
         target,
         ..
-    } = to;
-    let port = to.port.unwrap_or_default();
+    } = connection;
+    let port = connection.port.unwrap_or_default();
     match condition {
         Condition::Name => statement!("{host} resolves", "{host} does not resolve"),
         Condition::Working => statement!("{client} connects", "{client} no longer connects"),
@@ -111,7 +117,7 @@ pub(super) fn describe_port(
     }
 }
 
-fn describe_member(program: &str, condition: Condition, address: Option<&str>) -> Statement {
+fn describe_clustered_app(program: &str, condition: Condition, address: Option<&str>) -> Statement {
     match (condition, address) {
         (Condition::Serving, Some(address)) => format!("{program} answers at {address}").into(),
         (Condition::Serving, None) => format!("{program} answers").into(),

@@ -1,6 +1,9 @@
 //! How other services, and the connections to them, affect one service of a deployment.
+//!
+//! A service's *peers* are the other services of its stack and the servers that it names. A [`Vital`] is the measured health of a
+//! service, a port or a connection.
 
-use super::standing::{Standing, is_only_slow, is_starting};
+use super::status::{ServiceStatus, is_only_slow, is_starting};
 use crate::judge::Diagnosis;
 use crate::why::State;
 use crate::why::connection::error_on_link;
@@ -70,10 +73,10 @@ fn deserves_another_try<'a>(
 fn peers<'a>(service: &Service, diagnosis: &Diagnosis, ctx: &CheckContext<'a>) -> Vec<&'a Service> {
     let mut servers = Vec::new();
     for vital in diagnosis.vitals.iter() {
-        if let Part::Dependency(to) = &vital.part
-            && to.client == service.name
+        if let Part::Dependency(dependency) = &vital.part
+            && dependency.client == service.name
         {
-            servers.push(&to.server);
+            servers.push(&dependency.server);
         }
     }
 
@@ -98,34 +101,36 @@ fn is_crashing<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
 }
 
 /// A connection between two nodes that do not reach each other fails, even before the client has tried it.
-pub(super) fn cut_connection<'d>(
+pub(super) fn find_cut_connection<'d>(
     connection: &Vital,
     diagnosis: &'d Diagnosis,
     ctx: &CheckContext<'_>,
-) -> Option<Standing<'d>> {
+) -> Option<ServiceStatus<'d>> {
     let error = error_on_link(connection, diagnosis, ctx)?;
     Some(failed_by(connection, error))
 }
 
-/// A client cannot rely on a server that has no task, or only tasks that crash. Without an error, the gate waits for it.
-pub(super) fn lost_server<'d>(
+/// A client cannot rely on a server that has no task, or only tasks that crash. It fails if an error explains that, and
+/// otherwise waits for the server.
+pub(super) fn find_lost_server<'d>(
     connection: &Vital,
     client: &str,
     diagnosis: &'d Diagnosis,
     ctx: &CheckContext<'_>,
-) -> Option<Standing<'d>> {
-    let Part::Dependency(to) = &connection.part else {
+) -> Option<ServiceStatus<'d>> {
+    let Part::Dependency(dependency) = &connection.part else {
         return None;
     };
-    if to.client != client || connection.is_unused {
+    if dependency.client != client || connection.is_unused {
         return None;
     }
     let server = ctx
         .known_services()
         .iter()
-        .find(|service| service.name == to.server)?;
+        .find(|service| service.name == dependency.server)?;
     let vital = diagnosis.vitals.of_service(&server.name)?;
-    if vital.health <= Health::NotTried || !is_out_of_service(server, ctx) {
+    let is_starting_or_broken = matches!(vital.health, Health::Starting | Health::Broken);
+    if !is_starting_or_broken || !is_out_of_service(server, ctx) {
         return None;
     }
 
@@ -133,7 +138,7 @@ pub(super) fn lost_server<'d>(
         .all_findings()
         .find(|finding| finding.severity == Severity::Error && vital.is_explained_by(finding));
     match error {
-        Some(error) if !is_only_slow(server, ctx) => Some(Standing {
+        Some(error) if !is_only_slow(server, ctx) => Some(ServiceStatus {
             is_final: !may_await_peers(server, diagnosis, ctx),
             ..failed_by(connection, error)
         }),
@@ -141,7 +146,7 @@ pub(super) fn lost_server<'d>(
         None if vital.health == Health::Broken => None,
         _ => {
             let reason = format!("its server {} is not up yet", server.name);
-            Some(Standing::pending(unknown_condition(
+            Some(ServiceStatus::pending(unknown_condition(
                 Condition::Progress,
                 client,
                 reason,
@@ -153,6 +158,7 @@ pub(super) fn lost_server<'d>(
 
 fn is_out_of_service<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let state = ctx.state_of(server);
+    // Jobs, and services that were stopped or have ended by themselves, are not expected to have a task.
     if server.job || matches!(state.phase, Phase::AtRest(_) | Phase::Ended) {
         return false;
     }
@@ -162,13 +168,13 @@ fn is_out_of_service<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> bool {
     state.running.is_empty() || (is_crashing(server, ctx) && !has_steady_task)
 }
 
-fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> Standing<'d> {
+fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> ServiceStatus<'d> {
     let seen = Observation {
         state: State::Broken,
         evidence: connection.part.failure(),
         ..connection.observation()
     };
-    Standing {
+    ServiceStatus {
         seen,
         is_final: true,
         error: Some(error),
@@ -195,18 +201,18 @@ pub(super) fn reason_for_doubt(
 }
 
 /// A sentence for each setting that names a server which does not answer. The service may never use it.
-pub(super) fn failed_connections(
-    standings: &[(&Service, Standing<'_>)],
+pub(super) fn warn_of_failed_connections(
+    statuses: &[(&Service, ServiceStatus<'_>)],
     diagnosis: &Diagnosis,
 ) -> Vec<String> {
     let mut sentences = Vec::new();
     for vital in diagnosis.vitals.iter() {
-        let Part::Dependency(to) = &vital.part else {
+        let Part::Dependency(dependency) = &vital.part else {
             continue;
         };
-        let is_deployed = standings
+        let is_deployed = statuses
             .iter()
-            .any(|(service, _)| service.name == to.client);
+            .any(|(service, _)| service.name == dependency.client);
         if is_deployed && !vital.is_unused && vital.failed_hops().next().is_some() {
             sentences.push(format!("Warning: {}.", vital.evidence));
         }

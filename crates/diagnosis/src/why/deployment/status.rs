@@ -1,8 +1,17 @@
 //! Decides for one service of a deployment whether it works, has failed, or needs more time.
+//!
+//! The first of these decides:
+//!
+//! 1. its update was rolled back, or its tasks are starting or broken;
+//! 2. a connection crosses a broken link between nodes, or leads to a server that is down;
+//! 3. another error keeps it from answering;
+//! 4. one of its [`Vital`]s, the measurements of its ports and connections, has no result yet.
+//!
+//! A failure is not final while it may pass by itself, for example because the service's database is still starting.
 
 use super::Deployment;
 use super::dependencies::{
-    cut_connection, is_recovering, lost_server, may_await_peers, reason_for_doubt,
+    find_cut_connection, find_lost_server, is_recovering, may_await_peers, reason_for_doubt,
 };
 use crate::judge::Diagnosis;
 use crate::why::State;
@@ -34,14 +43,15 @@ const NEEDED_TO_ANSWER: &[Condition] = &[
 ];
 
 /// The state of one service.
-pub(super) struct Standing<'d> {
+pub(super) struct ServiceStatus<'d> {
     pub(super) seen: Observation,
     /// Whether waiting would change nothing.
     pub(super) is_final: bool,
+    /// The error that explains a failure, if the service's own tasks run.
     pub(super) error: Option<&'d Finding>,
 }
 
-impl Standing<'_> {
+impl ServiceStatus<'_> {
     fn settled(seen: Observation) -> Self {
         Self {
             seen,
@@ -61,21 +71,22 @@ impl Standing<'_> {
 
 impl Deployment {
     /// Looks at the service's own tasks first, then at its connections, then at any other error.
-    pub(super) fn standing<'a, 'd>(
+    pub(super) fn status<'a, 'd>(
         &self,
         service: &'a Service,
         diagnosis: &'d Diagnosis,
         ctx: &CheckContext<'a>,
-    ) -> Option<Standing<'d>> {
+    ) -> Option<ServiceStatus<'d>> {
         let name = service.name.as_str();
         let tasks = diagnosis.vitals.of_service(name)?;
         if let Some(rollback) = rolled_back(service, ctx) {
-            return Some(Standing::settled(rollback));
+            return Some(ServiceStatus::settled(rollback));
         }
-        if tasks.health > Health::NotTried {
+        let is_starting_or_broken = matches!(tasks.health, Health::Starting | Health::Broken);
+        if is_starting_or_broken {
             let is_final =
                 tasks.health == Health::Broken && !may_still_start(service, diagnosis, ctx);
-            return Some(Standing {
+            return Some(ServiceStatus {
                 seen: tasks.observation(),
                 is_final,
                 error: None,
@@ -89,11 +100,11 @@ impl Deployment {
             .collect();
         let problem = vitals
             .iter()
-            .find_map(|vital| cut_connection(vital, diagnosis, ctx))
+            .find_map(|vital| find_cut_connection(vital, diagnosis, ctx))
             .or_else(|| {
                 vitals
                     .iter()
-                    .find_map(|vital| lost_server(vital, name, diagnosis, ctx))
+                    .find_map(|vital| find_lost_server(vital, name, diagnosis, ctx))
             })
             .or_else(|| self.find_error(service, &vitals, diagnosis, ctx))
             .or_else(|| find_open_question(service, &vitals, diagnosis, ctx));
@@ -103,7 +114,7 @@ impl Deployment {
 
         // A program that has ended by itself may be a migration, so there is nothing to wait for.
         let is_final = ctx.state_of(service).phase == Phase::Ended || tasks.health == Health::Holds;
-        Some(Standing {
+        Some(ServiceStatus {
             seen: tasks.observation(),
             is_final,
             error: None,
@@ -117,7 +128,7 @@ impl Deployment {
         vitals: &[&Vital],
         diagnosis: &'d Diagnosis,
         ctx: &CheckContext<'_>,
-    ) -> Option<Standing<'d>> {
+    ) -> Option<ServiceStatus<'d>> {
         let ways_in: Vec<WayIn<'_>> = service
             .ports
             .iter()
@@ -139,14 +150,17 @@ impl Deployment {
             || self
                 .listed_services(ctx)
                 .any(|other| other.id != service.id && is_starting(other, diagnosis));
+        let may_pass = may_recover || is_early || self.may_be_transient(error, ctx);
+
+        // The model only turns the error into an observation here, so it needs no data of the run.
         let model = Model {
             ctx,
             observed: &[],
             found: &[],
         };
-        Some(Standing {
+        Some(ServiceStatus {
             seen: model.reported_by(error, Condition::Progress, service.into()),
-            is_final: !(may_recover || is_early || self.may_be_transient(error, ctx)),
+            is_final: !may_pass,
             error: Some(error),
         })
     }
@@ -169,10 +183,10 @@ impl Deployment {
             && error
                 .leads_to
                 .iter()
-                .all(|backend| self.is_foreign(backend, ctx) && blames(error, backend))
+                .all(|backend| self.is_of_other_deployment(backend, ctx) && blames(error, backend))
     }
 
-    fn is_foreign(&self, backend: &Subject, ctx: &CheckContext<'_>) -> bool {
+    fn is_of_other_deployment(&self, backend: &Subject, ctx: &CheckContext<'_>) -> bool {
         let Subject::Service(name) = backend else {
             return false;
         };
@@ -201,6 +215,7 @@ impl Deployment {
         let is_connection_error = error.shows(Condition::Reach)
             || error.shows(Condition::Request)
             || error.shows(Condition::Serving);
+        // Waiting does not help a program that listens on another port or address.
         let listens_elsewhere = error.rests_on.contains(&Condition::Published);
         has_new_task && is_connection_error && !listens_elsewhere
     }
@@ -237,27 +252,27 @@ fn find_open_question<'d>(
     vitals: &[&Vital],
     diagnosis: &Diagnosis,
     ctx: &CheckContext<'_>,
-) -> Option<Standing<'d>> {
+) -> Option<ServiceStatus<'d>> {
     let unknown = |reason: &str| unknown_condition(Condition::Progress, &service.name, reason, ctx);
     if let Some(awaited) = vitals.iter().find(|vital| vital.is_awaited()) {
-        return Some(Standing::pending(unknown(&awaited.evidence)));
+        return Some(ServiceStatus::pending(unknown(&awaited.evidence)));
     }
     if let Some(gap) = diagnosis.start_of(&service.into()) {
-        return Some(Standing::pending(unknown(&gap.why.to_string())));
+        return Some(ServiceStatus::pending(unknown(&gap.why.to_string())));
     }
 
     let cannot_probe =
         diagnosis.header.vantage == Vantage::Container || diagnosis.header.unprivileged;
     if cannot_probe && vitals.iter().any(|vital| is_untried_dependency(vital)) {
         let reason = "its connections cannot be probed with these rights; run this as root on the node, or add --api-only";
-        return Some(Standing::settled(unknown(reason)));
+        return Some(ServiceStatus::settled(unknown(reason)));
     }
 
     // The port of a new task may still open, and gossip may come back, so keep waiting.
     let doubt = vitals
         .iter()
         .find_map(|vital| reason_for_doubt(vital, diagnosis, ctx))?;
-    Some(Standing::pending(unknown(&doubt)))
+    Some(ServiceStatus::pending(unknown(&doubt)))
 }
 
 fn is_untried_dependency(vital: &Vital) -> bool {
