@@ -341,7 +341,6 @@ fn find_targets(line: &str, error: Error) -> Vec<Target<'_>> {
                 host,
                 port: separate_port,
             }),
-            // In a line of nginx, an IP address without a port may be that of nginx's client.
             None if is_ip && !is_nginx => targets.push(Target { host, port }),
             _ => {}
         }

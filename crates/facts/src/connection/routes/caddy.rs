@@ -193,7 +193,7 @@ fn apply_matchers(route: &mut Route, matchers: &Value) {
             ("path", [path]) if path.starts_with('/') => {
                 route.path = masked_path(path.trim_end_matches('*'));
             }
-            // No path prefix describes any other matcher, which an empty path stands for.
+            // No path prefix describes any other matcher, so the path is left empty.
             _ => route.path.clear(),
         }
     }

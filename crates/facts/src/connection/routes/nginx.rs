@@ -101,7 +101,7 @@ fn unused_upstream_servers(routes: &[Route], configuration: &Configuration<'_>) 
 fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<Route> {
     let mut route = route_around(index, configuration)?;
     let Some(target) = Target::of(index, configuration) else {
-        // The server depends on the request, so the route has no known backends.
+        // The address cannot be worked out from the files, so the route has no known backends.
         return Some(route);
     };
     for part in target.directives() {

@@ -176,7 +176,7 @@ fn restore_syntax_error(original: &str, clean: String) -> String {
         return clean;
     };
 
-    // Only the last secret up to the error's line can have contained the error.
+    // Find the last secret up to the error's line.
     let mut lines: Vec<&str> = clean.split('\n').collect();
     let Some(index) = lines
         .iter()
