@@ -280,7 +280,7 @@ impl Step {
         };
 
         let changes_spec = *changes != [ServiceChange::Force];
-        // The service is not listed, so it is unknown whether it belongs to a stack.
+        // If the service is not listed, it is unknown whether it belongs to a stack.
         let Some(listed) = ctx.service_named(service) else {
             if changes_spec {
                 text.push_str(", and update the stack file too");

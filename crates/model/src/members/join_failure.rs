@@ -85,7 +85,7 @@ pub fn join_failure(
     let as_manager = is_about_raft(reason);
     // A node that joins raft shows its certificate. If a manager rejects that, it says nothing about the port.
     let is_certificate_rejected = as_manager && reason.contains("remote error: tls: ");
-    // An error about the WAL comes from a damaged raft log, and not from the join.
+    // An error about the WAL concerns the raft log, and not the join.
     if reason.contains("WAL") || is_certificate_rejected {
         return None;
     }

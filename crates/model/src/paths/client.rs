@@ -381,7 +381,7 @@ fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &Che
     }
 }
 
-/// Whether the container has logged an error while the doctor's test request was under way.
+/// Whether the container has logged an error during the doctor's request, or in the minute before if a login stopped that request.
 fn logged_error_during_request(client: &Client) -> bool {
     !client.meanwhile.is_empty()
 }

@@ -1,6 +1,6 @@
 //! What the answer of the published port means. A status below 400 is a success only if the right program sent it.
 //!
-//! A [`Visit`] is one HTTP request that the doctor sent. Its `front` exchange is with the published port of a node, and its `public`
+//! A [`Visit`] groups the requests for one URL. A request's `front` exchange is with a node's published port, and its `public`
 //! exchanges are with the addresses that the site's name resolves to, which may be an external load balancer.
 
 use super::{PublicOutcome, Visit};

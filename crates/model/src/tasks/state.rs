@@ -29,7 +29,7 @@ const MAX_SCHEDULING_SECS: i64 = 30;
 const MAX_PREPARING_SECS: i64 = 180;
 /// How long a task may take to start, unless its health check allows more.
 const MAX_STARTING_SECS: i64 = 300;
-/// A task that waits for a longer restart delay than this counts as stuck after [`MAX_READY_SECS`].
+/// After a failure, a task that waits for a longer restart delay than this counts as stuck after [`MAX_READY_SECS`].
 const LONG_RESTART_DELAY_SECS: u64 = 60;
 const MAX_READY_SECS: i64 = 15;
 
