@@ -159,7 +159,8 @@ impl Goal {
     /// 1. The fix has caused an unexpected loss: harmed.
     /// 2. Swarm is still rolling out the change: unknown.
     /// 3. The problem remains, or that of an earlier fix is back: failed.
-    /// 4. A relevant vital is broken: harmed if it worked before, and otherwise not enough.
+    /// 4. A relevant vital is broken: harmed if it worked before, and otherwise not enough. If another root cause explains it,
+    ///    it counts only if the fix was meant to restore it, and then as not enough.
     /// 5. A relevant vital is still starting, could not be measured, or was not seen to work: unknown.
     /// 6. Otherwise the problem is fixed.
     pub(crate) fn judge(&self, after: &Diagnosis, facts: &Snapshot) -> Judgement {

@@ -111,7 +111,6 @@ fn active_profile(device: &str, context: &FixContext<'_>) -> Option<String> {
 /// specific route wins over the subnet's own route, whatever their order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
     let AddressAdd { addr, prefix, .. } = *address;
-    // A /31 or /32 is too small to be split into two subnets.
     if !address.as_source || !(1..31).contains(&prefix) {
         return Vec::new();
     }

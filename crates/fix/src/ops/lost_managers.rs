@@ -122,7 +122,7 @@ fn ensure_lost(
 ///
 /// Each round connects to the manager port. An accepted or a refused connection shows that the host runs. After any other
 /// result, the kernel's neighbour (ARP) entry decides: the host is down if the entry has failed twice in a row, and runs if
-/// the entry was confirmed since the first round.
+/// the entry was confirmed since the first round. Without an entry, as behind a router, a timeout counts as down.
 async fn find_sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
     let began = context.system.uptime();
     let elapsed = || context.system.uptime().saturating_sub(began);

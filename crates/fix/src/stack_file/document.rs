@@ -45,7 +45,7 @@ impl Document {
         let text = self.apply_splice(self.find_splice(path, new)?);
         let edited = Self::parse(text).map_err(|_| Obstacle::Layout)?;
         if edited.root.value != wanted {
-            // The edit has changed other values too. If the file has anchors (`&name`), one of them is the likely reason.
+            // The edit did not have exactly the intended effect. If the file has anchors (`&name`), one of them is the likely reason.
             return Err(if self.text.contains('&') {
                 Obstacle::Anchor
             } else {
