@@ -34,7 +34,7 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // The list has an entry for each examined container. Keep one for each swarm service that has not opened its port.
+    // A service may have several entries. Keep one for each swarm service that has not opened its port.
     let mut client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     client_services
         .retain(|client_service| !client_service.is_plain() && client_service.fails_to_listen(ctx));

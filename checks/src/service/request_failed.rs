@@ -43,7 +43,7 @@ check! {
 struct UrlCheck<'a, 'c> {
     /// The answers to the request: at the public address, at the published port (the "front"), and at each backend.
     visit: &'c Visit<'a>,
-    /// The examined services and plain containers.
+    /// The services and plain containers.
     client_services: &'c [ClientService<'a>],
     ctx: &'c CheckContext<'a>,
 }

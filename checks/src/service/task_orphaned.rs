@@ -51,7 +51,7 @@ fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Check
         .filter(|service| service.replicas.is_some() && !service.job)
     {
         for old in ctx.tasks_of(service).filter(|task| is_unwanted(task)) {
-            // A node that is down cannot report that its task has stopped, so only active nodes count.
+            // Only nodes that accept tasks count. One that is down cannot report that its task has stopped.
             let is_on_active_node = nodes
                 .iter()
                 .any(|node| old.node.as_ref() == Some(&node.id) && accepts_tasks(node));

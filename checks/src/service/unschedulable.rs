@@ -191,7 +191,7 @@ fn check_global_service<'a>(
         summary,
         Evidence::value(services, shown),
     );
-    // A global service may be meant to wait for its node. It is an error only if a drain of the whole swarm has stopped it.
+    // It is an error only if a drain of the whole swarm has stopped it.
     let is_stopped_by_drain = is_swarm_drained && !matching.is_empty();
     if !is_stopped_by_drain {
         finding.severity(Severity::Warning);

@@ -18,7 +18,7 @@ pub(super) fn explain(
     if let Some(mut removed) = super::last_update::explain_removal(variable, service)
         && has_way_back(service, ctx)
     {
-        // A rollback restores the earlier value, which may have been wrong too. So also offer to ask the user for a value.
+        // The earlier value may have been wrong, and the history of the tasks is too short to show that. So also offer to ask.
         let ask = step!(
             "service/type-variable",
             Target::AnyManager,

@@ -1,7 +1,7 @@
 //! Finds out why a running service does not serve its requests, for `service/requests-failing` and `service/request-failed`.
 //!
 //! [`follow_failure`] follows a failure to the last service that fails. [`find_lead`] then returns the best [`Hypothesis`] for that service.
-//! A hypothesis is also called a lead. A [`ClientService`] is any examined service or plain container, with its log and connections.
+//! A hypothesis is also called a lead. A [`ClientService`] is a service or a plain container, with its log and connections.
 
 mod chain;
 mod flood;

@@ -72,7 +72,7 @@ fn defect_of_entry(service: &Service, variable: &str, value: &str) -> Option<Def
         return Some(Defect::SuspectPath);
     }
 
-    // Only a stack file can lose a value in this way, and a `_FILE` variable would make the value unnecessary.
+    // Only the services of a stack count, and a `_FILE` variable would make the value unnecessary.
     if value.is_empty()
         && service.stack().is_some()
         && !service.env.contains_key(&format!("{variable}_FILE"))
