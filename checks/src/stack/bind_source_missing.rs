@@ -32,7 +32,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
-    // The check is inconclusive unless the mounted paths were looked up on this host.
+    // The check is inconclusive if the stack's surroundings could not be read.
     surroundings(stack)?;
     let nodes = ctx.snapshot.nodes.get()?;
     let local_node = ctx.node_of(host)?;

@@ -36,7 +36,7 @@ struct Missing {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
-    // The check is inconclusive if only the file was read, and nothing was looked up on this host.
+    // The check is inconclusive if the stack's surroundings could not be read.
     surroundings(stack)?;
     report_undefined(stack, compose, out);
 

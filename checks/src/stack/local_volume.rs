@@ -101,7 +101,7 @@ fn check_movable_service(
         ));
     }
 
-    // The tasks of a global service never move, and only a known stateful program is sure to miss its data.
+    // The tasks of a global service never move.
     if service.global || !is_stateful(image_of(service)) {
         return;
     }

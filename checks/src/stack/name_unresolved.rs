@@ -65,7 +65,7 @@ fn check_configured_hosts(
     compose: &Compose,
     out: &mut Findings<'_>,
 ) {
-    // A task on the host network asks the node's DNS servers, and a command that only stores settings connects to no service.
+    // A task on the host network asks the node's DNS servers, and Traefik's `storeconfig` only stores its options.
     if network_keys(service).contains(&"host") || only_stores_settings(service.command.iter()) {
         return;
     }

@@ -322,7 +322,7 @@ fn last_attempt<'a>(
         .rev()
         .filter(|line| line.program == Program::Engine)
     {
-        // The search runs backwards, so a session with a manager means that a join succeeded after any failure.
+        // The search runs backwards, so the agent chose a manager after any failure that is still to be found.
         if line
             .message
             .starts_with("manager selected by agent for new session")

@@ -166,7 +166,7 @@ fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChang
         "--update-order" if value == "stop-first" => ServiceChange::StopFirst,
         "--hostname" => ServiceChange::Hostname(value),
         "--image" => ServiceChange::Image(value),
-        // These options replace no task.
+        // These options are assumed to replace no task.
         "--detach"
         | "-d"
         | "--label-add"

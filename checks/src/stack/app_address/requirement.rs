@@ -50,7 +50,6 @@ pub(super) fn check_requirement(
                 .services
                 .iter()
                 .any(|other| other.name.value == *host && !other.dnsrr);
-            // The wrong address does harm only if a Redis Sentinel passes it on to clients.
             let sentinel = members.iter().find(|other| other.config.is_sentinel);
             if let Some(sentinel) = sentinel
                 && behind_vip
