@@ -60,7 +60,7 @@ struct Refused {
 
 impl Refused {
     fn find(line: &Line) -> Option<Self> {
-        // Every rule has a target, so a line without `-j` quotes no rule.
+        // Only lines that quote a rule with its target (`-j`) count.
         if !contains(line, "-j ") {
             return None;
         }

@@ -63,7 +63,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         return Ok(());
     }
-    // A list of modules that was collected but cannot be read leaves the check undecided.
+    // A failed attempt to read the list of modules leaves the check undecided.
     host.modules.if_collected()?;
 
     let summary = match missing_module {

@@ -162,7 +162,7 @@ pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, G
     Ok(ingress_sandbox(host).and_then(|sandbox| address_on_bridge(&sandbox.interfaces, subnet)))
 }
 
-/// Whether the engine's own rules should have accepted a packet that was dropped here, by a policy or past one of its chains.
+/// Whether the engine's own rules should have accepted a packet that was dropped here, by a policy or within one of its chains.
 pub(in crate::host) fn is_left_to_engine(location: &Location<'_>) -> bool {
     let has_engine_chains = location
         .table

@@ -49,7 +49,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
 
-        // Few containers have a firewall, so the services that connect to others are gathered only on demand.
         let client_services = cached_clients.get_or_insert_with(|| client_services(ctx, |_, _| {}));
         let packets = expected_packets(container, netns, client_services, ctx);
         let Some((traffic, location)) = find_first_blocked(packets, firewall) else {

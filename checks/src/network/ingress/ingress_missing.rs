@@ -41,7 +41,7 @@ check! {
 }
 
 /// Distinguishes three cases: the network is listed but this node has no endpoint on it; a manager does not list it, so the
-/// swarm has none; or a worker does not list it, which is a fault only if its log shows a failed join.
+/// swarm has none; or a worker does not list it, which is a fault only if its log shows a failed or stuck join.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     if let Some(ingress) = networks.iter().find(|network| network.ingress) {

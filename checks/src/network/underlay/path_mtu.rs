@@ -48,7 +48,7 @@ const ENCRYPTED: bool = true;
 const PLAIN: bool = false;
 
 /// Pings (echoes) of several sizes over the overlays show the size [`Limit`] of the path to each node. If every path is
-/// limited, this node gets one finding. Otherwise each link gets its own.
+/// limited, this node gets one finding, unless there is only one path and it drops silently. Otherwise each link gets its own.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
