@@ -61,7 +61,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     member.service
                 )
             }
-            // The identity is unique.
+            // Nothing shows that the identity is shared.
             None => continue,
         };
 

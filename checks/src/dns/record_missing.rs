@@ -56,7 +56,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(answer) = answer.filter(|answer| answer.is_answered()) else {
             continue;
         };
-        // DNS lags behind a change, so judge only hosts and services that should be up to date.
+        // The task list must be recent enough for this host, and DNS needs time to follow a change of the service.
         if !expected.covers(host) || !expected.is_settled(service, host) {
             continue;
         }

@@ -58,7 +58,7 @@ fn stale_addresses<'a>(
         .value
         .iter()
         .find(|service| service.id == container.service)?;
-    // DNS lags behind a change, so judge only hosts and services that should be up to date.
+    // The task list must be recent enough for this host, and DNS needs time to follow a change of the service.
     if !expected.covers(host) || !expected.is_settled(service, host) {
         return None;
     }

@@ -210,7 +210,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
     Step::manual(&host.name, Effect::RestartsTasks, update, commands)
 }
 
-/// Whether a service mounts the engine's socket without pinning API 1.44 or later, which is never too old.
+/// Whether a service mounts the engine's socket without pinning API 1.44 or later.
 fn may_use_old_api(service: &Service) -> bool {
     service.mounts_engine_socket()
         && pinned_api_version(service).is_none_or(|fixed| fixed < (1, 44))

@@ -90,7 +90,7 @@ pub(super) fn report_not_running(
         (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
             report_failure(host, ping_failure, log, line, ctx, out)
         }
-        // No current error keeps dockerd down, so it only has to be started.
+        // No current startup error or panic is known, so the remedy is to start dockerd.
         _ => {
             let summary = if engine.is_none() {
                 format!("the engine does not answer: {}", ping_failure.why)
