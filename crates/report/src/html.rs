@@ -1,6 +1,6 @@
 //! The report as one self-contained HTML page without scripts. It suits phones, screens and paper, in light and dark mode.
 //!
-//! A "tone" is a CSS class for a colour: `ill` (error), `warn`, `info`, `well` (healthy) or `open` (unknown or neutral).
+//! A "tone" is a CSS class for a colour: `ill` (error), `warn` (warning or incomplete), `info`, `well` (healthy) or `open` (neutral).
 
 mod layout;
 mod picture;
