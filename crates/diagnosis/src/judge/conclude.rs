@@ -67,7 +67,6 @@ pub(super) fn conclude(
 
     // Adapt the findings to this swarm, and take its secrets out of them.
     adapt_to_swarm(&mut found, &vitals, ctx);
-    swarm_checks::forecast::printed::review_remedies(&mut found, ctx);
     for finding in &mut found {
         finding.withhold(&secret_words, snapshot);
     }
