@@ -113,7 +113,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             }
         }
 
-        // `server` repeats the host if no service or container is behind it.
+        // `server` repeats the host if that is outside the swarm, or is the full name of its service.
         let is_external = connection.server == connection.host;
         if is_external && vital.state() == State::Holds {
             self.show_mtu_doubt(&vital.vantage);
