@@ -120,7 +120,7 @@ impl Addresses {
     }
 
     /// Changes the second to the fourth group, and the MAC address inside an EUI-64 interface ID.
-    fn map_ipv6(&self, addr: Ipv6Addr) -> Ipv6Addr {
+    pub(super) fn map_ipv6(&self, addr: Ipv6Addr) -> Ipv6Addr {
         if addr.is_loopback() || addr.is_unspecified() || addr.is_multicast() {
             return addr;
         }

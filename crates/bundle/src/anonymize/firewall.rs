@@ -1,9 +1,9 @@
-//! Replaces addresses in nftables rules, where they are raw bytes in registers and in the keys of sets.
+//! Replaces addresses in nftables rules, where they are raw bytes in registers and in the keys of sets, and in ipsets.
 
 use super::addresses::Addresses;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
-use swarm_facts::firewall::{Bytes, Expr, Family, Load, Net, Ruleset, Xt};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::firewall::{Bytes, Expr, Family, Load, Reach, Ruleset, Table, Xt};
 
 /// Replaces the addresses in a serialized ruleset, and removes its comments. Returns `None` if it cannot be parsed.
 pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>> {
@@ -38,8 +38,96 @@ pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option
                 }
             }
         }
+        if !matches!(table.family, Family::Ip | Family::Arp) {
+            anonymize_ipv6_in_table(table, addresses);
+        }
+    }
+
+    for member in ruleset.ipsets.iter_mut().flat_map(|set| &mut set.members) {
+        for reach in &mut member.reach {
+            if let Reach::Addrs(first, last) = reach {
+                replace_range(first, last, addresses);
+            }
+        }
     }
     serde_json::to_vec_pretty(&ruleset).ok()
+}
+
+fn anonymize_ipv6_in_table(table: &mut Table, addresses: &Addresses) {
+    let mut address_sets = BTreeSet::new();
+    for rule in table.chains.iter_mut().flat_map(|chain| &mut chain.rules) {
+        anonymize_ipv6_in_rule(&mut rule.exprs, addresses, &mut address_sets);
+    }
+
+    let sets = table
+        .sets
+        .iter_mut()
+        .filter(|set| address_sets.contains(&set.name));
+    for element in sets.flat_map(|set| &mut set.elements) {
+        for key in [&mut element.key, &mut element.last].into_iter().flatten() {
+            replace_ipv6(key, addresses, u128::MAX);
+        }
+    }
+}
+
+/// Like [`anonymize_rule`], for the registers that hold an IPv6 address.
+fn anonymize_ipv6_in_rule(
+    exprs: &mut [Expr],
+    addresses: &Addresses,
+    address_sets: &mut BTreeSet<String>,
+) {
+    let mut registers: BTreeMap<u32, u128> = BTreeMap::new();
+    let does_nat = does_nat(exprs);
+
+    for expr in exprs {
+        match expr {
+            Expr::Constant { data, .. } if does_nat && data.0.len() == 16 => {
+                replace_ipv6(data, addresses, u128::MAX)
+            }
+            // A load of the source or destination address, or of its first bytes. The first two bytes never change.
+            Expr::Load {
+                what:
+                    Load::Network {
+                        offset: 8 | 24,
+                        length: 3..=16,
+                    },
+                to,
+            } => {
+                registers.insert(*to, u128::MAX);
+            }
+            Expr::Load { to, .. } | Expr::Constant { to, .. } => {
+                registers.remove(to);
+            }
+            Expr::Bitwise { from, to, mask, .. } if registers.contains_key(from) => {
+                registers.insert(*to, leading_u128(mask));
+            }
+            Expr::Bitwise { to, .. } => {
+                registers.remove(to);
+            }
+            Expr::Compare { reg, data, .. } => {
+                if let Some(mask) = registers.get(reg) {
+                    replace_ipv6(data, addresses, *mask);
+                }
+            }
+            Expr::Range { reg, from, to, .. } if registers.contains_key(reg) => {
+                replace_ipv6(from, addresses, u128::MAX);
+                replace_ipv6(to, addresses, u128::MAX);
+                if from.0 > to.0 {
+                    std::mem::swap(from, to);
+                }
+            }
+            Expr::Lookup { set, reg, .. } if registers.contains_key(reg) => {
+                address_sets.insert(set.clone());
+            }
+            _ => {}
+        }
+    }
+}
+
+fn does_nat(exprs: &[Expr]) -> bool {
+    exprs
+        .iter()
+        .any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Masquerade { .. }))
 }
 
 /// Tracks which registers hold an address, and replaces the constants that they are compared with.
@@ -54,9 +142,7 @@ fn anonymize_rule(
     // The registers that hold an IPv4 address, each with the netmask that was applied to it.
     let mut ip_registers: BTreeMap<u32, u32> = BTreeMap::new();
     let mut mac_registers: BTreeSet<u32> = BTreeSet::new();
-    let does_nat = exprs
-        .iter()
-        .any(|expr| matches!(expr, Expr::Redirect { .. } | Expr::Masquerade { .. }));
+    let does_nat = does_nat(exprs);
 
     for expr in exprs {
         match expr {
@@ -121,30 +207,53 @@ fn anonymize_rule(
 fn anonymize_match(ask: &mut Xt, addresses: &Addresses) {
     match ask {
         Xt::Source(net) | Xt::Destination(net) => {
-            if let Net {
-                addr: IpAddr::V4(addr),
-                mask: IpAddr::V4(mask),
-            } = net
-            {
-                let changed = addresses.map_ipv4(*addr).to_bits() & mask.to_bits();
-                *net = Net {
-                    addr: Ipv4Addr::from_bits(changed).into(),
-                    ..*net
-                };
-            }
+            net.addr = with_bits(
+                net.addr,
+                mapped_bits(net.addr, addresses) & bits_of(net.mask),
+            );
         }
         Xt::SourceMac(address) => replace_mac(address, addresses),
-        Xt::AddressRange { from, to, .. } => {
-            for addr in [&mut *from, &mut *to] {
-                if let IpAddr::V4(ipv4) = addr {
-                    *addr = addresses.map_ipv4(*ipv4).into();
-                }
-            }
-            if from > to {
-                std::mem::swap(from, to);
-            }
-        }
+        Xt::AddressRange { from, to, .. } => replace_range(from, to, addresses),
         _ => {}
+    }
+}
+
+/// A range that is a whole subnet stays a subnet of the same size.
+fn replace_range(first: &mut IpAddr, last: &mut IpAddr, addresses: &Addresses) {
+    let host_bits = bits_of(*first) ^ bits_of(*last);
+    let is_subnet =
+        host_bits.trailing_ones() == host_bits.count_ones() && bits_of(*first) & host_bits == 0;
+    let from = mapped_bits(*first, addresses);
+    let to = mapped_bits(*last, addresses);
+
+    let (from, to) = if is_subnet {
+        (from & !host_bits, from | host_bits)
+    } else {
+        (from.min(to), from.max(to))
+    };
+    *first = with_bits(*first, from);
+    *last = with_bits(*last, to);
+}
+
+fn mapped_bits(addr: IpAddr, addresses: &Addresses) -> u128 {
+    match addr {
+        IpAddr::V4(addr) => addresses.map_ipv4(addr).to_bits().into(),
+        IpAddr::V6(addr) => addresses.map_ipv6(addr).to_bits(),
+    }
+}
+
+fn bits_of(addr: IpAddr) -> u128 {
+    match addr {
+        IpAddr::V4(addr) => addr.to_bits().into(),
+        IpAddr::V6(addr) => addr.to_bits(),
+    }
+}
+
+/// The address with these bits, in the family of `addr`.
+fn with_bits(addr: IpAddr, bits: u128) -> IpAddr {
+    match addr {
+        IpAddr::V4(_) => Ipv4Addr::from_bits(u32::try_from(bits).unwrap_or(u32::MAX)).into(),
+        IpAddr::V6(_) => Ipv6Addr::from_bits(bits).into(),
     }
 }
 
@@ -169,6 +278,22 @@ fn leading_u32(data: &Bytes) -> u32 {
     let length = data.0.len().min(4);
     padded[..length].copy_from_slice(&data.0[..length]);
     u32::from_be_bytes(padded)
+}
+
+/// Like [`replace_ipv4`], for an IPv6 address.
+fn replace_ipv6(data: &mut Bytes, addresses: &Addresses, mask: u128) {
+    let addr = Ipv6Addr::from_bits(leading_u128(data));
+    let changed = addresses.map_ipv6(addr).to_bits() & mask;
+
+    let length = data.0.len().min(16);
+    data.0[..length].copy_from_slice(&changed.to_be_bytes()[..length]);
+}
+
+fn leading_u128(data: &Bytes) -> u128 {
+    let mut padded = [0; 16];
+    let length = data.0.len().min(16);
+    padded[..length].copy_from_slice(&data.0[..length]);
+    u128::from_be_bytes(padded)
 }
 
 #[cfg(test)]
@@ -200,5 +325,38 @@ mod tests {
             {"name": "INPUT", "rules": [{"comment": "from ledger", "exprs": []}]}]}]}"#;
         let anonymized = anonymize_ruleset(ruleset, &Addresses::default()).unwrap();
         assert!(!String::from_utf8(anonymized).unwrap().contains("ledger"));
+    }
+
+    #[test]
+    fn a_subnet_in_an_ipset_is_replaced_by_a_subnet() {
+        let ruleset = br#"{"tables": [], "ipsets": [{"index": 0, "name": "peers", "parts": [],
+            "members": [{"reach": [{"addrs": ["2001:db8:1:2::", "2001:db8:1:2::ff"]}]}]}]}"#;
+        let addresses = Addresses::default();
+        let anonymized = anonymize_ruleset(ruleset, &addresses).unwrap();
+        let anonymized: Ruleset = serde_json::from_slice(&anonymized).unwrap();
+        let first = addresses.map_ipv6("2001:db8:1:2::".parse().unwrap());
+        let last = Ipv6Addr::from_bits(first.to_bits() | 0xff);
+        assert_eq!(
+            anonymized.ipsets[0].members[0].reach,
+            [Reach::Addrs(first.into(), last.into())]
+        );
+    }
+
+    #[test]
+    fn the_ipv6_address_of_a_dnat_rule_is_replaced() {
+        let addresses = Addresses::default();
+        let addr = "2001:db8:1:2::9".parse().unwrap();
+        let constant = |addr: Ipv6Addr| Expr::Constant {
+            to: 1,
+            data: Bytes(addr.octets().to_vec()),
+        };
+        let mut exprs = [
+            constant(addr),
+            Expr::Redirect {
+                name: "dnat".into(),
+            },
+        ];
+        anonymize_ipv6_in_rule(&mut exprs, &addresses, &mut BTreeSet::new());
+        assert_eq!(exprs[0], constant(addresses.map_ipv6(addr)));
     }
 }
