@@ -2,7 +2,7 @@ use std::net::IpAddr;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::Line;
-use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState};
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity};
@@ -50,9 +50,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .map(|process| process.pid);
     let membership = membership(host);
     let data_path = host.data_path_port();
+    let saved_state = host.swarm_state.peek().and_then(Option::as_ref);
 
     let mut has_unknown_owner = false;
-    for (protocol, port, purpose) in needed_ports(&membership, data_path) {
+    for (protocol, port, purpose) in needed_ports(&membership, saved_state, data_path) {
         let holders = listeners
             .iter()
             .filter(|listener| listener.protocol == protocol && listener.port == port);
@@ -117,7 +118,11 @@ fn find_other_program<'a>(
 }
 
 /// The ports that the engine listens on, each with its purpose.
-fn needed_ports(membership: &Membership, data_path: u16) -> Vec<(Protocol, u16, &'static str)> {
+fn needed_ports(
+    membership: &Membership,
+    saved_state: Option<&SwarmState>,
+    data_path: u16,
+) -> Vec<(Protocol, u16, &'static str)> {
     let mut swarm_ports = vec![
         (Protocol::Tcp, GOSSIP_PORT, "gossip"),
         (Protocol::Udp, GOSSIP_PORT, "gossip"),
@@ -125,7 +130,8 @@ fn needed_ports(membership: &Membership, data_path: u16) -> Vec<(Protocol, u16, 
     ];
     // A host outside a swarm may yet become a manager.
     if membership.is_manager || !membership.is_member {
-        swarm_ports.insert(0, (Protocol::Tcp, 2377, "the manager API"));
+        let port = saved_state.map_or(MANAGER_PORT, SwarmState::manager_port);
+        swarm_ports.insert(0, (Protocol::Tcp, port, "the manager API"));
     }
     swarm_ports
 }
@@ -178,5 +184,24 @@ fn membership(host: &Host) -> Membership {
     Membership {
         is_member,
         is_manager: host.certified_manager().unwrap_or(false),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manager_needs_its_saved_port() {
+        let manager = Membership {
+            is_member: true,
+            is_manager: true,
+        };
+        let state = SwarmState {
+            listen_addr: "0.0.0.0:2400".into(),
+            ..SwarmState::default()
+        };
+        assert_eq!(needed_ports(&manager, Some(&state), 4789)[0].1, 2400);
+        assert_eq!(needed_ports(&manager, None, 4789)[0].1, 2377);
     }
 }
