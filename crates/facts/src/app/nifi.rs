@@ -345,5 +345,22 @@ fn is_malformed(setting: &Setting) -> bool {
     }
 
     let is_host = name.ends_with(".host") || name.ends_with(".address") || name.ends_with("_HOST");
-    is_host && name != "nifi.web.proxy.host" && value.contains(['=', ' ', '/'])
+    let is_list = name == "nifi.web.proxy.host" || name == "NIFI_WEB_PROXY_HOST";
+    is_host && !is_list && value.contains(['=', ' ', '/'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_proxy_hosts_may_be_a_list() {
+        let list = |name| Setting {
+            value: "a, b".into(),
+            ..Setting::unset(name)
+        };
+        assert!(!is_malformed(&list("nifi.web.proxy.host")));
+        assert!(!is_malformed(&list("NIFI_WEB_PROXY_HOST")));
+        assert!(is_malformed(&list("NIFI_WEB_HTTP_HOST")));
+    }
 }
