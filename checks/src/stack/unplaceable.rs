@@ -192,11 +192,11 @@ fn find_lack_of_capacity(service: &StackService, available: &[&Node]) -> Option<
         return Some((service.reserved.line, reason));
     }
     if asked.nano_cpus > most_cpus {
-        let whole = |nano: i64| nano / 1_000_000_000;
+        let cpus = |nano: i64| nano as f64 / 1e9;
         let reason = format!(
             "each task reserves {} CPUs, but no matching node has more than {}",
-            whole(asked.nano_cpus),
-            whole(most_cpus)
+            cpus(asked.nano_cpus),
+            cpus(most_cpus)
         );
         return Some((service.reserved.line, reason));
     }
@@ -234,5 +234,21 @@ fn add_node_evidence(finding: &mut Finding, service: &StackService, nodes: &Sour
                 ));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fraction_of_a_cpu_is_shown() {
+        let mut service = StackService::default();
+        service.reserved.value.nano_cpus = 2_500_000_000;
+        let (_, reason) = find_lack_of_capacity(&service, &[]).unwrap();
+        assert_eq!(
+            reason,
+            "each task reserves 2.5 CPUs, but no matching node has more than 0"
+        );
     }
 }
