@@ -63,7 +63,7 @@ struct PortsInUse<'a> {
 }
 
 type ProtocolAndNumber = (Option<Protocol>, u16);
-type DeployedPorts<'a> = BTreeMap<u16, Vec<(&'a Service, &'a PublishedPort)>>;
+type DeployedPorts<'a> = BTreeMap<ProtocolAndNumber, Vec<(&'a Service, &'a PublishedPort)>>;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
@@ -96,7 +96,7 @@ fn index_by_port(services: &[Service]) -> DeployedPorts<'_> {
     for service in services {
         for port in &service.ports {
             ports
-                .entry(port.published)
+                .entry((port.protocol, port.published))
                 .or_default()
                 .push((service, port));
         }
@@ -150,7 +150,7 @@ impl<'a> PortsInUse<'a> {
         }
 
         // If no swarm is known, only the file is checked.
-        match self.deployed.as_ref()?.get(&number) {
+        match self.deployed.as_ref()?.get(&(protocol, number)) {
             Some(deployed) => deployed_holder(self.stack, service, &port.value, deployed),
             None => listening_program(self.listeners, protocol, number),
         }
@@ -173,9 +173,7 @@ fn deployed_holder<'a>(
     port: &StackPort,
     deployed: &[(&'a Service, &PublishedPort)],
 ) -> Option<Holder<'a>> {
-    let holds = |theirs: &PublishedPort| {
-        theirs.protocol == port.protocol && (theirs.ingress || port.ingress)
-    };
+    let holds = |theirs: &PublishedPort| theirs.ingress || port.ingress;
     let (other, _) = deployed
         .iter()
         .find(|(other, theirs)| !is_earlier_deployment(stack, service, other) && holds(theirs))?;
@@ -326,5 +324,27 @@ fn is_earlier_deployment(stack: &Stack, service: &StackService, other: &Service)
         (Some(name), Some(theirs)) => name == theirs,
         (None, Some(theirs)) => other.name == format!("{theirs}_{}", service.name.value),
         (_, None) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deployed_port_counts_only_for_its_protocol() {
+        let port = PublishedPort {
+            protocol: Some(Protocol::Udp),
+            published: 53,
+            target: 53,
+            ingress: true,
+        };
+        let services = [Service {
+            ports: vec![port],
+            ..Service::default()
+        }];
+        let deployed = index_by_port(&services);
+        assert!(deployed.contains_key(&(Some(Protocol::Udp), 53)));
+        assert!(!deployed.contains_key(&(Some(Protocol::Tcp), 53)));
     }
 }
