@@ -335,7 +335,8 @@ pub fn declared_routes(
     let has_file_provider = options
         .iter()
         .any(|option| option.starts_with("--providers.file"));
-    let are_files_known = !files.is_empty() && !files.iter().any(|(_, text)| is_template(text));
+    let are_files_known =
+        unread.is_none() && !files.is_empty() && !files.iter().any(|(_, text)| is_template(text));
     objects.has_all_files = !has_file_provider || are_files_known;
 
     let routes = objects.routes(&options);
@@ -564,4 +565,23 @@ fn qualified_name(name: &str, provider: &str) -> String {
 
 fn is_in_section(name: &str, parent: &str) -> bool {
     name.split('.').next() == Some(parent)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_malformed_file_may_have_the_middleware() {
+        let router = "http:\n  routers:\n    shop:\n      rule: Host(`shop.example`)\n      middlewares: [gzip]\n";
+        let files = [
+            ("/routes/a.yml", router),
+            ("/routes/b.yml", "http: [\"open\n"),
+        ]
+        .map(|(path, text)| (path.into(), text.into()));
+        let options = vec!["--providers.file.directory=/routes".into()];
+        let table = declared_routes(options, &files, &[]);
+        assert!(table.unread.is_some());
+        assert!(!table.routes[0].lacks_middleware);
+    }
 }
