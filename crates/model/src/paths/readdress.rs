@@ -9,6 +9,7 @@ use std::fmt;
 use std::ops::Range;
 use swarm_facts::connection::{Dependency, FileLine, Origin};
 use swarm_facts::only;
+use swarm_facts::service::Service;
 
 #[derive(Clone, Copy)]
 struct NewAddress<'a> {
@@ -40,12 +41,24 @@ pub fn readdress(
             variable,
             port_variable,
         } => {
-            let change = change_variable(trace, variable, port_variable.as_deref(), new);
-            vec![Step::update(
-                client,
-                format!("write {new} in {variable}"),
-                Vec::from_iter(change),
-            )]
+            let changes = trace.client_service.service.and_then(|service| {
+                change_variables(
+                    service,
+                    trace.dependency,
+                    variable,
+                    port_variable.as_deref(),
+                    new,
+                )
+            });
+            let text = match port_variable {
+                Some(port_variable)
+                    if changes.as_ref().is_some_and(|changes| changes.len() > 1) =>
+                {
+                    format!("write {new} in {variable} and {port_variable}")
+                }
+                _ => format!("write {new} in {variable}"),
+            };
+            vec![Step::update(client, text, changes.unwrap_or_default())]
         }
         Origin::Argument => {
             let text = format!("write {new} in its command, and update the stack file too");
@@ -64,28 +77,35 @@ pub fn readdress(
 }
 
 /// `port_variable` is set if the port has a variable of its own.
-fn change_variable(
-    trace: &Trace<'_, '_>,
+fn change_variables(
+    service: &Service,
+    old: &Dependency,
     variable: &str,
     port_variable: Option<&str>,
     mut new: NewAddress<'_>,
-) -> Option<ServiceChange> {
-    let service = trace.client_service.service?;
+) -> Option<Vec<ServiceChange>> {
+    let mut port_change = None;
     if let Some(port_variable) = port_variable {
-        if new.host == trace.dependency.host {
-            return Some(ServiceChange::Environment {
-                name: port_variable.to_owned(),
-                value: new.port?.to_string(),
-            });
+        let change = new.port.map(|port| ServiceChange::Environment {
+            name: port_variable.to_owned(),
+            value: port.to_string(),
+        });
+        if new.host == old.host {
+            return Some(vec![change?]);
+        }
+        if new.port != old.port {
+            port_change = change;
         }
         // The host changes, and its variable must not get a port.
         new.port = None;
     }
 
-    Some(ServiceChange::Environment {
+    let mut changes = vec![ServiceChange::Environment {
         name: variable.to_owned(),
-        value: replace_address(service.env.get(variable)?, trace.dependency, new)?,
-    })
+        value: replace_address(service.env.get(variable)?, old, new)?,
+    }];
+    changes.extend(port_change);
+    Some(changes)
 }
 
 fn change_arguments(trace: &Trace<'_, '_>, new: NewAddress<'_>) -> Option<ServiceChange> {
@@ -187,4 +207,29 @@ fn is_whole_address(before: &str, after: &str) -> bool {
     let is_in_path = before.ends_with('/') && !before.ends_with("//");
 
     !is_in_name && !is_in_path && !after.starts_with([':', '@'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn host_and_port_change_in_their_own_variables() {
+        let mut service = Service::default();
+        service.env.insert("DB_HOST".into(), "localhost".into());
+        let old = Dependency::new("localhost", Some(15432), Origin::Asked);
+        let changes = |port| {
+            let new = NewAddress { host: "db", port };
+            change_variables(&service, &old, "DB_HOST", Some("DB_PORT"), new).unwrap()
+        };
+        let set = |name: &str, value: &str| ServiceChange::Environment {
+            name: name.into(),
+            value: value.into(),
+        };
+        assert_eq!(
+            changes(Some(5432)),
+            [set("DB_HOST", "db"), set("DB_PORT", "5432")]
+        );
+        assert_eq!(changes(old.port), [set("DB_HOST", "db")]);
+    }
 }
