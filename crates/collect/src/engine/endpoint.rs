@@ -92,7 +92,7 @@ impl fmt::Display for EndpointError {
             Self::File { path, what } => {
                 write!(
                     f,
-                    "{} cannot be read: {what}; mend it or give --host",
+                    "{} cannot be read: {what}; repair it or give --host",
                     path.display()
                 )
             }
@@ -518,7 +518,7 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert!(
-            empty.contains("it names no endpoint for docker; mend it or give --host"),
+            empty.contains("it names no endpoint for docker; repair it or give --host"),
             "{empty}"
         );
         std::fs::write(directory.path().join("config.json"), "{").unwrap();
