@@ -1,10 +1,9 @@
-use super::stale_advertise_addr::is_in_own_network;
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::host::Interface;
 use swarm_facts::overlay::Overlay;
 use swarm_facts::swarm::{LocalState, NodeState, saved_ip};
-use swarm_model::links::local_addresses::{is_private, private_side_of};
+use swarm_model::links::local_addresses::{is_in_own_network, is_private, private_side_of};
 use swarm_model::remedies::rejoin::rejoin;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 

@@ -6,7 +6,8 @@ use swarm_facts::log::Line;
 use swarm_facts::swarm::{LocalState, Node, saved_ip};
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::local_addresses::{
-    local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
+    is_in_own_network, local_holder, private_side_of, stopped_uplink, uplink_address,
+    uplink_without_address,
 };
 use swarm_model::members::identity::Roster;
 use swarm_model::members::managers::Managers;
@@ -555,14 +556,6 @@ fn can_rejoin(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
         !managers.others.is_empty() && managers.present() <= others_needed
     });
     join_target(&host.name, ctx).is_some() && !too_few_answer
-}
-
-/// An address in the host's own network cannot come from NAT. Any other address may.
-pub(super) fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
-    interfaces
-        .iter()
-        .flat_map(|interface| &interface.addresses)
-        .any(|address| address.covers(addr))
 }
 
 fn restore_or_rejoin(

@@ -103,6 +103,14 @@ pub fn routable_address(interface: &Interface) -> Option<&Address> {
     v4.or_else(|| interface.addresses.iter().find(routable))
 }
 
+/// An address in the host's own network cannot come from NAT. Any other address may.
+pub fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
+    interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .any(|address| address.covers(addr))
+}
+
 /// The private address of a host behind NAT, which advertises a public address that none of its interfaces has.
 /// It has to be derived, because a node that joined with `--advertise-addr` saves no local address.
 pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<IpAddr> {
