@@ -68,3 +68,11 @@ pub(crate) fn example(id: &str) -> anyhow::Result<String> {
         "\n## Example\n\nFrom [a fixture](../../../{fixture}):\n\n```text\n{summary}\n{remedy}```\n"
     ))
 }
+
+/// The last line of the page, which leads to the check's code and fixtures.
+pub(crate) fn code_links(check: &swarm_model::BuiltIn) -> String {
+    format!(
+        "\nIn the repository: [code](../../../{}), [fixtures](../../../fixtures/{}).\n",
+        check.file, check.meta.id
+    )
+}

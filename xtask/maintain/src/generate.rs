@@ -67,6 +67,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
                 broken.join("; ")
             ));
         }
+        page.push_str(&check_page::code_links(check));
         index.push_str(&format!("- [{0}]({0}.md): {1}\n", meta.id, meta.title));
         pages.insert(PathBuf::from(format!("docs/checks/{}.md", meta.id)), page);
     }
