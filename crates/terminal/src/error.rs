@@ -54,6 +54,8 @@ impl ExpectedError {
     }
 }
 
+impl std::error::Error for ExpectedError {}
+
 impl fmt::Display for ExpectedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.text.fmt(f)
