@@ -157,6 +157,7 @@ fn no_text_for_users_has_a_banned_word() {
     };
     let top = [
         "README.md",
+        "ARCHITECTURE.md",
         "CONTRIBUTING.md",
         "CHANGELOG.md",
         "fixtures/README.md",
