@@ -4,34 +4,48 @@ use swarm_diagnosis::demo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A server that counts its looks, on a port of this machine.
-async fn with_server<T, F: Future<Output = T>>(
-    fresh: Duration,
-    test: impl FnOnce(SocketAddr, Rc<Cell<(u32, u32)>>) -> F,
-) -> T {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    // How many looks there were, and how many went on at once at most.
-    let looks = Rc::new(Cell::new((0, 0)));
-    let counted = looks.clone();
-    let busy = Rc::new(Cell::new(0));
-    let look = move || {
-        let (counted, busy) = (counted.clone(), busy.clone());
-        async move {
-            busy.set(busy.get() + 1);
-            counted.set((counted.get().0 + 1, counted.get().1.max(busy.get())));
-            tokio::time::sleep(Duration::from_millis(20)).await;
-            busy.set(busy.get() - 1);
-            Ok(swarm_examine::diagnose(&demo::without_leader().unwrap()))
-        }
-    };
-    tokio::select! {
-        never = listen(listener, Access::Here, Rc::new(Cache::new(fresh, look))) => match never {},
-        outcome = test(address, looks) => outcome,
+/// Counts the diagnoses that a server starts.
+#[derive(Default)]
+struct Diagnoses {
+    started: Cell<u32>,
+    running: Cell<u32>,
+    most_at_once: Cell<u32>,
+}
+
+impl Diagnoses {
+    async fn run_one(self: Rc<Self>) -> Result<Diagnosis, String> {
+        self.started.set(self.started.get() + 1);
+        self.running.set(self.running.get() + 1);
+        self.most_at_once
+            .set(self.most_at_once.get().max(self.running.get()));
+
+        // The pause gives other requests time to start a second diagnosis.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+
+        self.running.set(self.running.get() - 1);
+        Ok(swarm_examine::diagnose(&demo::without_leader().unwrap()))
     }
 }
 
-async fn ask(address: SocketAddr, request: &str) -> String {
+/// Runs a test against a server on a free local port, which keeps a report for `cache_time`.
+async fn with_server<T, F: Future<Output = T>>(
+    cache_time: Duration,
+    test: impl FnOnce(SocketAddr, Rc<Diagnoses>) -> F,
+) -> T {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+
+    let diagnoses = Rc::new(Diagnoses::default());
+    let counter = Rc::clone(&diagnoses);
+    let cache = Cache::new(cache_time, move || Rc::clone(&counter).run_one());
+
+    tokio::select! {
+        never = listen(listener, Access::Here, Rc::new(cache)) => match never {},
+        outcome = test(address, diagnoses) => outcome,
+    }
+}
+
+async fn send_request(address: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = Vec::new();
@@ -41,7 +55,7 @@ async fn ask(address: SocketAddr, request: &str) -> String {
 }
 
 async fn get(address: SocketAddr, path: &str, accept: &str) -> String {
-    ask(
+    send_request(
         address,
         &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n"),
     )
@@ -49,14 +63,19 @@ async fn get(address: SocketAddr, path: &str, accept: &str) -> String {
 }
 
 #[tokio::test]
-async fn each_page_is_what_it_says() {
-    with_server(Duration::from_secs(60), |address, looks| async move {
+async fn each_route_serves_its_content_type() {
+    with_server(Duration::from_secs(60), |address, diagnoses| async move {
         assert!(
             get(address, "/healthz", "*/*")
                 .await
                 .ends_with("\r\n\r\nok\n")
         );
-        assert_eq!(looks.get().0, 0, "/healthz must not start a diagnosis");
+        assert_eq!(
+            diagnoses.started.get(),
+            0,
+            "/healthz must not start a diagnosis"
+        );
+
         for (path, accept, kind, word) in [
             (
                 "/metrics",
@@ -95,14 +114,14 @@ async fn each_page_is_what_it_says() {
                 "{path}: {answer}"
             );
         }
-        assert_eq!(looks.get().0, 1);
+        assert_eq!(diagnoses.started.get(), 1);
     })
     .await;
 }
 
 #[tokio::test]
 async fn a_bad_request_gets_a_clear_answer() {
-    with_server(Duration::from_secs(60), |address, looks| async move {
+    with_server(Duration::from_secs(60), |address, diagnoses| async move {
         for (request, status, word) in [
             (
                 "GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n",
@@ -126,14 +145,15 @@ async fn a_bad_request_gets_a_clear_answer() {
             ),
             ("nonsense\r\n\r\n", "400", ""),
         ] {
-            let answer = ask(address, request).await;
+            let answer = send_request(address, request).await;
             assert!(
                 answer.starts_with(&format!("HTTP/1.1 {status} ")),
                 "{request}: {answer}"
             );
             assert!(answer.contains(word), "{request}: {answer}");
         }
-        let browser = ask(
+
+        let browser = send_request(
             address,
             "GET / HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\n\r\n",
         )
@@ -142,29 +162,32 @@ async fn a_bad_request_gets_a_clear_answer() {
             browser.starts_with("HTTP/1.1 303 ") && browser.contains("location: /report"),
             "{browser}"
         );
-        let program = ask(address, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+
+        let program = send_request(address, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
         assert!(
             program.starts_with("HTTP/1.1 200 ") && program.contains("/metrics"),
             "{program}"
         );
+
         let long = format!(
             "GET /{} HTTP/1.1\r\nHost: localhost\r\n\r\n",
             "x".repeat(100_000)
         );
-        assert!(ask(address, &long).await.starts_with("HTTP/1.1 4"));
-        let head = ask(address, "HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+        assert!(send_request(address, &long).await.starts_with("HTTP/1.1 4"));
+
+        let head = send_request(address, "HEAD /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
         assert!(
             head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"),
             "{head}"
         );
-        assert_eq!(looks.get().0, 0);
+        assert_eq!(diagnoses.started.get(), 0);
     })
     .await;
 }
 
 #[tokio::test]
-async fn there_are_never_two_looks_at_once_and_none_while_one_is_fresh() {
-    with_server(Duration::from_secs(60), |address, looks| async move {
+async fn diagnoses_run_one_at_a_time_and_only_when_the_cache_is_stale() {
+    with_server(Duration::from_secs(60), |address, diagnoses| async move {
         let asked = (0..20).map(|_| get(address, "/metrics", "*/*"));
         let answers = futures_util::future::join_all(asked).await;
         assert!(
@@ -172,18 +195,21 @@ async fn there_are_never_two_looks_at_once_and_none_while_one_is_fresh() {
                 .iter()
                 .all(|answer| answer.starts_with("HTTP/1.1 200"))
         );
-        assert_eq!(looks.get(), (1, 1));
+        assert_eq!(diagnoses.started.get(), 1);
+        assert_eq!(diagnoses.most_at_once.get(), 1);
     })
     .await;
-    with_server(Duration::ZERO, |address, looks| async move {
+
+    with_server(Duration::ZERO, |address, diagnoses| async move {
         futures_util::future::join_all((0..4).map(|_| get(address, "/metrics", "*/*"))).await;
-        assert_eq!(looks.get(), (4, 1));
+        assert_eq!(diagnoses.started.get(), 4);
+        assert_eq!(diagnoses.most_at_once.get(), 1);
     })
     .await;
 }
 
 #[tokio::test]
-async fn somebody_who_says_nothing_keeps_no_other_waiting() {
+async fn silent_clients_do_not_block_other_clients() {
     with_server(Duration::from_secs(60), |address, _| async move {
         let silent: Vec<_> =
             futures_util::future::join_all((0..8).map(|_| TcpStream::connect(address))).await;

@@ -47,14 +47,14 @@ fn bundle() -> Bundle {
     }
 }
 
-/// An archive with these entries, whatever they are.
+/// Packs these entries without checking their names or types.
 fn archive(entries: &[(&str, tar::EntryType, &[u8])]) -> Vec<u8> {
     let mut builder = tar::Builder::new(zstd::Encoder::new(Vec::new(), 0).unwrap());
     for (name, kind, content) in entries {
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
         header.set_entry_type(*kind);
-        // Written past `set_path`, which would refuse what a hostile archive holds.
+        // `set_path` would refuse the names in a hostile archive, so the bytes are written directly.
         header.as_mut_bytes()[..name.len()].copy_from_slice(name.as_bytes());
         header.set_cksum();
         builder.append(&header, *content).unwrap();
@@ -78,9 +78,11 @@ fn reads_an_unpacked_bundle_and_follows_no_link() {
     write(&bundle(), &path).unwrap();
     let packed = zstd::Decoder::new(std::fs::File::open(&path).unwrap()).unwrap();
     tar::Archive::new(packed).unpack(folder.path()).unwrap();
+
     for unpacked in [folder.path().to_owned(), folder.path().join("swarm-doctor")] {
         assert_eq!(super::read(&unpacked).unwrap(), bundle());
     }
+
     std::os::unix::fs::symlink("/etc/passwd", folder.path().join("swarm-doctor/files")).unwrap();
     assert!(
         super::read(folder.path())
@@ -97,7 +99,7 @@ fn reads_an_unpacked_bundle_and_follows_no_link() {
 }
 
 #[test]
-fn refuses_paths_that_lead_out() {
+fn refuses_paths_outside_the_bundle() {
     for name in [
         "../etc/passwd",
         "swarm-doctor/../../x",
@@ -125,7 +127,7 @@ fn refuses_links_and_devices() {
 }
 
 #[test]
-fn refuses_what_is_cut_short_or_no_archive() {
+fn refuses_a_truncated_archive_and_other_data() {
     let whole = archive(&[(
         "swarm-doctor/manifest.json",
         tar::EntryType::Regular,
@@ -142,7 +144,7 @@ fn refuses_what_is_cut_short_or_no_archive() {
 }
 
 #[test]
-fn leaves_out_what_is_too_large_and_says_so() {
+fn an_oversized_artifact_becomes_a_gap() {
     let mut large = bundle();
     large
         .artifacts
@@ -153,6 +155,7 @@ fn leaves_out_what_is_too_large_and_says_so() {
         unreachable!()
     };
     assert!(why.to_string().contains("100 bytes were left out"), "{why}");
+
     let mut whole = bundle();
     whole
         .artifacts
@@ -170,23 +173,25 @@ fn leaves_out_what_is_too_large_and_says_so() {
 }
 
 #[test]
-fn several_machines_stand_in_one_bundle() {
+fn one_bundle_holds_several_machines() {
     let path = std::env::temp_dir().join(format!(
         "swarm-doctor-merged-{}.tar.zst",
         std::process::id()
     ));
     let mut writer = super::Writer::of_several(&path).unwrap();
     let mut second = bundle();
-    // A name that leads nowhere, and one that is there already.
+    // The second host's name is an unsafe path, and the third repeats the first.
     second.manifest.host = "../node1".into();
     for machine in [&bundle(), &second, &bundle()] {
         writer.machine(machine).unwrap();
     }
     writer.end().unwrap();
+
     let mut read = Vec::new();
     super::each(&path, &mut |bundle| read.push(bundle)).unwrap();
     let one = super::read(&path).unwrap_err().to_string();
     std::fs::remove_file(&path).unwrap();
+
     assert_eq!(read, [bundle(), second, bundle()]);
     assert!(one.contains("of 3 machines"), "{one}");
 }
@@ -200,7 +205,7 @@ fn refuses_a_bomb() {
 }
 
 #[test]
-fn says_which_schema_it_does_not_know() {
+fn names_an_unknown_schema() {
     let manifest = br#"{"schema":"swarm-doctor.bundle/v9","more":1}"#;
     let error = read_from(
         &archive(&[(
@@ -222,37 +227,44 @@ fn refuses_a_name_that_comes_twice() {
     );
 }
 
-#[test]
-fn the_last_lines_of_a_log_stay() {
-    let shortened = |text: &str, lines| {
-        let mut bundle = bundle();
-        bundle.manifest.entries[0].need = FactGroup::EngineLog;
-        bundle
-            .artifacts
-            .insert("engine/info.json".into(), text.into());
-        super::shorten_logs(&mut bundle, lines);
-        String::from_utf8(bundle.artifacts["engine/info.json"].clone()).unwrap()
-    };
-    assert_eq!(shortened("a\nb\nc\n", 2), "b\nc\n");
-    assert_eq!(shortened("a\nb\nc", 2), "b\nc");
-    assert_eq!(shortened("a\nb\n", 2), "a\nb\n");
-    assert_eq!(shortened("a\nb\n", 9), "a\nb\n");
-    assert_eq!(shortened("a\nb", 0), "");
-    assert_eq!(shortened("", 1), "");
+fn shorten_log(text: &str, lines: usize) -> String {
+    let mut bundle = bundle();
+    bundle.manifest.entries[0].need = FactGroup::EngineLog;
+    bundle
+        .artifacts
+        .insert("engine/info.json".into(), text.into());
+
+    super::shorten_logs(&mut bundle, lines);
+    String::from_utf8(bundle.artifacts["engine/info.json"].clone()).unwrap()
 }
 
-/// The one bundle of format 1 that is kept: what `demo` showed before the keys were renamed.
+#[test]
+fn the_last_lines_of_a_log_stay() {
+    assert_eq!(shorten_log("a\nb\nc\n", 2), "b\nc\n");
+    assert_eq!(shorten_log("a\nb\nc", 2), "b\nc");
+    assert_eq!(shorten_log("a\nb\n", 2), "a\nb\n");
+    assert_eq!(shorten_log("a\nb\n", 9), "a\nb\n");
+    assert_eq!(shorten_log("a\nb", 0), "");
+    assert_eq!(shorten_log("", 1), "");
+}
+
+fn json_report_of_fixture(file: &str) -> String {
+    let fixtures = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures");
+    let bundle = super::read(&fixtures.join(file)).unwrap();
+    let diagnosis = swarm_diagnosis::diagnose(&bundle);
+
+    let mut out = Vec::new();
+    swarm_report::Format::render(&swarm_report::Json, &diagnosis, &mut out).unwrap();
+    String::from_utf8(out).unwrap()
+}
+
+/// The two fixtures hold the same facts, in format 1 and in the present format.
 #[test]
 fn a_bundle_of_format_1_gives_the_report_of_today() {
-    let fixtures = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures");
-    let report = |file: &str| {
-        let bundle = super::read(&fixtures.join(file)).unwrap();
-        let mut out = Vec::new();
-        let diagnosis = swarm_diagnosis::diagnose(&bundle);
-        swarm_report::Format::render(&swarm_report::Json, &diagnosis, &mut out).unwrap();
-        String::from_utf8(out).unwrap()
-    };
-    assert_eq!(report("format-1/demo.tar.zst"), report("no-leader.tar.zst"));
+    assert_eq!(
+        json_report_of_fixture("format-1/demo.tar.zst"),
+        json_report_of_fixture("no-leader.tar.zst")
+    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Against journals that journald's own code wrote, and what `journalctl` reads from them.
+//! Reads journals that journald's own code wrote, and compares the result with that of `journalctl`.
 
 use super::JournalFile;
 use flate2::read::GzDecoder;
@@ -10,103 +10,136 @@ use swarm_fuzz::{Mutator, fuzz};
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/journal");
 const IDENTIFIER: &str = "SYSLOG_IDENTIFIER=dockerd";
+const MAX_CHANGED_BYTES: usize = 100;
 
-fn bytes(kind: &str) -> Vec<u8> {
+fn unpack_fixture(kind: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     let packed = File::open(format!("{FIXTURES}/{kind}.journal.gz")).unwrap();
     GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
     bytes
 }
 
-fn open(bytes: &[u8]) -> std::io::Result<JournalFile> {
+fn temporary_file_with(bytes: &[u8]) -> File {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(bytes).unwrap();
-    JournalFile::open(file)
+    file
 }
 
-/// The time of each entry of the engine, and how many fields can be read.
-fn read(journal: &JournalFile) -> Vec<(u64, usize)> {
+struct EntrySummary {
+    time: u64,
+    readable_fields: usize,
+}
+
+fn read_engine_entries(journal: &JournalFile) -> Vec<EntrySummary> {
+    // A damaged journal still yields the entries before the damage.
     let mut entries = Vec::new();
-    let _cut = journal.entries_with(IDENTIFIER, &mut entries);
-    let fields = |entry: u64| {
+    let _damage = journal.entries_with(IDENTIFIER, &mut entries);
+
+    let mut summaries = Vec::new();
+    for entry in entries {
+        let Ok(time) = journal.time(entry) else {
+            continue;
+        };
         let fields = journal.fields(entry).unwrap_or_default();
-        fields
+        let readable_fields = fields
             .into_iter()
-            .filter(|at| journal.field(*at).is_ok())
-            .count()
-    };
-    entries
-        .into_iter()
-        .filter_map(|entry| Some((journal.time(entry).ok()?, fields(entry))))
-        .collect()
+            .filter(|offset| journal.field(*offset).is_ok())
+            .count();
+        summaries.push(EntrySummary {
+            time,
+            readable_fields,
+        });
+    }
+    summaries
+}
+
+fn engine_times_from_journalctl() -> Vec<u64> {
+    let text = std::fs::read_to_string(format!("{FIXTURES}/journalctl.json")).unwrap();
+
+    let mut times = Vec::new();
+    for line in text.lines() {
+        let record: Value = serde_json::from_str(line).unwrap();
+        if record["SYSLOG_IDENTIFIER"] == "dockerd" {
+            let time = record["__REALTIME_TIMESTAMP"].as_str().unwrap();
+            times.push(time.parse().unwrap());
+        }
+    }
+    times
 }
 
 #[test]
 fn finds_the_entries_that_journalctl_finds() {
-    let text = std::fs::read_to_string(format!("{FIXTURES}/journalctl.json")).unwrap();
-    let records = text
-        .lines()
-        .map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let of_engine = records.filter(|record| record["SYSLOG_IDENTIFIER"] == "dockerd");
-    let times: Vec<u64> = of_engine
-        .map(|record| {
-            record["__REALTIME_TIMESTAMP"]
-                .as_str()
-                .unwrap()
-                .parse()
-                .unwrap()
-        })
-        .collect();
+    let expected_times = engine_times_from_journalctl();
+
     for kind in ["compact-zstd", "keyed-zstd", "plain-lz4", "plain-xz"] {
-        let journal = open(&bytes(kind)).unwrap();
-        let read = read(&journal);
-        assert_eq!(
-            read.iter().map(|(time, _)| *time).collect::<Vec<_>>(),
-            times,
+        let journal = JournalFile::open(temporary_file_with(&unpack_fixture(kind))).unwrap();
+        let entries = read_engine_entries(&journal);
+
+        let times: Vec<u64> = entries.iter().map(|entry| entry.time).collect();
+        assert_eq!(times, expected_times, "{kind}");
+        assert!(
+            entries.iter().all(|entry| entry.readable_fields > 2),
             "{kind}"
         );
-        assert!(read.iter().all(|(_, fields)| *fields > 2), "{kind}");
     }
 }
 
-/// The input says which bytes of a journal are changed to what.
+/// A journal file that the fuzzer damages and restores in place.
+struct FuzzedJournal {
+    original: Vec<u8>,
+    /// Most of a journal is unused space, in which a change would have no effect.
+    nonzero_offsets: Vec<usize>,
+    file: File,
+}
+
+impl FuzzedJournal {
+    fn new(kind: &str) -> Self {
+        let original = unpack_fixture(kind);
+        let nonzero_offsets = (0..original.len())
+            .filter(|offset| original[*offset] != 0)
+            .collect();
+        let file = temporary_file_with(&original);
+        Self {
+            original,
+            nonzero_offsets,
+            file,
+        }
+    }
+
+    /// Each four bytes of `input` are one change: three choose the offset, and the last is the new value.
+    fn read_with_damage(&self, input: &[u8]) {
+        let mut changed_offsets = Vec::new();
+        let (changes, _) = input.as_chunks::<4>();
+        for &[low, middle, high, value] in changes.iter().take(MAX_CHANGED_BYTES) {
+            let index = u32::from_le_bytes([low, middle, high, 0]) as usize;
+            let offset = self.nonzero_offsets[index % self.nonzero_offsets.len()];
+            self.write_byte(offset, value);
+            changed_offsets.push(offset);
+        }
+
+        if let Ok(journal) = JournalFile::open(self.file.try_clone().unwrap()) {
+            assert!(read_engine_entries(&journal).len() < 100_000);
+        }
+
+        for offset in changed_offsets {
+            self.write_byte(offset, self.original[offset]);
+        }
+    }
+
+    fn write_byte(&self, offset: usize, value: u8) {
+        self.file.write_all_at(&[value], offset as u64).unwrap();
+    }
+}
+
 #[test]
 fn fuzz_journald() {
-    let journals = ["compact-zstd", "plain-lz4"].map(|kind| {
-        let whole = bytes(kind);
-        let places: Vec<_> = whole
-            .iter()
-            .enumerate()
-            .filter(|(_, b)| **b != 0)
-            .map(|(at, _)| at)
-            .collect();
-        let mut file = tempfile::tempfile().unwrap();
-        file.write_all(&whole).unwrap();
-        (whole, places, file)
-    });
+    let journals = ["compact-zstd", "plain-lz4"].map(FuzzedJournal::new);
     let mut dice = Mutator::new(42);
     let seeds: Vec<Vec<u8>> = (0..50)
         .map(|_| (0..60).map(|_| dice.below(256) as u8).collect())
         .collect();
+
     fuzz("journald", 500, &seeds, |input| {
-        let (whole, places, file) = &journals[input.len() % 2];
-        let changes = input.as_chunks::<4>().0.iter().take(100);
-        let changes: Vec<_> = changes
-            .map(|[a, b, c, value]| {
-                (
-                    places[usize::from_le_bytes([*a, *b, *c, 0, 0, 0, 0, 0]) % places.len()],
-                    *value,
-                )
-            })
-            .collect();
-        changes
-            .iter()
-            .for_each(|(at, value)| file.write_all_at(&[*value], *at as u64).unwrap());
-        if let Ok(journal) = JournalFile::open(file.try_clone().unwrap()) {
-            assert!(read(&journal).len() < 100_000);
-        }
-        changes
-            .iter()
-            .for_each(|(at, _)| file.write_all_at(&whole[*at..=*at], *at as u64).unwrap());
+        journals[input.len() % journals.len()].read_with_damage(input);
     });
 }

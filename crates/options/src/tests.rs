@@ -11,7 +11,7 @@ fn assert_default_is_an_empty_command_line<T: Args + Debug + Default>() {
     assert_eq!(format!("{:#?}", T::default()), format!("{parsed:#?}"));
 }
 
-/// These three contain all other types of options that have a default.
+/// Every other type of options with a default is a part of one of these three.
 #[test]
 fn the_default_options_are_those_of_an_empty_command_line() {
     assert_default_is_an_empty_command_line::<Run>();

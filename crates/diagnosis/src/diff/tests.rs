@@ -5,25 +5,26 @@ fn demo() -> Bundle {
     crate::demo::without_leader().unwrap()
 }
 
-fn edited(artifact: &str, from: &str, to: &str) -> Bundle {
+fn demo_with_edit(artifact: &str, from: &str, to: &str) -> Bundle {
     let mut bundle = demo();
     let content = bundle
         .artifacts
         .get_mut(artifact)
         .unwrap_or_else(|| unreachable!("{artifact} is there"));
+
     let text = String::from_utf8_lossy(content).into_owned();
     assert!(text.contains(from), "{artifact} has no {from}");
     *content = text.replace(from, to).into_bytes();
     bundle
 }
 
-fn difference(after: Bundle) -> Difference {
+fn compare_demo_with(after: Bundle) -> Difference {
     of(Read::one(demo()), Read::one(after)).unwrap()
 }
 
 #[test]
-fn the_same_is_no_change() {
-    let difference = difference(demo());
+fn equal_bundles_have_no_changes() {
+    let difference = compare_demo_with(demo());
     assert!(difference.changes.is_empty(), "{:?}", difference.changes);
     assert!(
         difference.new.is_empty()
@@ -36,11 +37,12 @@ fn the_same_is_no_change() {
 #[test]
 fn a_setting_that_changed_is_named_with_both_values() {
     let sysctl = "\"net.ipv4.ip_forward\": \"1\"";
-    let difference = difference(edited(
+    let difference = compare_demo_with(demo_with_edit(
         "host/sysctls.json",
         sysctl,
         "\"net.ipv4.ip_forward\": \"0\"",
     ));
+
     let [change] = difference.changes.as_slice() else {
         unreachable!("{:?}", difference.changes)
     };
@@ -56,14 +58,14 @@ fn a_setting_that_changed_is_named_with_both_values() {
         difference
             .new
             .iter()
-            .any(|said| said.check == "host/ip-forward-off"),
+            .any(|finding| finding.check == "host/ip-forward-off"),
         "{:?}",
         difference.new
     );
 }
 
 #[test]
-fn what_could_not_be_seen_is_no_change() {
+fn an_unreadable_fact_is_a_note_and_not_a_change() {
     let mut blind = demo();
     for entry in blind
         .manifest
@@ -77,7 +79,9 @@ fn what_could_not_be_seen_is_no_change() {
             },
         };
     }
-    let difference = difference(blind);
+
+    let difference = compare_demo_with(blind);
+
     assert!(difference.changes.is_empty(), "{:?}", difference.changes);
     assert!(
         difference
@@ -90,11 +94,13 @@ fn what_could_not_be_seen_is_no_change() {
 }
 
 #[test]
-fn of_different_machines_it_is_said_and_the_older_one_too() {
+fn another_host_and_an_earlier_time_each_get_a_note() {
     let mut other = demo();
     other.manifest.host = "another".into();
     other.manifest.taken = swarm_facts::Timestamp::UNIX_EPOCH;
-    let difference = difference(other);
+
+    let difference = compare_demo_with(other);
+
     assert!(difference.changes.is_empty());
     assert_eq!(difference.notes.len(), 3, "{:?}", difference.notes);
 }

@@ -2,10 +2,10 @@ use super::*;
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
 use swarm_facts::{FactGroup, Snapshot};
 
-/// The paths of a swarm without a leader, with some artifacts replaced.
-fn paths(put: &[(FactGroup, &str, &str)]) -> Matrix {
+/// The matrix of a swarm without a leader, with some artifacts replaced.
+fn matrix_with(artifacts: &[(FactGroup, &str, &str)]) -> Matrix {
     let mut bundle: Bundle = crate::demo::without_leader().unwrap();
-    for (need, artifact, content) in put {
+    for (need, artifact, content) in artifacts {
         bundle.manifest.entries.retain(|entry| entry.need != *need);
         let entry = Entry {
             need: *need,
@@ -20,7 +20,8 @@ fn paths(put: &[(FactGroup, &str, &str)]) -> Matrix {
     Matrix::of(&Snapshot::from_bundle(&bundle), 7)
 }
 
-fn of(matrix: &Matrix, layer: Layer) -> (State, &str, &str) {
+/// Returns the state, the cell and the reason of one layer of the path to the first peer.
+fn layer_result(matrix: &Matrix, layer: Layer) -> (State, &str, &str) {
     let path = matrix.peers[0]
         .paths
         .iter()
@@ -47,7 +48,7 @@ const CLOCKS: &str = r#"[{"addr": "192.0.2.2", "ahead_ms": -75000}]"#;
 
 #[test]
 fn each_layer_has_its_state_and_reason() {
-    let matrix = paths(&[
+    let matrix = matrix_with(&[
         (FactGroup::Probes, "probes.json", PROBES),
         (FactGroup::Overlays, "overlays.json", OVERLAYS),
         (
@@ -57,21 +58,22 @@ fn each_layer_has_its_state_and_reason() {
         ),
         (FactGroup::Clocks, "clocks.json", CLOCKS),
     ]);
+
     assert_eq!(matrix.peers.len(), 1);
     assert_eq!(
-        of(&matrix, Layer::Icmp),
+        layer_result(&matrix, Layer::Icmp),
         (State::Proven, "0.2 ms", "icmp echo open")
     );
     assert_eq!(
-        of(&matrix, Layer::Manager),
+        layer_result(&matrix, Layer::Manager),
         (State::None, "", "not a manager")
     );
     assert_eq!(
-        of(&matrix, Layer::GossipTcp),
+        layer_result(&matrix, Layer::GossipTcp),
         (State::Refuted, "silent", "7946/tcp filtered (no answer)")
     );
     assert_eq!(
-        of(&matrix, Layer::GossipUdp),
+        layer_result(&matrix, Layer::GossipUdp),
         (
             State::Refuted,
             "silent",
@@ -79,7 +81,7 @@ fn each_layer_has_its_state_and_reason() {
         )
     );
     assert_eq!(
-        of(&matrix, Layer::Vxlan),
+        layer_result(&matrix, Layer::Vxlan),
         (
             State::Refuted,
             "no tcp",
@@ -87,9 +89,12 @@ fn each_layer_has_its_state_and_reason() {
         )
     );
     let loss = "over ingress: 3 of 10 echoes lost (30 %), RTT 0.4 ms, jitter 0.1 ms";
-    assert_eq!(of(&matrix, Layer::Loss), (State::Refuted, "30 %", loss));
     assert_eq!(
-        of(&matrix, Layer::Mtu),
+        layer_result(&matrix, Layer::Loss),
+        (State::Refuted, "30 %", loss)
+    );
+    assert_eq!(
+        layer_result(&matrix, Layer::Mtu),
         (
             State::Refuted,
             "1350",
@@ -97,11 +102,11 @@ fn each_layer_has_its_state_and_reason() {
         )
     );
     assert_eq!(
-        of(&matrix, Layer::Esp),
+        layer_result(&matrix, Layer::Esp),
         (State::None, "", "this node has no encrypted overlay")
     );
     assert_eq!(
-        of(&matrix, Layer::Clock),
+        layer_result(&matrix, Layer::Clock),
         (State::Refuted, "-75 s", "clock offset to this node: -75 s")
     );
     assert_eq!(exit_code(std::slice::from_ref(&matrix)).number(), 1);
@@ -109,18 +114,23 @@ fn each_layer_has_its_state_and_reason() {
 
 #[test]
 fn a_layer_that_was_not_observed_is_unknown_with_the_reason() {
-    let matrix = paths(&[
+    let matrix = matrix_with(&[
         (FactGroup::Probes, "probes.json", PROBES),
         (FactGroup::Overlays, "overlays.json", "[]"),
     ]);
+
     let not_asked = "not collected: not in the bundle";
     assert_eq!(
-        of(&matrix, Layer::GossipUdp),
+        layer_result(&matrix, Layer::GossipUdp),
         (State::Unknown, "", not_asked)
     );
-    assert_eq!(of(&matrix, Layer::Clock), (State::Unknown, "", not_asked));
+    assert_eq!(
+        layer_result(&matrix, Layer::Clock),
+        (State::Unknown, "", not_asked)
+    );
     assert_eq!(matrix.listened_ms, None);
-    let alone = paths(&[(FactGroup::Probes, "probes.json", "[]")]);
+
+    let alone = matrix_with(&[(FactGroup::Probes, "probes.json", "[]")]);
     assert_eq!(
         (alone.peers.len(), alone.why.as_deref()),
         (0, Some("this node knows no other node"))

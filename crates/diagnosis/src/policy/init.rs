@@ -12,10 +12,11 @@ pub(super) const TEMPLATE: &str = include_str!("swarm-doctor.toml");
 pub fn init(path: &Path, force: bool) -> Result<(), ExpectedError> {
     let mut options = File::options();
     if force {
-        options.write(true).create(true).truncate(true)
+        options.write(true).create(true).truncate(true);
     } else {
-        options.write(true).create_new(true)
-    };
+        options.write(true).create_new(true);
+    }
+
     let written = options
         .open(path)
         .and_then(|mut file| file.write_all(TEMPLATE.as_bytes()));

@@ -5,19 +5,20 @@ use crate::judge::Diagnosis;
 use swarm_facts::connection::request::Url;
 
 impl Diagnosis {
-    /// Adds the first cause of each of these answers that is broken.
+    /// Puts the first cause of each broken answer before the other findings, in the order of the answers.
     #[doc(hidden)]
     pub fn add_requests(&mut self, answers: Vec<(&Url, Explanation)>) {
-        for (_, answer) in answers
-            .into_iter()
-            .rev()
-            .filter(|(_, answer)| answer.state() == State::Broken)
-        {
-            if let Some(cause) = answer.causes.into_iter().next() {
-                self.findings
-                    .retain(|known| !known.finding.is_same_problem(&cause.finding));
-                self.findings.insert(0, cause);
+        for (_, answer) in answers.into_iter().rev() {
+            if answer.state() != State::Broken {
+                continue;
             }
+            let Some(cause) = answer.causes.into_iter().next() else {
+                continue;
+            };
+
+            self.findings
+                .retain(|known| !known.finding.is_same_problem(&cause.finding));
+            self.findings.insert(0, cause);
         }
     }
 }

@@ -1,5 +1,6 @@
-//! On the state of a real manager, from a backup that f96f04d3 took in a lab. The swarm had rotated its CA once and taken a snapshot.
-//! Then it removed one of two configs, and created its second secret as the last change.
+//! These tests read the state of a real manager, from a backup that release f96f04d3 took in a lab.
+//! The swarm had rotated its CA once and taken a snapshot. Then it removed one of two configs, and
+//! created its second secret as the last change.
 
 use super::{Log, ObjectKind, SavedManager, Store, forced_rotations, node_key, segment};
 use std::fs;
@@ -15,6 +16,7 @@ pub(crate) fn saved_state() -> (TempDir, PathBuf) {
     tar::Archive::new(zstd::Decoder::new(OLD_BACKUP).unwrap())
         .unpack(folder.path())
         .unwrap();
+
     let state = folder.path().join("swarm");
     fs::File::options()
         .write(true)
@@ -25,19 +27,22 @@ pub(crate) fn saved_state() -> (TempDir, PathBuf) {
     (folder, state)
 }
 
-fn manager(state: &Path) -> SavedManager {
+fn read_manager(state: &Path) -> SavedManager {
     SavedManager::read(state, &node_key::read(state).unwrap()).unwrap()
 }
 
 #[test]
 fn the_last_change_is_restored_although_the_engine_had_not_marked_it_as_committed() {
     let (_folder, state) = saved_state();
-    let saved = manager(&state);
-    let committed = || Store::replay(&Log::read(&state).unwrap(), &saved.keys).unwrap();
-    assert_eq!(committed().objects[&ObjectKind::Secret].len(), 1);
+    let saved = read_manager(&state);
+    let before = Store::replay(&Log::read(&state).unwrap(), &saved.keys).unwrap();
+    assert_eq!(before.objects[&ObjectKind::Secret].len(), 1);
+
     saved.log.write(&state).unwrap();
+
+    let after = Store::replay(&Log::read(&state).unwrap(), &saved.keys).unwrap();
     assert_eq!(
-        committed().summary(),
+        after.summary(),
         "1 service, 2 networks, 2 secrets, 1 config, 1 node"
     );
     assert_eq!(forced_rotations(&state).unwrap(), 1);
@@ -50,19 +55,21 @@ fn a_move_changes_only_the_address_with_and_without_a_snapshot() {
         if !has_snapshot {
             fs::remove_dir_all(state.join("raft/snap-v3-encrypted")).unwrap();
         }
-        let mut saved = manager(&state);
+
+        let mut saved = read_manager(&state);
         saved
             .log
             .move_owner("198.51.100.44:2377".parse().unwrap(), &saved.keys)
             .unwrap();
         saved.log.write(&state).unwrap();
+
         let mut expected = saved.store.unwrap();
         expected
             .managers
             .get_mut(&saved.log.owner.raft_id)
             .unwrap()
             .addr = "198.51.100.44:2377".into();
-        assert_eq!(manager(&state).store.unwrap(), expected);
+        assert_eq!(read_manager(&state).store.unwrap(), expected);
     }
 }
 
@@ -71,8 +78,10 @@ fn a_flipped_bit_is_found_or_changes_nothing() {
     let (_folder, state) = saved_state();
     let sound = Log::read(&state).unwrap();
     for (path, length) in &sound.files {
-        let (path, length) = (state.join(path), usize::try_from(*length).unwrap());
+        let path = state.join(path);
+        let length = usize::try_from(*length).unwrap();
         let bytes = fs::read(&path).unwrap();
+
         // Samples of the whole file, and each bit of the last records, where damage resembles a torn write.
         let bits = (0..length * 8)
             .step_by(1009)
@@ -94,21 +103,29 @@ fn a_flipped_bit_is_found_or_changes_nothing() {
 
 #[test]
 fn a_torn_last_record_is_dropped_but_a_hole_or_a_cut_is_damage() {
-    let (mut bytes, mut crc) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut crc = 0;
     for _ in 0..3 {
         segment::write(&mut bytes, segment::ENTRY, vec![7; 1000], &mut crc).unwrap();
     }
-    let records = |bytes: &[u8]| {
-        segment::read(bytes, &mut 0)
-            .ok()
-            .map(|(records, _)| records.len())
-    };
-    assert_eq!(records(&bytes), Some(3));
-    assert_eq!(records(&bytes[..2560]), None);
+    assert_eq!(count_records(&bytes), Some(3));
+
+    let cut_file = &bytes[..2560];
+    assert_eq!(count_records(cut_file), None);
+
+    // A torn write leaves zeros from the start of a sector to the end of the file.
     bytes[2560..].fill(0);
-    assert_eq!(records(&bytes), Some(2));
-    bytes[1024..1536].fill(0);
-    assert_eq!(records(&bytes), None);
+    assert_eq!(count_records(&bytes), Some(2));
+
+    let hole = 1024..1536;
+    bytes[hole].fill(0);
+    assert_eq!(count_records(&bytes), None);
+}
+
+/// Returns `None` if the segment is damaged.
+fn count_records(bytes: &[u8]) -> Option<usize> {
+    let (records, _) = segment::read(bytes, &mut 0).ok()?;
+    Some(records.len())
 }
 
 #[test]
@@ -116,9 +133,11 @@ fn a_gap_an_empty_file_and_a_foreign_key_are_damage() {
     let (_folder, state) = saved_state();
     let mut log = Log::read(&state).unwrap();
     assert!(Store::replay(&log, &super::RaftKeys(vec![vec![1; 32]])).is_err());
+
     log.entries.remove(0);
     log.write(&state).unwrap();
     assert!(Log::read(&state).is_err());
+
     fs::write(state.join(SEGMENT), []).unwrap();
     assert!(Log::read(&state).is_err());
 }

@@ -5,7 +5,7 @@ use swarm_fuzz::Mutator;
 #[track_caller]
 fn redacts(text: &str, wanted: &str) {
     assert_eq!(redact(text), wanted);
-    assert_eq!(redact(wanted), wanted, "twice is as once");
+    assert_eq!(redact(wanted), wanted, "a second redaction changes nothing");
 }
 
 #[track_caller]
@@ -236,18 +236,20 @@ fn nothing_is_missed_in_the_lines_that_are_skipped() {
         .flat_map(|text| text.lines())
         .map(|line| line.replace('⏎', "\n"))
         .collect();
-    let all = |text: &str| redact_parts(text, std::iter::once(0..text.len())).into_owned();
+
     let mut mutator = Mutator::new(11);
     for round in 0..10_000 {
         let sample = lines[round % lines.len()].replace("§", "hunter2hunter2hunter2hunter2hunter2");
         let text = format!("nothing here\n{}\nnor: here\n", mutator.mutated(&sample));
-        assert_eq!(redact_once(&text), all(&text), "{text}");
+
+        let without_skipping = redact_parts(&text, std::iter::once(0..text.len()));
+        assert_eq!(redact_once(&text), without_skipping, "{text}");
     }
 }
 
-/// Inputs on which a rule that reads back to the start of the line, or on to the end, takes the square of their length.
+/// A rule that scans to the start or the end of the line for each match would take quadratic time on these inputs.
 #[test]
-fn the_time_grows_as_the_text_does() {
+fn the_time_is_linear_in_the_length_of_the_text() {
     let shapes = [
         "://a:b",
         "eyJ.",
@@ -337,7 +339,7 @@ fn takes_out_shapes_of_other_tools() {
 }
 
 #[test]
-fn leaves_what_is_no_secret() {
+fn leaves_harmless_text_unchanged() {
     for text in [
         "time=\"2026-08-02T10:11:12Z\" level=info msg=\"x\" module=node/agent node.id=abc session.id=def",
         "key=value KEYS public key: abc --token, in prose; PATH=/bin, password= token",
@@ -352,27 +354,31 @@ fn leaves_what_is_no_secret() {
     }
 }
 
-/// A JSON text of strings within strings, with `hunter2` for every secret.
-fn generated(mutator: &mut Mutator) -> String {
+/// Returns fewer than `limit` random pieces, most of which mean something in JSON or in a shell.
+fn random_text(mutator: &mut Mutator, limit: usize) -> String {
     const PIECES: &[&str] = &[
         "a", " ", "\"", "\\", "\\\\", "\n", "é", "=", ":", "x=1", ",", "'", "}", "]", "&", "/bin",
         "\\\"", "\\n",
     ];
-    let mut any = |most: usize| -> String {
-        (0..mutator.below(most))
-            .map(|_| PIECES[mutator.below(PIECES.len())])
-            .collect()
-    };
-    let (before, after) = (any(4), any(4));
-    let entry = format!("DB_PASSWORD={}hunter2{}", before, after);
+    (0..mutator.below(limit))
+        .map(|_| PIECES[mutator.below(PIECES.len())])
+        .collect()
+}
+
+/// Generates JSON that is nested in JSON strings. Each secret in it contains `hunter2`.
+fn generate_nested_json(mutator: &mut Mutator) -> String {
+    let before = random_text(mutator, 4);
+    let after = random_text(mutator, 4);
+    let entry = format!("DB_PASSWORD={before}hunter2{after}");
     let mut value = serde_json::json!({
-        "Env": [any(4), entry, any(4)],
-        any(3): any(3),
-        "auth": format!("{}hunter2", any(3)),
-        "n": [any(4), {"identitytoken": format!("hunter2{}", any(3))}],
+        "Env": [random_text(mutator, 4), entry, random_text(mutator, 4)],
+        random_text(mutator, 3): random_text(mutator, 3),
+        "auth": format!("{}hunter2", random_text(mutator, 3)),
+        "n": [random_text(mutator, 4), {"identitytoken": format!("hunter2{}", random_text(mutator, 3))}],
         "url": "http://u:hunter2@h/",
         "log": "x password=hunter2 y",
     });
+
     for _ in 0..mutator.below(3) {
         value = serde_json::json!([value.to_string(), "x"]);
     }
@@ -383,7 +389,7 @@ fn generated(mutator: &mut Mutator) -> String {
 fn finds_secrets_in_strings_within_strings() {
     let mut mutator = Mutator::new(3);
     for _ in 0..5_000 {
-        let text = generated(&mut mutator);
+        let text = generate_nested_json(&mut mutator);
         let once = redact(&text);
         assert!(!once.contains("hunter2"), "{text}\n{once}");
         assert!(
@@ -395,7 +401,7 @@ fn finds_secrets_in_strings_within_strings() {
 }
 
 #[test]
-fn survives_anything_and_leaves_json_json() {
+fn mutated_input_is_redacted_once_and_json_stays_valid() {
     let seeds = [
         r#"{"Env":["DB_PASSWORD=hun\"ter\\2","U=http://u:p@h/","P=é"],"auth":"a=b","n":{"token":"x\\\\"}}"#,
         r#"["{\"A_KEY\":\"b\\\"c\",\"e\":[\"TOKEN=a\\\\b\\n\"]}","SWMTKN-1-a-b -----BEGIN PRIVATE KEY-----\nAA\n"]"#,

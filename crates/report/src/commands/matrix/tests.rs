@@ -5,26 +5,28 @@ use swarm_diagnosis::matrix::Layer;
 use swarm_support::sample;
 use swarm_terminal::text::columns;
 
-fn shown(matrix: &Matrix, width: u16, color: bool, ascii: bool) -> String {
+const NARROW: Terminal = Terminal {
+    width: 80,
+    color: false,
+    ascii: false,
+    ..Terminal::PLAIN
+};
+
+fn render_sample(terminal: Terminal) -> String {
     let mut out = Vec::new();
-    table(
-        matrix,
-        Terminal {
-            width,
-            color,
-            ascii,
-            ..Terminal::PLAIN
-        },
-        &mut out,
-    )
-    .unwrap();
+    table(&sample::matrix(), terminal, &mut out).unwrap();
     String::from_utf8(out).unwrap()
 }
 
+fn trimmed_lines(text: &str) -> Vec<&str> {
+    text.lines().map(str::trim_end).collect()
+}
+
 #[test]
-fn it_fits_the_page_and_says_each_reason_once() {
+fn the_table_fits_the_terminal_and_gives_each_reason_once() {
     for width in [80, 120] {
-        let shown = shown(&sample::matrix(), width, false, false);
+        let shown = render_sample(Terminal { width, ..NARROW });
+
         assert!(
             shown
                 .lines()
@@ -47,33 +49,28 @@ fn it_fits_the_page_and_says_each_reason_once() {
 
 #[test]
 fn only_symbols_are_coloured_and_ascii_has_its_own() {
-    let painted = shown(&sample::matrix(), 80, true, false);
+    let painted = render_sample(Terminal {
+        color: true,
+        ..NARROW
+    });
     assert!(
         painted.contains("\u{1b}[32m✓") && painted.contains("\u{1b}[1;31m✗"),
         "{painted}"
     );
+
     let mut bare = painted;
-    for code in [
-        "\u{1b}[0m",
-        "\u{1b}[1m",
-        "\u{1b}[2m",
-        "\u{1b}[1;31m",
-        "\u{1b}[1;33m",
-        "\u{1b}[32m",
-    ] {
-        bare = bare.replace(code, "");
+    for code in ["0", "1", "2", "1;31", "1;33", "32"] {
+        bare = bare.replace(&format!("\u{1b}[{code}m"), "");
     }
-    let trimmed = |text: &str| {
-        text.lines()
-            .map(str::trim_end)
-            .collect::<Vec<_>>()
-            .join("\n")
-    };
-    assert_eq!(
-        trimmed(&bare),
-        trimmed(&shown(&sample::matrix(), 80, false, false))
+    assert_eq!(trimmed_lines(&bare), trimmed_lines(&render_sample(NARROW)));
+
+    assert!(
+        render_sample(Terminal {
+            ascii: true,
+            ..NARROW
+        })
+        .is_ascii()
     );
-    assert!(shown(&sample::matrix(), 80, false, true).is_ascii());
 }
 
 #[test]
@@ -84,8 +81,7 @@ fn the_schema_knows_every_layer_and_state() {
         serde_json::to_value([State::Proven, State::Refuted, State::Unknown, State::None]).unwrap();
     let path =
         &schema["properties"]["peers"]["items"]["properties"]["paths"]["items"]["properties"];
-    assert_eq!(
-        (&path["layer"]["enum"], &path["state"]["enum"]),
-        (&layers, &states)
-    );
+
+    assert_eq!(path["layer"]["enum"], layers);
+    assert_eq!(path["state"]["enum"], states);
 }
