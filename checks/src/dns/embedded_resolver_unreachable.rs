@@ -49,9 +49,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(netns) = out.known(container, container.netns.get()) else {
             continue;
         };
-        let silent =
+        let is_silent =
             !netns.answers.is_empty() && netns.answers.iter().all(DnsAnswer::is_unanswered);
-        if !silent || reported.contains(service) {
+        if !is_silent || reported.contains(service) {
             continue;
         }
 
@@ -125,7 +125,7 @@ fn explain_silence(
 
     let tasks = match ctx.snapshot.tasks.get() {
         Ok(tasks) => tasks,
-        // A worker does not know whether a task stops: the container runs until the grace period is over.
+        // A worker cannot see that a task is stopping, because its container keeps running until the grace period is over.
         Err(Gap {
             source,
             why: GapReason::NotApplicable { .. },

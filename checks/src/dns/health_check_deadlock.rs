@@ -56,8 +56,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         report(deadlock, services, tasks, out);
     }
 
-    // The names may appear only in the containers' output, so the check cannot pass without that output.
-    if deadlocks.is_empty() && waiting.iter().any(|service| service.killed > 1) {
+    // The name that a service waits for may appear only in its containers' output, so the check cannot pass without that output.
+    if deadlocks.is_empty() && waiting.iter().any(|service| service.killed_count > 1) {
         ensure_output_was_read(ctx)?;
     }
     Ok(())
@@ -75,7 +75,7 @@ struct Waiting<'a> {
     service: &'a Service,
     task: &'a Task,
     /// How many of its tasks were killed because their health check failed.
-    killed: usize,
+    killed_count: usize,
     /// The last lines of a killed container, if its node was examined.
     output: Option<(&'a Sourced<Apps>, &'a [String])>,
     /// A container that is still waiting, if its output was read.
@@ -152,7 +152,7 @@ impl Wait<'_> {
     }
 
     fn has_failed_repeatedly(&self) -> bool {
-        self.waiting.killed > 1
+        self.waiting.killed_count > 1
             || self
                 .waiting
                 .repeated_failed_lookup(&self.mention.name)
@@ -200,7 +200,7 @@ impl<'a> Waiting<'a> {
         }
 
         let has_health_check = !service.health_test.is_empty() && service.health_test != ["NONE"];
-        // A program that exits with 0 on SIGTERM leaves a task without an error.
+        // If an unhealthy container exits with 0 on SIGTERM, its task is Complete and has no error, so such tasks count too.
         let killed: Vec<&Task> = ctx
             .tasks_of(service)
             .filter(|task| {
@@ -221,13 +221,13 @@ impl<'a> Waiting<'a> {
         let output = find_exited_container(ctx, |container| {
             killed.iter().any(|task| task.id == container.task)
         })
-        // A health check that cannot run fails with or without the names.
+        // If the health check cannot run at all, it fails whether or not the names resolve, so the output proves nothing.
         .filter(|(_, container)| !matches!(Cause::of(&container.health), Some(Cause::Missing(_))))
         .map(|(apps, container)| (apps, container.lines.as_slice()));
         Some(Self {
             service,
             task,
-            killed: killed.len(),
+            killed_count: killed.len(),
             output,
             client_service: ClientService::called(&service.name, ctx),
         })
@@ -287,7 +287,7 @@ impl<'a> Waiting<'a> {
             let mut mention = self
                 .find_in_health_check(name)
                 .or_else(|| self.find_in_health_check(&tasks_name));
-            // A service has its own name in many settings, so there only `tasks.NAME` shows a search for peers.
+            // A service's own name appears in many of its settings. Only `tasks.NAME` shows that it looks for its own peers.
             if !is_self {
                 mention = mention.or_else(|| self.find_in_settings_or_log(name));
             }
@@ -336,9 +336,9 @@ fn shortest_cycle<'a>(
     candidates: &'a [Waiting<'a>],
 ) -> Option<Vec<Wait<'a>>> {
     let mut paths = vec![vec![start]];
-    let mut seen: BTreeSet<&str> = BTreeSet::new();
+    let mut visited: BTreeSet<&str> = BTreeSet::new();
     while !paths.is_empty() {
-        let mut longer = Vec::new();
+        let mut longer_paths = Vec::new();
         for path in paths {
             let last = *path.last()?;
             if last.find_mention(start.service).is_some() {
@@ -348,12 +348,12 @@ fn shortest_cycle<'a>(
                 .iter()
                 .filter(|next| last.find_mention(next.service).is_some())
             {
-                if seen.insert(&next.service.name) {
-                    longer.push([path.as_slice(), &[next]].concat());
+                if visited.insert(&next.service.name) {
+                    longer_paths.push([path.as_slice(), &[next]].concat());
                 }
             }
         }
-        paths = longer;
+        paths = longer_paths;
     }
     None
 }

@@ -173,7 +173,8 @@ fn report_use_in_file_or_command<'a>(
 
 /// The image without its tag and digest.
 fn repository(service: &Service) -> &str {
-    swarm_facts::service::name_and_tag(&service.image).0
+    let (name, _tag) = swarm_facts::service::name_and_tag(&service.image);
+    name
 }
 
 fn report(

@@ -48,11 +48,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|service| service.replicas != Some(0) && !service.job)
     {
         // A task with the host's network uses the node's DNS servers.
-        let host_network = service
+        let uses_host_network = service
             .networks
             .iter()
             .any(|id| network_name(id, ctx) == "host");
-        if host_network {
+        if uses_host_network {
             continue;
         }
         let Some(unreachable) = find_unreachable_service(service, ctx) else {
@@ -90,10 +90,10 @@ fn report(
         host,
         server,
     } = *unreachable;
-    let own = describe_networks(service, ctx);
-    let theirs = describe_networks(server, ctx);
+    let client_networks = describe_networks(service, ctx);
+    let server_networks = describe_networks(server, ctx);
     let summary = format!(
-        "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
+        "{} is configured with {host} ({variable}), but they share no network ({} is on {client_networks}, {} is on {server_networks})",
         service.name, service.name, server.name
     );
 
@@ -107,7 +107,10 @@ fn report(
             ),
         )
         .confidence(Confidence::Medium);
-    for (name, networks) in [(&service.name, own), (&server.name, theirs)] {
+    for (name, networks) in [
+        (&service.name, client_networks),
+        (&server.name, server_networks),
+    ] {
         finding.with(Evidence::value(
             services,
             format!("{name}: networks {networks}"),
@@ -169,7 +172,7 @@ fn find_unreachable_service<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<UnreachableHost<'a>> {
-    // In arguments only `tasks.NAME` is known to be a host.
+    // A word in the command may mean anything, so only one of the form `tasks.NAME` counts as a host.
     let words = service
         .command
         .iter()

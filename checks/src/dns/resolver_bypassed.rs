@@ -57,8 +57,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "service names do not resolve in {} because it uses the DNS server {servers} instead of 127.0.0.11",
             container.name
         );
-        let ndots = refused_ndots(conf);
-        if ndots.is_some() {
+        let invalid_ndots = refused_ndots(conf);
+        if invalid_ndots.is_some() {
             summary.push_str("; ndots is not a valid number");
         }
 
@@ -67,16 +67,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             summary,
             Evidence::value(conf, format!("nameserver {servers}")),
         );
-        if ndots.is_some() {
+        if invalid_ndots.is_some() {
             finding.with(Evidence::value(
                 conf,
                 format!("options {}", conf.options.join(" ")),
             ));
         }
-        finding.on_nodes([host.name.clone()]).remedy(match ndots {
-            Some(option) => correct_ndots(host, container, option),
-            None => remove_custom_resolv_conf(container, conf, ctx),
-        });
+        finding
+            .on_nodes([host.name.clone()])
+            .remedy(match invalid_ndots {
+                Some(option) => correct_ndots(host, container, option),
+                None => remove_custom_resolv_conf(container, conf, ctx),
+            });
     }
     Ok(())
 }
@@ -108,16 +110,16 @@ fn remove_custom_resolv_conf(
     let services = ctx.snapshot.services.get().ok();
     let spec =
         services.and_then(|services| services.iter().find(|spec| spec.id == container.service));
-    let mounted = spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == FILE));
+    let is_mounted = spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == FILE));
 
-    let remove = match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE))
-    {
-        Some(config) => format!(" --config-rm {}", shell_quote(&config.name)),
-        // A worker has no specification, and the option ignores a path that is not mounted.
-        None if mounted || spec.is_none() => format!(" --mount-rm {FILE}"),
-        None => String::new(),
-    };
-    let add: String = conf
+    let remove_option =
+        match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE)) {
+            Some(config) => format!(" --config-rm {}", shell_quote(&config.name)),
+            // A worker cannot see the service's mounts. `--mount-rm` is safe there too, because it ignores a path that is not mounted.
+            None if is_mounted || spec.is_none() => format!(" --mount-rm {FILE}"),
+            None => String::new(),
+        };
+    let add_options: String = conf
         .servers
         .iter()
         .map(|server| format!(" --dns-add {}", shell_quote(server)))
@@ -128,7 +130,7 @@ fn remove_custom_resolv_conf(
         Target::AnyManager,
         file = FILE,
         service,
-        shell_options = remove + &add
+        shell_options = remove_option + &add_options
     )
 }
 

@@ -62,7 +62,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// The first search domain and the option, if names without a dot are looked up in it first.
+/// Returns the first search domain and the `ndots` option, if that option makes a name without a dot go to the search domain first.
 fn searched_first(conf: &ResolvConf) -> Option<(&str, &str)> {
     let domain = conf.search.iter().find(|domain| *domain != ".")?;
     let option = conf

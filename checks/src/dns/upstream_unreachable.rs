@@ -103,11 +103,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .values()
         .map(|failures| failures.count)
         .sum();
-    let configured = resolv_conf
+    let in_resolv_conf = resolv_conf
         .as_ref()
         .map(|found| found.servers.as_slice())
         .unwrap_or_default();
-    let origin = find_origin(&servers, configured);
+    let origin = find_origin(&servers, in_resolv_conf);
     let plural = if servers.len() > 1 { "s" } else { "" };
     let note = match origin {
         ServerOrigin::EngineDefault => "; /etc/resolv.conf has no usable server",
@@ -131,7 +131,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Ok(resolv_conf) = &resolv_conf {
         finding.with(Evidence::value(
             resolv_conf,
-            format!("nameserver {}", configured.join(", ")),
+            format!("nameserver {}", in_resolv_conf.join(", ")),
         ));
     }
     finding
@@ -177,7 +177,7 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         }
     }
 
-    let Some((container, first)) = probed.first() else {
+    let Some((container, netns)) = probed.first() else {
         return Ok(());
     };
     let has_answer = probed
@@ -188,14 +188,14 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
 
-    let servers: Vec<IpAddr> = first.upstream.iter().map(|server| server.addr).collect();
+    let servers: Vec<IpAddr> = netns.upstream.iter().map(|server| server.addr).collect();
     let names = joined(servers.iter());
     let summary = format!(
         "containers on {} cannot resolve external names because no DNS server answers them ({names})",
         host.name
     );
     let mut shown = Vec::new();
-    for server in &first.upstream {
+    for server in &netns.upstream {
         if let Err(error) = &server.result {
             shown.push(format!(
                 "DNS question to {}:53/udp from inside {}: {error}",
@@ -205,7 +205,7 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let finding = out
-        .report(host, summary, Evidence::value(first, shown.join("; ")))
+        .report(host, summary, Evidence::value(netns, shown.join("; ")))
         .confidence(Confidence::Medium)
         .remedy(configure_server(host, &servers, ServerOrigin::Configured));
     explain_wrong_route(finding, &servers, host);
@@ -227,10 +227,10 @@ fn check_dropped_queries(
     now: Timestamp,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let engine = log
+    let engine_lines = log
         .within(now, freshness::RECENT.as_secs())
         .filter(|line| line.program == Program::Engine);
-    let dropped: Vec<(&Line, ErrorMatch)> = engine
+    let dropped: Vec<(&Line, ErrorMatch)> = engine_lines
         .filter_map(|line| Some((line, match_signature(Kind::QueriesDropped, &line.message)?)))
         .collect();
     let Some((last, drop_message)) = dropped
@@ -402,7 +402,8 @@ fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Fa
         let Some((server, name)) = parse_failed_query(line) else {
             continue;
         };
-        // Upstream servers need not know the swarm's names. A forwarding loop counts for any name.
+        // A failed query for a name of the swarm is ignored, because upstream servers need not know such names.
+        // But if the server is the embedded one itself, any name shows a forwarding loop.
         if server != EMBEDDED && !is_external(&name) {
             continue;
         }
@@ -432,7 +433,7 @@ fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Fa
 /// `[resolver] failed to query external DNS server` has the server and the question in fields; engines before 26.0
 /// have them in the message.
 fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
-    let older = match_signature(Kind::UpstreamFailed, &line.message);
+    let old_format = match_signature(Kind::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
         let server = line.fields.get("dns-server")?;
         let server = server
@@ -441,8 +442,8 @@ fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
         let question = line.fields.get("question")?.trim_start_matches(';');
         (server, question.split_whitespace().next()?)
     } else {
-        let older = older.as_ref()?;
-        (older.value("server")?, older.value("name")?)
+        let found = old_format.as_ref()?;
+        (found.value("server")?, found.value("name")?)
     };
 
     let server: SocketAddr = server.parse().ok()?;

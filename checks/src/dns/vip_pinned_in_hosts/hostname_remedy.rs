@@ -78,7 +78,7 @@ fn steps_to_change_hostname(service: &str, spec: Option<&Service>, intent: Inten
     let hostname = ServiceChange::Hostname(format!("{{{{.Service.Name}}}}-{suffix}"));
     let text = "give each task a unique hostname, and let peers use tasks.NAME";
 
-    // The setup may be wanted, so leave the choice to the user.
+    // The hostname may be deliberate, so both steps are manual and the user chooses.
     if intent == Intent::MaybeDeliberate {
         let dnsrr = Step::update_by_hand(
             service,

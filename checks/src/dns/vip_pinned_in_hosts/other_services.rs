@@ -44,11 +44,12 @@ pub(super) fn check_hosts_file(
                 line,
                 name,
             };
-            let compared = match services {
-                Some(_) => compare_with_services(&entry, ctx, out),
-                None => compare_with_dns(&entry, host, ctx, out),
+            let result = if services.is_some() {
+                compare_with_services(&entry, ctx, out)
+            } else {
+                compare_with_dns(&entry, host, ctx, out)
             };
-            if let Err(gap) = compared {
+            if let Err(gap) = result {
                 out.inconclusive(container, gap);
             }
         }

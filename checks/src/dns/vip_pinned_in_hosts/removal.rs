@@ -19,7 +19,8 @@ pub(super) fn remove_pin(
         return remedy;
     }
 
-    let mut remedy = remedy.not_automatic(true);
+    let is_doubtful = true;
+    let mut remedy = remedy.not_automatic(is_doubtful);
     remedy.warn(&format!(
         "Keep the entry if {client} is meant to use {pinned}."
     ));
