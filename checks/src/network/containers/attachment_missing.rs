@@ -38,7 +38,7 @@ check! {
 }
 
 /// The first engine release that keeps the attachments of tasks with generic resources.
-const FIXED: u16 = 24;
+const FIXED_IN_MAJOR: u16 = 24;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
@@ -161,7 +161,7 @@ fn summarize(service: &Service, task: &Task, node: Option<&Node>, reason: &Reaso
         )
     } else {
         format!(
-            "tasks of {} are rejected{place} despite matching constraints because engines before {FIXED} have a bug with generic resources",
+            "tasks of {} are rejected{place} despite matching constraints because engines before {FIXED_IN_MAJOR} have a bug with generic resources",
             service.name
         )
     }
@@ -182,7 +182,7 @@ fn is_evicted_by_bug(task: &Task, service: &Service, nodes: &[Node]) -> bool {
 
 /// Why a task gets no attachment.
 enum Reason {
-    /// An engine with the bug, and a service with a reservation.
+    /// The service reserves generic resources, and some engine is older than [`FIXED_IN_MAJOR`].
     GenericResources {
         kinds: Vec<String>,
         engines: Vec<String>,
@@ -201,7 +201,7 @@ impl Reason {
 
         let has_affected_engine = engines
             .iter()
-            .any(|engine| major_version(engine).is_some_and(|major| major < FIXED));
+            .any(|engine| major_version(engine).is_some_and(|major| major < FIXED_IN_MAJOR));
         if has_affected_engine && !service.reserved_kinds.is_empty() {
             return Self::GenericResources {
                 kinds: service.reserved_kinds.keys().cloned().collect(),
@@ -225,7 +225,7 @@ impl Reason {
         match self {
             Self::GenericResources { kinds, .. } => {
                 format!(
-                    ": engines before {FIXED} lose it with generic resources ({})",
+                    ": engines before {FIXED_IN_MAJOR} lose it with generic resources ({})",
                     kinds.join(", ")
                 )
             }
@@ -241,7 +241,7 @@ impl Reason {
 }
 
 fn major_version(version: &str) -> Option<u16> {
-    EngineVersion::parse(version).map(|version| version.0)
+    EngineVersion::parse(version).map(|EngineVersion(major, ..)| major)
 }
 
 fn remedy(host: &Host, service: &Service, reason: &Reason) -> Remedy {
@@ -252,7 +252,7 @@ fn remedy(host: &Host, service: &Service, reason: &Reason) -> Remedy {
                 "network/replace-generic-resource",
                 host,
                 service = service.name,
-                fixed = FIXED,
+                fixed = FIXED_IN_MAJOR,
                 kind,
             )
         }

@@ -40,14 +40,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let Some(netns) = out.known(container, container.netns.get()) else {
             continue;
         };
-        let Some(Damage { state, shown }) = find_damage(container, netns, networks) else {
+        let Some(Damage { cause, shown }) = find_damage(container, netns, networks) else {
             continue;
         };
 
         let name = &container.name;
         let service = &container.service_name;
         let summary = format!(
-            "container {name} on {} is cut off because {state}",
+            "container {name} on {} is cut off because {cause}",
             host.name
         );
         out.report(
@@ -73,8 +73,8 @@ fn uses_host_network(container: &Container) -> bool {
 }
 
 struct Damage {
-    /// The reason in the summary.
-    state: String,
+    /// Completes the sentence "the container is cut off because ...".
+    cause: String,
     /// The text of the evidence.
     shown: String,
 }
@@ -84,7 +84,7 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
     if let Some(interface) = veths(netns).find(|veth| !veth.up) {
         let network = network_of(interface, container, networks).unwrap_or("its network");
         return Some(Damage {
-            state: format!("interface {} on {network} is down", interface.name),
+            cause: format!("interface {} on {network} is down", interface.name),
             shown: format!("{} is down", interface.name),
         });
     }
@@ -92,26 +92,26 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
         let name = &interface.name;
         let network = network_of(interface, container, networks).unwrap_or("its network");
         return Some(Damage {
-            state: format!("ARP is turned off for interface {name} on {network}"),
+            cause: format!("ARP is turned off for interface {name} on {network}"),
             shown: format!("{name} has the flag NOARP"),
         });
     }
 
     if let Some((addr, network)) = find_lost_address(container, netns) {
         return Some(Damage {
-            state: format!("it has lost its address {addr} on {network}"),
+            cause: format!("it has lost its address {addr} on {network}"),
             shown: format!("no interface has {addr}"),
         });
     }
     if let Some(name) = find_gateway_without_address(container, netns) {
         return Some(Damage {
-            state: format!("interface {name} on docker_gwbridge has lost its address"),
+            cause: format!("interface {name} on docker_gwbridge has lost its address"),
             shown: format!("{name} has no address, and there is no default route"),
         });
     }
     if let Some((subnet, network)) = find_unrouted_subnet(container, netns) {
         return Some(Damage {
-            state: format!("it has no route to {subnet}, the subnet of {network}"),
+            cause: format!("it has no route to {subnet}, the subnet of {network}"),
             shown: format!("no route to {subnet}"),
         });
     }
@@ -122,7 +122,7 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
         .all(|interface| interface.name == "lo");
     if container.attachments.is_empty() && has_only_loopback {
         return Some(Damage {
-            state: "it is connected to no network".to_owned(),
+            cause: "it is connected to no network".to_owned(),
             shown: "no interface but lo".to_owned(),
         });
     }
@@ -133,7 +133,7 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
             .any(|interface| is_on_gateway_bridge(interface, networks))
     {
         return Some(Damage {
-            state: "it has no default route to the outside".to_owned(),
+            cause: "it has no default route to the outside".to_owned(),
             shown: "no default route".to_owned(),
         });
     }
@@ -197,8 +197,8 @@ fn find_unrouted_subnet<'a>(container: &'a Container, netns: &Netns) -> Option<(
 fn find_gateway_without_address<'a>(container: &Container, netns: &'a Netns) -> Option<&'a str> {
     let is_cut_off =
         netns.default_route == Some(false) && veths(netns).count() > container.attachments.len();
-    let bare = veths(netns).find(|veth| !has_ipv4(veth))?;
-    is_cut_off.then_some(&bare.name)
+    let without_address = veths(netns).find(|veth| !has_ipv4(veth))?;
+    is_cut_off.then_some(&without_address.name)
 }
 
 /// Identifies the network by the interface's address, which it keeps even while it is down.

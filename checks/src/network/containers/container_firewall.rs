@@ -49,6 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
 
+        // The empty callback ignores the clients that could not be examined.
         let client_services = cached_clients.get_or_insert_with(|| client_services(ctx, |_, _| {}));
         let packets = expected_packets(container, netns, client_services, ctx);
         let Some((traffic, location)) = find_first_blocked(packets, firewall) else {

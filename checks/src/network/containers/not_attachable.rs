@@ -35,7 +35,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
 
-    let mut seen = BTreeSet::new();
+    let mut judged_networks = BTreeSet::new();
     for refused in refused_requests(log)
         .rev()
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
@@ -43,7 +43,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(network) = parse_network_name(refused.reason) else {
             continue;
         };
-        let is_newest_refusal = seen.insert(network);
+        let is_newest_refusal = judged_networks.insert(network);
         if !is_newest_refusal || was_recreated_as_attachable(host, network, refused.at) {
             continue;
         }
@@ -86,11 +86,11 @@ fn make_attachable(network: &str, host: &Host, ctx: &CheckContext<'_>) -> Remedy
     }
 }
 
-fn was_recreated_as_attachable(host: &Host, name: &str, refused: Timestamp) -> bool {
+fn was_recreated_as_attachable(host: &Host, name: &str, refused_at: Timestamp) -> bool {
     let replaces = |network: &Network| {
         network.name == name
             && network.attachable
-            && network.created.is_some_and(|created| created > refused)
+            && network.created.is_some_and(|created| created > refused_at)
     };
     host.networks
         .get()

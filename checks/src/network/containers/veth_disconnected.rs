@@ -31,7 +31,7 @@ check! {
 /// The node's end of a veth pair, and the MTU of the other end.
 struct Pair<'a> {
     outer: &'a Interface,
-    mtu: u32,
+    inner_mtu: u32,
 }
 
 /// A broken veth pair and its consequence.
@@ -49,7 +49,7 @@ struct Damage {
 
 impl Pair<'_> {
     fn damage(&self, bridge: &Interface) -> Damage {
-        let Self { outer, mtu } = self;
+        let Self { outer, inner_mtu } = self;
         let name = &outer.name;
         let device = shell_quote(name);
         let connect = format!("ip link set {device} master {GATEWAY} up");
@@ -66,10 +66,10 @@ impl Pair<'_> {
         } else {
             (
                 format!(
-                    "{name} of {GATEWAY} has the MTU {} instead of {mtu}",
+                    "{name} of {GATEWAY} has the MTU {} instead of {inner_mtu}",
                     outer.mtu
                 ),
-                format!("ip link set {device} mtu {mtu}"),
+                format!("ip link set {device} mtu {inner_mtu}"),
             )
         };
         Damage {
@@ -157,12 +157,12 @@ fn report(
         finding.also_affects(Subject::Service(service.clone()));
     }
 
-    let connect = broken
+    let commands = broken
         .iter()
         .map(|veth| veth.pair.damage(bridge).repair_command);
     finding.remedy(
         remedy!("network/connect-interfaces", host, gateway = GATEWAY)
-            .running(connect)
+            .running(commands)
             .then([unmanage(&host.name, first.outer)]),
     );
 }
@@ -195,6 +195,6 @@ fn find_broken_pair<'a>(
     };
     is_broken.then_some(Pair {
         outer,
-        mtu: inner.mtu,
+        inner_mtu: inner.mtu,
     })
 }

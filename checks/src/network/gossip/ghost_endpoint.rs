@@ -49,9 +49,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         for (network, records) in settled_overlays(host, networks) {
-            let data_path = expected.data_path_addresses(records);
+            let data_path_addrs = expected.data_path_addresses(records);
             for record in records {
-                match judge_record(record, host, network, &data_path, &expected) {
+                match judge_record(record, host, network, &data_path_addrs, &expected) {
                     Verdict::Harmless => {}
                     Verdict::Ghost(proof, confidence) => {
                         let ghost = Ghost {
@@ -103,14 +103,14 @@ fn judge_record(
     record: &EndpointRecord,
     host: &Host,
     network: &Network,
-    data_path: &BTreeSet<IpAddr>,
+    data_path_addrs: &BTreeSet<IpAddr>,
     expected: &Expected<'_>,
 ) -> Verdict {
     let Some(id) = record.task() else {
         return Verdict::Harmless;
     };
 
-    let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path.contains(addr);
+    let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path_addrs.contains(addr);
     let gone_node = record.host.filter(is_gone);
 
     let service = expected
@@ -141,7 +141,7 @@ fn judge_record(
             format!("no task {id} in the task list{node_note}"),
             confidence_for(gone_node),
         ),
-        // The time of the removal is not known: the containers may still be stopping.
+        // The service was removed at an unknown time. Unless the node is gone and gossip has dropped it, its containers may still be stopping.
         None if gone_node.is_none() || is_peer(gone_node, network) => Verdict::TooEarly,
         None => {
             let proof = format!("no service {} and no task {id}{node_note}", record.service);
@@ -275,15 +275,15 @@ fn remove_records(
         .iter()
         .find_map(|ghost| expected.ready_node_at(ghost.record.host?))
         .map(|node| &node.name);
-    let holders: Vec<NodeName> = match owner {
+    let nodes_to_restart: Vec<NodeName> = match owner {
         Some(owner) => vec![owner.clone()],
         None => hosts
             .iter()
             .map(|host| NodeName((*host).to_owned()))
             .collect(),
     };
-    let restarted = joined(holders.iter());
-    let restart = holders
+    let restarted = joined(nodes_to_restart.iter());
+    let restart_steps = nodes_to_restart
         .iter()
         .map(|node| step!("network/restart-if-record-stays", node.clone(), network));
 
@@ -298,13 +298,13 @@ fn remove_records(
                 Target::AnyManager,
                 service
             )])
-            .then(restart)
+            .then(restart_steps)
     } else {
         remedy!(
             "network/restart-record-holders",
             Target::AnyManager,
             restarted
         )
-        .then(restart)
+        .then(restart_steps)
     }
 }

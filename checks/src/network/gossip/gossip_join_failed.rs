@@ -54,7 +54,7 @@ struct Failure<'a> {
     first: &'a Line,
     last: &'a Line,
     /// When the node left gossip, if that was after the last failure.
-    left: Option<Timestamp>,
+    left_at: Option<Timestamp>,
 }
 
 /// The reasons for which gossip fails.
@@ -166,7 +166,8 @@ fn find_current_failures<'a>(
     for (addr, failure) in
         collect_failures(log, |addr| was_probed(addr) || logged_peers.contains(&addr))
     {
-        // A probe is newer than the log, so the port is open again or another check reports it. But probes do not compare keys.
+        // A probe is newer than the log: either the port is open again, or another check reports it as blocked.
+        // Only differing keys are still reported, because a probe cannot detect them.
         let keys_differ = failure.reason == Kind::OtherKeys && failure.outlasts_key_rotation();
         if was_probed(addr) && !keys_differ {
             continue;
@@ -274,14 +275,15 @@ fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
         }
     }
 
-    let lasts = |addr: &IpAddr| {
-        ages.get(addr)
-            .is_some_and(|(first, last)| first - last >= KEY_ROTATION_GRACE.as_secs())
+    let outlasts_rotation = |addr: &IpAddr| {
+        ages.get(addr).is_some_and(|(first_age, last_age)| {
+            first_age - last_age >= KEY_ROTATION_GRACE.as_secs()
+        })
     };
     lines
         .iter()
         .filter_map(|line| joined_addr(&line.message))
-        .filter(lasts)
+        .filter(outlasts_rotation)
         .collect()
 }
 
@@ -291,7 +293,7 @@ impl Failure<'_> {
     fn is_of_stopped_engine(&self) -> bool {
         const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(30);
         let until_left = self
-            .left
+            .left_at
             .zip(self.first.at)
             .map(|(left, first)| left.duration_since(first).as_secs());
         self.reason == Kind::Refused
@@ -351,7 +353,7 @@ fn collect_failures(
             if event.joined {
                 failed.remove(&event.addr);
             } else if let Some(failure) = failed.get_mut(&event.addr) {
-                failure.left = line.at;
+                failure.left_at = line.at;
             }
         }
         // A ping that waits for its answer has a connection: the port is open, and the peer is slow.
@@ -371,12 +373,12 @@ fn collect_failures(
                 times: 0,
                 first: line,
                 last: line,
-                left: None,
+                left_at: None,
             });
             failure.times = failure.times.saturating_add(line.repeated);
             failure.reason = reason;
             failure.last = line;
-            failure.left = None;
+            failure.left_at = None;
         }
     }
     failed
@@ -421,14 +423,15 @@ fn parse_failure(found: &regex::Captures<'_>) -> Option<(IpAddr, Kind)> {
         .ok()?;
     // `Failed to join` is followed by the error of the socket, if there is one.
     let reason = found.name("reason")?.as_str();
-    Some((addr, first_sign(&REASONS, reason)?.0))
+    let (kind, _) = first_sign(&REASONS, reason)?;
+    Some((addr, kind))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(text: &str) -> Vec<(String, Kind)> {
+    fn failures_in(text: &str) -> Vec<(String, Kind)> {
         parse_failures(text)
             .map(|(addr, reason)| (addr.to_string(), reason))
             .collect()
@@ -477,11 +480,11 @@ mod tests {
             ),
         ];
         for (line, expected) in lines {
-            assert_eq!(of(line), expected, "{line}");
+            assert_eq!(failures_in(line), expected, "{line}");
         }
         let both = "2 errors occurred:\n\t* Failed to join 192.0.2.1: dial tcp 192.0.2.1:7946: i/o timeout\n\t* Failed to join 192.0.2.2: dial tcp 192.0.2.2:7946: connect: connection refused\n\n";
         assert_eq!(
-            of(both),
+            failures_in(both),
             [
                 ("192.0.2.1".into(), Kind::TimedOut),
                 ("192.0.2.2".into(), Kind::Refused)

@@ -27,7 +27,7 @@ check! {
     for each Host: run
 }
 
-/// How long the engine may take from a step of its join to gossip.
+/// How long the engine may take to start gossip after the last logged step of its join.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -54,6 +54,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .as_ref()
         .and_then(|join| join.reached)
         .map(|(_, line)| line);
+    // An error in the log gets its own finding.
     if join.is_some_and(|join| join.error.is_some()) {
         return Ok(());
     }

@@ -36,7 +36,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter_map(|line| Some((line, overload_cause(line)?)))
         .collect();
 
-    let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else {
+    let (Some((first, _)), Some((last, cause))) = (signs.first(), signs.last()) else {
         return Ok(());
     };
     if log.shows_less(signs.len(), MIN_LINES) || last.age(now) > freshness::PERIODIC.as_secs() {
@@ -44,13 +44,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let summary = format!(
-        "gossip on {} dropped messages {} times in {} min because {state}",
+        "gossip on {} dropped messages {} times in {} min because {cause}",
         host.name,
         signs.len(),
         freshness::RECENT.as_secs() / 60
     );
     out.report(host, summary, Evidence::log(log, last))
-        .counts_lines(state.to_string())
+        .counts_lines(cause.to_string())
         .with(Evidence::log(log, first))
         .confidence(Confidence::Medium)
         .remedy(remedy!("network/reduce-gossip", host));

@@ -47,8 +47,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// How much this host's gossip knows about another node.
 #[derive(Default)]
 struct Visibility<'a> {
-    /// Networks on which gossip knows the node, or a record of one of its tasks.
-    known: usize,
+    /// On how many networks gossip knows the node, or a record of one of its tasks.
+    known_count: usize,
     /// Networks on which it knows neither, with the tasks of the node there.
     unknown: Vec<(&'a Network, Vec<&'a Task>)>,
 }
@@ -82,7 +82,7 @@ fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> C
             let is_peer =
                 listed_addresses(node).any(|addr| peers.iter().any(|peer| peer.addr == addr));
             if is_peer || tasks.iter().any(|task| has_record(task, records)) {
-                visibility.known += 1;
+                visibility.known_count += 1;
             } else {
                 visibility.unknown.push((network, tasks));
             }
@@ -90,7 +90,7 @@ fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> C
     }
 
     for (_, (node, visibility)) in nodes {
-        if visibility.known == 0 && !visibility.unknown.is_empty() {
+        if visibility.known_count == 0 && !visibility.unknown.is_empty() {
             report(host, networks, node, &visibility.unknown, expected, out);
         }
     }

@@ -39,7 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     gossip_datagrams::report_blocked_datagrams(host, ctx, out);
 
-    // Report what the other sources show first, and only then that a source could not be read.
+    // The findings above stand even if a source could not be read, but the check cannot pass without all sources.
     probes?;
     host.log.get()?;
     match host.gossip_capture.get() {

@@ -67,9 +67,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
         let addr = member_addresses.get(member).copied();
-        let tracked = clients.zip(addr);
+        let clients_and_addr = clients.zip(addr);
         // A completed connection from that node shows that its answers can arrive.
-        if tracked.is_some_and(|(clients, addr)| clients.contains(&addr)) {
+        if clients_and_addr.is_some_and(|(clients, addr)| clients.contains(&addr)) {
             continue;
         }
 
@@ -89,7 +89,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding
             .with(Evidence::log(log, first))
             .confidence(Confidence::Medium);
-        if let Some((clients, addr)) = tracked {
+        if let Some((clients, addr)) = clients_and_addr {
             let shown = format!("conntrack has no completed connection from {addr} to 7946/tcp");
             finding.with(Evidence::value(clients, shown));
         }

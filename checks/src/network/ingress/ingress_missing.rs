@@ -143,11 +143,12 @@ fn report_missing_endpoint(
     }
 
     let log = host.log.get()?;
-    // Without a failure the network was re-created, and the endpoint comes with the first task that publishes a port.
-    let failed = JoinProgress::of(log)
+    // If the log has no error, the network was only re-created. The node then gets its endpoint with the first task that
+    // publishes a port.
+    let join_error = JoinProgress::of(log)
         .filter(|join| join.missing.is_none())
         .and_then(|join| join.error);
-    let Some(line) = failed.filter(|line| !predates_network(line, ingress)) else {
+    let Some(line) = join_error.filter(|line| !predates_network(line, ingress)) else {
         return Ok(());
     };
 
@@ -200,12 +201,12 @@ fn report_missing_on_worker(
         );
     }
 
-    let summary = "this worker has no ingress network";
     // If lines are missing from the log, the absence of a step proves nothing, so the check stays undecided.
     if join.error.is_none() && join.missing.is_some() {
         swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
 
+    let summary = "this worker has no ingress network";
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {
             let summary = format!("{summary}: {}", message_with_error(line));
@@ -213,7 +214,7 @@ fn report_missing_on_worker(
                 .with(Evidence::log(log, line))
         }
         // The join is stuck: the line of its last step is old, and the line of the next step never came.
-        (None, Some((_, words)), Some((_, line))) if is_past_join_grace(line, ctx) => out
+        (None, Some((_, expected_line)), Some((_, line))) if is_past_join_grace(line, ctx) => out
             .report(
                 host,
                 format!("{summary}: {}", describe_join_progress(&join)),
@@ -222,7 +223,7 @@ fn report_missing_on_worker(
             .with(Evidence::log(log, line))
             .with(Evidence::absent(
                 log,
-                format!("no line \"{words}\" after that"),
+                format!("no line \"{expected_line}\" after that"),
             ))
             .confidence(Confidence::Medium),
         // The join is under way, or it succeeded and the network was re-created later. In that case the network arrives with

@@ -39,8 +39,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for (sandbox, network) in steady_balancers(sandboxes, networks) {
         let mut differences = sandbox.differences(network);
         if network.ingress {
-            let held = services_with_held_ports(host, ctx)?;
-            differences.retain(|difference| !held.contains(&difference.server.service.as_str()));
+            let unpublished_services = services_with_held_ports(host, ctx)?;
+            differences.retain(|difference| {
+                !unpublished_services.contains(&difference.server.service.as_str())
+            });
         }
         report(host, sandbox, network, &differences, ctx, out)?;
     }

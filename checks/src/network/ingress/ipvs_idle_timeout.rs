@@ -29,7 +29,7 @@ check! {
 /// The setting that keeps idle connections known to IPVS.
 const KEEPALIVE: &str = "net.ipv4.tcp_keepalive_time";
 /// The time after which IPVS forgets an idle TCP connection, in seconds.
-const TIMEOUT: u32 = 900;
+const IDLE_TIMEOUT_SECS: u32 = 900;
 const MAX_NAMED_CLIENTS: usize = 8;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -47,7 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
 
         let summary = format!(
-            "connections to {} through its VIP are dropped silently after being idle for {TIMEOUT} s",
+            "connections to {} through its VIP are dropped silently after being idle for {IDLE_TIMEOUT_SECS} s",
             service.name
         );
         let shown = format!("{}: endpoint mode vip, no {KEEPALIVE}", service.name);
@@ -100,5 +100,5 @@ fn loses_idle_connections(service: &Service) -> bool {
 /// The keepalive time in the containers of the service, if it is below the timeout.
 fn effective_keepalive(service: &Service) -> Option<u32> {
     let seconds = service.sysctls.get(KEEPALIVE)?.trim().parse().ok()?;
-    (seconds < TIMEOUT).then_some(seconds)
+    (seconds < IDLE_TIMEOUT_SECS).then_some(seconds)
 }

@@ -77,9 +77,9 @@ fn report_interface_down(
     };
     ensure_set_up(network, networks, ctx)?;
 
-    let lost = describe_dependents(network);
+    let dependents = describe_dependents(network);
     let summary = format!(
-        "{lost} do not answer on {} because interface {} of the {} load balancer is down",
+        "{dependents} do not answer on {} because interface {} of the {} load balancer is down",
         host.name, interface.name, network.name
     );
     let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
@@ -139,11 +139,11 @@ fn report_lost_address(
         interface.name,
         network.name
     );
-    let state = format!(
+    let shown = format!(
         "{}: {} is up and has no address with an IPv4 subnet",
         sandbox.name, interface.name
     );
-    let evidence = Evidence::value(host.sandboxes.get()?, state);
+    let evidence = Evidence::value(host.sandboxes.get()?, shown);
     report(host, network, summary, evidence, out).remedy(remedy!("shared/restart-engine", host));
     Ok(())
 }
@@ -156,7 +156,8 @@ fn report<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let finding = out.report(host, summary, evidence).also_affects(network);
-    // A VIP that answers may be on another network, so only the mesh can show that this balancer works.
+    // An outage is inferred only for the ingress network. For another network, a VIP that answers would not disprove the
+    // finding, because that VIP may be on a different network.
     if network.ingress {
         finding.infers(Outage::of_mesh(&host.name));
     }

@@ -140,7 +140,7 @@ fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> 
     let VirtualServer {
         service, vip, mark, ..
     } = server;
-    let holder = sandbox.interfaces.iter().find(|interface| {
+    let vip_interface = sandbox.interfaces.iter().find(|interface| {
         interface.up
             && interface
                 .addresses
@@ -149,7 +149,7 @@ fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> 
     });
 
     let mut missing = Vec::new();
-    if let Some(interface) = holder
+    if let Some(interface) = vip_interface
         && interface
             .addresses
             .iter()
@@ -218,7 +218,7 @@ fn missing_for_replies(sandbox: &Sandbox, network: &Network, rules: &Rules) -> V
     }
 
     // The /32 addresses are VIPs, so they are skipped to find the balancer's own address.
-    let on_network = sandbox
+    let own_address = sandbox
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
@@ -227,7 +227,7 @@ fn missing_for_replies(sandbox: &Sandbox, network: &Network, rules: &Rules) -> V
 
     let mut missing = Vec::new();
     if !rules.snat
-        && let Some((addr, subnet)) = on_network
+        && let Some((addr, subnet)) = own_address
     {
         missing.push(MissingPart {
             description: "the SNAT rule for replies".to_owned(),

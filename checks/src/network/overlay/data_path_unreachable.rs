@@ -45,7 +45,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let peer_probes = probes_by_peer(host.probes.get()?);
-    // A host that is down is another finding.
+    // If some host is down, the silent address may be its own, and another check reports that.
     if !peer_probes.iter().all(is_up) {
         return Ok(());
     }
@@ -99,12 +99,12 @@ fn report(
         [only] => (ctx.name_of(*only), ctx.name_of(*only).to_string()),
         _ => (ctx.name_of(addr), "another node".to_owned()),
     };
-    let held_here = host
+    let is_held_here = host
         .interfaces
         .get()?
         .iter()
         .any(|interface| interface.holds(addr));
-    let summary = if held_here {
+    let summary = if is_held_here {
         format!(
             "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
         )
@@ -123,7 +123,7 @@ fn report(
         evidence,
     )
     .confidence(Confidence::Medium)
-    .remedy(if held_here {
+    .remedy(if is_held_here {
         remedy!("network/change-data-path-address", to.clone(), addr)
     } else {
         remedy!(

@@ -43,12 +43,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let firewall = host.firewall.get()?;
     let log = host.log.get();
-    let refused = log
+    let logged_refusal = log
         .as_ref()
         .ok()
         .and_then(|log| Some((*log, find_refused_rule(log)?)));
     if !marks_outgoing_packets(firewall) {
-        report(host, overlays, &encrypted, firewall, refused, out);
+        report(host, overlays, &encrypted, firewall, logged_refusal, out);
     }
 
     // An unreadable log does not prevent a finding, but the check cannot pass without it.
@@ -93,7 +93,7 @@ fn report(
     overlays: &Sourced<Vec<Overlay>>,
     encrypted: &[&Overlay],
     firewall: &Sourced<Ruleset>,
-    refused: Option<(&Sourced<Log>, &Line)>,
+    logged_refusal: Option<(&Sourced<Log>, &Line)>,
     out: &mut Findings<'_>,
 ) {
     let names = joined(encrypted.iter().map(|overlay| &overlay.name));
@@ -119,7 +119,7 @@ fn report(
         "no rule for outgoing packets sets the mark 0xd0c4e3",
     ));
 
-    match refused {
+    match logged_refusal {
         Some((log, line)) => {
             let module = if line.message.contains("bpf") {
                 "xt_bpf"

@@ -89,11 +89,11 @@ fn check_overlay(
 
     let entry_addresses: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
     // Gossip lists these nodes on the network, but they have no entry.
-    let lacking = nodes_without_fdb_entry(networks, overlay, plane, |addr| {
+    let nodes_without_entry = nodes_without_fdb_entry(networks, overlay, plane, |addr| {
         node_addresses.contains(&addr)
     });
     // If every node has an entry, an unknown address is only a second address of some node.
-    if lacking.is_empty() {
+    if nodes_without_entry.is_empty() {
         return Ok(());
     }
 
@@ -104,14 +104,14 @@ fn check_overlay(
         .flatten();
     let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
     // Every node has an endpoint on the ingress network. On other overlays, a node that left stays listed for a while.
-    let expected: Vec<IpAddr> = lacking
+    let with_endpoint: Vec<IpAddr> = nodes_without_entry
         .iter()
         .filter(|addr| overlay.ingress || announced.contains(addr))
         .copied()
         .collect();
     // An entry with an unlisted address may belong to a node with a separate data-path address, which then only seems missing.
     if plane.not_probed == 0 && entry_addresses.is_subset(node_addresses) {
-        report_missing_nodes(host, ctx, (overlay, plane), &expected, out)?;
+        report_missing_nodes(host, ctx, (overlay, plane), &with_endpoint, out)?;
     }
 
     let is_unknown = |addr: &IpAddr| !node_addresses.contains(addr) && !announced.contains(addr);
@@ -129,24 +129,24 @@ fn check_overlay(
             plane,
             peer,
         };
-        report_wrong_entry(host, ctx, echo, &lacking, out)?;
+        report_wrong_entry(host, ctx, echo, &nodes_without_entry, out)?;
     }
     Ok(())
 }
 
-/// Reports an entry whose address belongs to no node. It should point to one of the `lacking` nodes.
+/// Reports an entry whose address belongs to no node. It should point to one of the `nodes_without_entry`.
 fn report_wrong_entry(
     host: &Host,
     ctx: &CheckContext<'_>,
     echo: OverlayEcho<'_>,
-    lacking: &[IpAddr],
+    nodes_without_entry: &[IpAddr],
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let overlays = host.overlays.get()?;
     let networks = host.networks.get()?;
     let OverlayEcho { overlay, peer, .. } = echo;
 
-    let (subject, name) = match lacking {
+    let (subject, name) = match nodes_without_entry {
         [intended] => {
             let to = ctx.name_of(*intended);
             (Subject::link(host, to.clone()), to)
@@ -161,7 +161,7 @@ fn report_wrong_entry(
         host.name, peer.endpoint, overlay.name, peer.node
     );
 
-    let listed = joined(lacking.iter());
+    let listed = joined(nodes_without_entry.iter());
     out.report(subject, summary, Evidence::value(overlays, echo.describe()))
         .also_affects(Subject::Network(overlay.name.clone()))
         .confidence(Confidence::Medium)
@@ -323,7 +323,7 @@ fn answers_on_overlay(host: &Host, node: IpAddr) -> bool {
         .any(|peer| peer.node == node && peer.answers())
 }
 
-/// How many times an engine reports an address within [`COUNTING_WINDOW`], if connections to it go on.
+/// While containers keep connecting to an unknown address, the engine logs it at least this often within [`COUNTING_WINDOW`].
 const MIN_MISSES: u32 = 5;
 const COUNTING_WINDOW: SignedDuration = freshness::PERIODIC;
 /// The last report must not be older than this: the kernel asks again with each connection.
@@ -406,12 +406,12 @@ fn report_missing_nodes(
     host: &Host,
     ctx: &CheckContext<'_>,
     (overlay, plane): (&Overlay, &DataPlane),
-    lacking: &[IpAddr],
+    nodes_without_entry: &[IpAddr],
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let overlays = host.overlays.get()?;
     let networks = host.networks.get()?;
-    let settled = select_settled_nodes(host, lacking, ctx, out)?;
+    let settled = select_settled_nodes(host, nodes_without_entry, ctx, out)?;
 
     let names: Vec<NodeName> = settled.iter().map(|addr| ctx.name_of(*addr)).collect();
     let here = host.name.clone();
@@ -443,13 +443,13 @@ fn report_missing_nodes(
         host.name
     );
 
-    let lacking = joined(settled.iter());
+    let addresses = joined(settled.iter());
     out.report(subject, summary, Evidence::value(overlays, entries))
         .also_affects(Subject::Network(name.clone()))
         .confidence(Confidence::Medium)
         .with(Evidence::value(
             networks,
-            format!("Peers without a forwarding entry: {lacking}"),
+            format!("Peers without a forwarding entry: {addresses}"),
         ))
         .remedy(remedy!("shared/restart-engine", host));
     Ok(())
@@ -458,7 +458,7 @@ fn report_missing_nodes(
 /// Keeps the nodes that are up and joined long enough ago to have their entries.
 fn select_settled_nodes(
     host: &Host,
-    lacking: &[IpAddr],
+    nodes_without_entry: &[IpAddr],
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Result<Vec<IpAddr>, Gap> {
@@ -468,12 +468,12 @@ fn select_settled_nodes(
         .filter(|reach| is_up(reach))
         .map(|reach| reach.peer.addr)
         .collect();
-    let lacking: Vec<IpAddr> = lacking
+    let candidates: Vec<IpAddr> = nodes_without_entry
         .iter()
         .filter(|addr| up.contains(addr))
         .copied()
         .collect();
-    if lacking.is_empty() {
+    if candidates.is_empty() {
         return Ok(Vec::new());
     }
 
@@ -482,7 +482,7 @@ fn select_settled_nodes(
     };
     let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
     let mut settled = Vec::new();
-    for addr in lacking {
+    for addr in candidates {
         match joins.too_early(Some(addr)) {
             Some(gap) => out.inconclusive(Subject::link(host, ctx.name_of(addr)), gap),
             None => settled.push(addr),

@@ -39,8 +39,8 @@ const GENERIC_OFFLOAD: &str = "tx-checksum-ip-generic";
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = echoes_by_node(overlays);
-    let tcp_probes = nodes.iter().flat_map(echoes_with_tcp_probe).count();
-    if !nodes.is_empty() && tcp_probes == 0 {
+    let tcp_probe_count = nodes.iter().flat_map(echoes_with_tcp_probe).count();
+    if !nodes.is_empty() && tcp_probe_count == 0 {
         return Err(overlays.not_asked(
             "no TCP probe was sent over the overlays, and ICMP does not show wrong TCP checksums",
         ));

@@ -134,7 +134,8 @@ fn find_live_nodes<'a>(
         let is_on_separate_network = has_data_path_addr || !is_on_underlay(host, node.node)?;
         let is_live = match reach_of(reaches, node) {
             Some(reach) => is_up(reach),
-            // The swarm does not list the addresses of a separate data-path network, so any answered echo has to do.
+            // Addresses on a separate data-path network are not probed, because the swarm does not list them.
+            // Such a node counts as live if it answers any echo.
             None => is_on_separate_network && (node.answers_on_underlay() || !node.is_silent()),
         };
         if is_live {
@@ -191,7 +192,7 @@ fn common_path(silent: &[SilentNode<'_>]) -> Option<EchoPath> {
         .then_some(path)
 }
 
-/// The probes of a node, if its VTEP address is one that the swarm lists.
+/// The probes of a node, if the swarm lists the address at which that node receives VXLAN packets.
 fn reach_of<'r>(reaches: &'r [Reach<'r>], node: &NodeEchoes<'_>) -> Option<&'r Reach<'r>> {
     reaches.iter().find(|reach| reach.peer.addr == node.node)
 }

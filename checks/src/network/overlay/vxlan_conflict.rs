@@ -51,7 +51,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let namespaces = host.engine_namespaces.get().ok();
     let devices: Vec<&VxlanDevice> = namespaces
         .iter()
-        .flat_map(|seen| &seen.vxlans)
+        .flat_map(|namespaces| &namespaces.vxlans)
         .filter(|device| device.port == port)
         .collect();
 
@@ -67,8 +67,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let (Some(device), Some(namespaces)) = (foreign, namespaces) else {
                 continue;
             };
-            let line = logged_conflict.filter(|(_, line)| names_subnet_of(line, network));
-            if line.is_none() && may_be_under_construction(device, network) {
+            let network_error = logged_conflict.filter(|(_, line)| names_subnet_of(line, network));
+            if network_error.is_none() && may_be_under_construction(device, network) {
                 continue;
             }
 
@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let overlay_works = overlays
                 .iter()
                 .any(|overlay| overlay.id == network.id && overlay.data_plane.is_ok());
-            match line {
+            match network_error {
                 Some((log, line)) => finding.with(Evidence::log(log, line)),
                 None if overlay_works => finding
                     .severity(Severity::Info)
@@ -113,7 +113,7 @@ fn report_unmatched_error(
         return;
     };
 
-    // If the network's VNI is known, the list of devices has shown that the conflict is resolved.
+    // If the network's VNI is known, `run` has already found that no other device holds it, so the conflict is over.
     if network_of(line, networks).is_some_and(|network| !network.vnis.is_empty()) {
         return;
     }
@@ -127,8 +127,8 @@ fn report_unmatched_error(
     }
 }
 
-/// Whether the device may be one that the engine creates in the host's namespace, names `vx-VNI-ID` and moves to that of the
-/// network (`libnetwork/drivers/overlay/ov_network.go`, `generateVxlanName`).
+/// Whether the engine may be creating this device for the network right now. It creates a device as `vx-VNI-ID` in the host's
+/// namespace, and then moves it to the network's namespace (`libnetwork/drivers/overlay/ov_network.go`, `generateVxlanName`).
 fn may_be_under_construction(device: &VxlanDevice, network: &Network) -> bool {
     let id = device
         .name

@@ -65,7 +65,7 @@ fn report_own_source(
     };
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
-    // An address that no interface has is another finding, or NAT.
+    // If no interface has the advertised address, either the node is behind NAT or another check reports the lost address.
     if !interfaces
         .iter()
         .any(|interface| interface.holds(advertised))
@@ -87,7 +87,7 @@ fn report_own_source(
         .gateway
         .map(|gateway| format!(" via {gateway}"))
         .unwrap_or_default();
-    let seen = Evidence::value(
+    let route_evidence = Evidence::value(
         routes,
         format!("{network}{via} dev {interface}, from {source}"),
     );
@@ -117,7 +117,7 @@ fn report_own_source(
         ),
     };
     out.report(host, summary, proof)
-        .with(seen)
+        .with(route_evidence)
         .with(Evidence::value(overlays, echo.describe()))
         .remedy(remedy);
     Ok(true)
@@ -202,7 +202,7 @@ fn find_address_in(subnet: Address, peer: &NodeName, ctx: &CheckContext<'_>) -> 
         .find(|addr| subnet.covers(*addr))
 }
 
-/// The route to an address, and the source address that the kernel prefers for it. Packets to an own address do not leave.
+/// The route to an address, and the source address that the kernel prefers for it. Returns `None` for an address of this host.
 fn route_and_source<'r>(
     to: IpAddr,
     routes: &'r [Route],
@@ -257,17 +257,17 @@ fn report_peer_source(
     let Some((peer, node)) = match_unlisted_peer(host, peers, nodes, ctx)? else {
         return Ok(());
     };
-    let (Some(echo), Some(seen)) = (peer.echoes.first(), node.addr) else {
+    let (Some(echo), Some(session_addr)) = (peer.echoes.first(), node.addr) else {
         return Ok(());
     };
 
     let summary = format!(
-        "{} connects to the managers from {seen}, but its VXLAN packets are accepted from {} only",
+        "{} connects to the managers from {session_addr}, but its VXLAN packets are accepted from {} only",
         node.name, peer.node
     );
     // If the kernel merely preferred another source, the advertised address would still answer.
     let behind_nat = node.manager.is_none() && matches!(echo.peer.underlay, Some(Echo::Lost));
-    let nat = if behind_nat {
+    let nat_note = if behind_nat {
         ", which does not answer this node: it is probably behind NAT"
     } else {
         ""
@@ -275,18 +275,18 @@ fn report_peer_source(
     let finding = out
         .report(
             node,
-            summary + nat,
+            summary + nat_note,
             Evidence::value(overlays, echo.describe()),
         )
         .with(Evidence::value(
             nodes,
-            format!("{} {}: Status.Addr: {seen}", node.name, node.id),
+            format!("{} {}: Status.Addr: {session_addr}", node.name, node.id),
         ))
         .confidence(Confidence::Medium)
         .also_affects(Subject::link(host, ctx.name_of(peer.node)));
 
     if behind_nat {
-        let mut remedy = rejoin(&node.name, &seen.to_string(), ctx);
+        let mut remedy = rejoin(&node.name, &session_addr.to_string(), ctx);
         remedy.impact = format!(
             "{} NAT has to forward 7946 and {} to it.",
             remedy.impact,

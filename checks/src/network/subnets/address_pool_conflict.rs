@@ -57,13 +57,13 @@ const NEW_SUBNET_PREFIX: u8 = 24;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let networks = host.networks.get()?;
-    let Some(last) = find_repeated_conflict(log, ctx) else {
+    let Some(conflict) = find_repeated_conflict(log, ctx) else {
         return Ok(());
     };
 
-    if has_started_since(last, host)
-        || has_run_and_exited_since(last, host, ctx)
-        || starts_tasks_again(host, last, ctx)
+    if has_started_since(conflict, host)
+        || has_run_and_exited_since(conflict, host, ctx)
+        || starts_tasks_again(host, conflict, ctx)
     {
         return Ok(());
     }
@@ -76,18 +76,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     // If a later task got as far as pulling its image, its overlay was created. That does not disprove a lack of pools,
     // because docker_gwbridge is created only when a container starts.
-    if !is_no_pool_error(last) && got_to_its_image(log, last) {
+    if !is_no_pool_error(conflict) && got_to_its_image(log, conflict) {
         return Ok(());
     }
 
-    let proof = Evidence::log(log, last);
-    let finding = if is_no_pool_error(last) {
+    let proof = Evidence::log(log, conflict);
+    let finding = if is_no_pool_error(conflict) {
         report_no_free_pool(host, proof, out)?
     } else {
         report_overlap(host, networks, proof, ctx, out)
     };
     if let Ok(services) = ctx.snapshot.services.get()
-        && let Some(id) = last.fields.get("service.id")
+        && let Some(id) = conflict.fields.get("service.id")
         && let Some(service) = services.iter().find(|service| service.id.0 == *id)
     {
         finding.also_affects(service);
@@ -355,8 +355,10 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
         )
     });
     subnets.windows(2).find_map(|pair| match pair {
-        [(left, first), (other, second)] if left.id != other.id && first.overlaps(second) => {
-            Some([*left, *other])
+        [(first, first_subnet), (second, second_subnet)]
+            if first.id != second.id && first_subnet.overlaps(second_subnet) =>
+        {
+            Some([*first, *second])
         }
         _ => None,
     })
@@ -377,8 +379,8 @@ fn report_overlapping_overlays<'f>(
         host.name
     );
 
-    let [left, other] = pair;
-    let moved = if other.ingress { left } else { other };
+    let [first, second] = pair;
+    let moved = if second.ingress { first } else { second };
     let title = format!("Re-create {} with another subnet", moved.name);
     let text = "re-create it, and upgrade managers with engine 27.0.0 to 27.0.2: they assign subnets twice";
     let remedy = with_subnet(
@@ -432,9 +434,10 @@ fn describe_route(route: &Route) -> String {
 }
 
 fn is_bridge_in_swarm_pool(network: &Network) -> bool {
+    let (addr, prefix) = SWARM_POOL;
     let pool = Address {
-        addr: SWARM_POOL.0.into(),
-        prefix: SWARM_POOL.1,
+        addr: addr.into(),
+        prefix,
     };
     let subnets = network.cidrs();
     network.driver == "bridge" && subnets.into_iter().any(|subnet| pool.overlaps(&subnet))

@@ -32,7 +32,7 @@ const DEFAULT_PERCENT: u8 = 80;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let services = ctx.snapshot.services.get()?;
-    let nodes = ctx.snapshot.nodes.get()?.len() as u64;
+    let node_count = ctx.snapshot.nodes.get()?.len() as u64;
     let threshold = u64::from(
         ctx.thresholds
             .addresses_used_percent
@@ -42,14 +42,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let overlays = networks
         .iter()
         .filter(|network| network.driver == "overlay");
-    for demand in overlays.filter_map(|network| Demand::of(network, services, nodes)) {
-        // A network whose addresses are exhausted has a separate finding once a task is rejected.
-        if demand.tasks == 0
-            || demand.needed().saturating_mul(100) < demand.capacity.saturating_mul(threshold)
-        {
+    for demand in overlays.filter_map(|network| Demand::of(network, services, node_count)) {
+        let is_below_threshold =
+            demand.needed().saturating_mul(100) < demand.capacity.saturating_mul(threshold);
+        if demand.tasks == 0 || is_below_threshold {
             continue;
         }
 
+        // A full network is reported here too. It gets a separate finding once a task is rejected.
         let network = demand.network;
         let summary = format!(
             "network {} ({}) has {} free addresses because {}",

@@ -51,7 +51,7 @@ enum Holder<'a> {
     /// The load balancer of a node, on the ingress network.
     Balancer {
         node: NodeName,
-        addr: IpAddr,
+        node_addr: IpAddr,
         host_networks: &'a Sourced<Vec<Network>>,
     },
 }
@@ -213,7 +213,7 @@ fn add_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
         if balancers().filter(|other| other.host == Some(addr)).count() == 1 {
             let holder = Holder::Balancer {
                 node: ctx.name_of(addr),
-                addr,
+                node_addr: addr,
                 host_networks,
             };
             holders
@@ -287,12 +287,12 @@ fn quote_holder(
             Some(Evidence::value(host_networks, text))
         }
         Holder::Balancer {
-            addr: host,
+            node_addr,
             host_networks,
             ..
         } => Some(Evidence::value(
             host_networks,
-            format!("{network}: ingress-endpoint of {host} has {addr}"),
+            format!("{network}: ingress-endpoint of {node_addr} has {addr}"),
         )),
     }
 }
@@ -319,12 +319,12 @@ fn choose_remedy(first: &Holder<'_>, second: &Holder<'_>, ctx: &CheckContext<'_>
         (
             Holder::Balancer {
                 node: first,
-                addr: first_addr,
+                node_addr: first_addr,
                 ..
             },
             Holder::Balancer {
                 node: second,
-                addr: second_addr,
+                node_addr: second_addr,
                 ..
             },
         ) => rejoin_either([(first, first_addr), (second, second_addr)], ctx),
@@ -347,11 +347,11 @@ fn rejoin_either(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Re
             .iter()
             .any(|node| node.name == *name && node.manager.is_some())
     };
-    let [first, second] = nodes;
-    let (node, addr) = if is_manager(second.0) && !is_manager(first.0) {
-        first
+    let [(first, first_addr), (second, second_addr)] = nodes;
+    let (node, addr) = if is_manager(second) && !is_manager(first) {
+        (first, first_addr)
     } else {
-        second
+        (second, second_addr)
     };
 
     let rejoin = if is_manager(node) {

@@ -37,11 +37,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .map(|services| services.as_slice())
         .unwrap_or_default();
 
-    for (name, namesakes) in group_by_name(networks) {
+    for (name, duplicates) in group_by_name(networks) {
         // Two local networks of one name concern this host alone, and swarm does not use them.
-        let concerns_swarm = namesakes.iter().any(|network| network.scope == "swarm");
-        if namesakes.len() > 1 && concerns_swarm {
-            report(host, name, &namesakes, networks, services, out);
+        let concerns_swarm = duplicates.iter().any(|network| network.scope == "swarm");
+        if duplicates.len() > 1 && concerns_swarm {
+            report(host, name, &duplicates, networks, services, out);
         }
     }
     Ok(())
@@ -69,12 +69,12 @@ fn report(
     services: &[Service],
     out: &mut Findings<'_>,
 ) {
-    let ingress = duplicates.iter().all(|network| network.ingress);
+    let are_all_ingress = duplicates.iter().all(|network| network.ingress);
     let ids: Vec<_> = duplicates
         .iter()
         .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
         .collect();
-    let kind = if ingress {
+    let kind = if are_all_ingress {
         "ingress networks"
     } else {
         "networks"
@@ -92,7 +92,7 @@ fn report(
     };
 
     finding.also_affects(host);
-    if ingress {
+    if are_all_ingress {
         finding.severity(Severity::Error);
     }
     for service in services {

@@ -147,9 +147,9 @@ fn recreate_with_subnet(
         ctx,
     );
 
-    // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
-    // So the commands use the API version before that.
-    if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
+    // The docker client inspects a network before it detaches a service from it. From API 1.52 on, that fails with
+    // "not found" if the network has no subnet, so the commands use API 1.51.
+    if EngineVersion::of_host(host).is_some_and(|EngineVersion(major, ..)| major >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
         commands.push("unset DOCKER_API_VERSION".into());
     }

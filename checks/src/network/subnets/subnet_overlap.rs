@@ -184,9 +184,9 @@ fn overlap_with_interface(
     subnet: &Address,
 ) -> Option<Overlap> {
     let in_use = subnet.covers(addr.addr);
-    let narrow = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
-    let counts = !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || narrow);
-    counts.then(|| Overlap {
+    let is_narrow = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
+    let is_overlap = !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || is_narrow);
+    is_overlap.then(|| Overlap {
         description: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix),
         in_use,
     })
@@ -232,7 +232,7 @@ fn report(
     overlaps: &[Overlap],
     out: &mut Findings<'_>,
 ) {
-    let description: Vec<_> = overlaps
+    let descriptions: Vec<_> = overlaps
         .iter()
         .map(|overlap| overlap.description.as_str())
         .collect();
@@ -252,7 +252,7 @@ fn report(
     } else {
         format!(
             "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
-            description[..description.len().min(2)].join(", "),
+            descriptions[..descriptions.len().min(2)].join(", "),
             network.name
         )
     };
@@ -269,9 +269,10 @@ fn report(
     }
 
     if let Ok(interfaces) = host.interfaces.get() {
-        finding.with(Evidence::value(interfaces, description.join(", ")));
+        finding.with(Evidence::value(interfaces, descriptions.join(", ")));
     }
-    // The embedded DNS server asks from inside the containers, and a bridge hides the addresses from the host itself.
+    // A bridge hides the addresses from the host itself. An overlay affects the host only if it covers a name server,
+    // because the embedded DNS server sends its queries from inside the containers.
     if !is_overlay || holds_name_server(host, network) {
         finding.also_affects(host);
     }
@@ -281,7 +282,8 @@ fn report(
     );
 }
 
-/// Whether all nodes in the subnet of a bridge answer. Of two equal routes the kernel takes the older one, which may change at a boot.
+/// Whether all nodes in the subnet of a bridge answer. They can, because the kernel takes the older of two equal routes.
+/// After a reboot, the bridge's route may be the older one.
 fn covered_nodes_still_answer(bridge: &Network, host: &Host) -> bool {
     let mut peers = probes_by_peer(host.probes.items());
     peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());

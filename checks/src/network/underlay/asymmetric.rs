@@ -34,6 +34,10 @@ check! {
     for each Host: run
 }
 
+/// Selects the kind of overlay in the methods of [`NodeEchoes`].
+const ENCRYPTED: bool = true;
+const PLAIN: bool = false;
+
 /// The signs, in three layers, that packets from this node do not reach a peer.
 struct Symptoms<'a> {
     /// The peer's gossip arrives, and this node's gets no reply.
@@ -162,9 +166,7 @@ fn answers_no_probe(reach: &Reach<'_>) -> bool {
 }
 
 fn has_one_way_overlay(node: &NodeEchoes<'_>) -> bool {
-    [false, true]
-        .iter()
-        .any(|encrypted| node.path(*encrypted) == Some(EchoPath::OneWay))
+    node.path(PLAIN) == Some(EchoPath::OneWay) || node.path(ENCRYPTED) == Some(EchoPath::OneWay)
 }
 
 fn find_one_way_gossip(

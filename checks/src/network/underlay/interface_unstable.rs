@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn reads_the_messages_of_drivers() {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
-        let of = |message: &str| {
+        let event_in = |message: &str| {
             let text = format!("Nov 22 21:00:00 node1 kernel: [ 4711.123456] {message}\n");
             let log = read(
                 "messages",
@@ -178,11 +178,15 @@ mod tests {
             ),
             ("ens192: NIC Link is Down", "ens192", Kind::LinkLost),
         ] {
-            assert_eq!(of(message), Some((name.to_owned(), event)), "{message}");
+            assert_eq!(
+                event_in(message),
+                Some((name.to_owned(), event)),
+                "{message}"
+            );
         }
-        assert_eq!(of("br0: port 2(veth0) entered disabled state"), None);
+        assert_eq!(event_in("br0: port 2(veth0) entered disabled state"), None);
         assert_eq!(
-            of("e1000e 0000:00:1f.6 eno1: NIC Link is Up 1000 Mbps Full Duplex"),
+            event_in("e1000e 0000:00:1f.6 eno1: NIC Link is Up 1000 Mbps Full Duplex"),
             None
         );
     }

@@ -92,12 +92,13 @@ fn with_steps_to_finish_join(
         .info
         .get()
         .is_ok_and(|info| info.swarm.state == LocalState::Error);
-    let state = host
+    let saved_state = host
         .swarm_state
         .get()
         .ok()
         .and_then(|state| state.value.as_ref());
-    let Some(join) = state.filter(|state| has_given_up && state.join_in_progress) else {
+    let Some(failed_join) = saved_state.filter(|state| has_given_up && state.join_in_progress)
+    else {
         return remedy;
     };
 
@@ -106,12 +107,17 @@ fn with_steps_to_finish_join(
         host.name
     )
     .into();
-    let manager = match assumed_manager {
+    let manager_addr = match assumed_manager {
         Some(_) => None,
-        None => join.remote_addr.parse().ok(),
+        None => failed_join.remote_addr.parse().ok(),
     };
     let must_leave = true;
-    remedy.then(join_again(host, must_leave, manager, was_manager(host)))
+    remedy.then(join_again(
+        host,
+        must_leave,
+        manager_addr,
+        was_manager(host),
+    ))
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.

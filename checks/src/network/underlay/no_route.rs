@@ -175,7 +175,7 @@ fn ignores_arp(host: &Host, name: &str) -> bool {
         return false;
     };
     let value = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.arp_ignore"));
-    // The kernel uses the larger of both values.
+    // The kernel uses the larger of the value for `all` and the value for the interface.
     value("all").max(value(name)) == Some(ARP_IGNORED)
 }
 
@@ -238,11 +238,11 @@ fn blame_table<'a>(
             .as_ref()
             .is_none_or(|from| from.covers(address.addr));
     let route = Route::to(peer, &table.routes)?;
-    let lost = matches!(
+    let is_unanswered = matches!(
         reach.gossip(),
         Some(Outcome::Filtered | Outcome::Unreachable { .. })
     );
-    (applies && lost && leads_away(route, direct)).then(|| Reason::Table {
+    (applies && is_unanswered && leads_away(route, direct)).then(|| Reason::Table {
         number: table.number,
         rule: format!("priority {} {}", rule.priority, format_selector(rule)),
         route: format_route(route),
@@ -251,7 +251,7 @@ fn blame_table<'a>(
     })
 }
 
-/// Whether the kernel refused a probe with one of these.
+/// Whether the kernel refused a probe with one of these error numbers.
 fn was_refused_with(reach: &Reach<'_>, errnos: &[i32]) -> bool {
     reach.outcomes().any(|outcome| {
         matches!(outcome, Outcome::Unreachable { errno } | Outcome::NotSent { errno } if errnos.contains(errno))
@@ -378,11 +378,11 @@ fn replaced_route(route: &Route, direct: &Interface, routes: &[Route]) -> Option
         .iter()
         .find(|address| address.prefix == *prefix && address.covers(*network))?;
     let same_network = |other: &&Route| other.network == *network && other.prefix == *prefix;
-    let is_there = routes
+    let has_direct_route = routes
         .iter()
         .filter(same_network)
         .any(|other| !leads_away(other, direct));
-    (!is_there).then(|| {
+    (!has_direct_route).then(|| {
         format!(
             "{network}/{prefix} dev {} src {}",
             direct.name, address.addr

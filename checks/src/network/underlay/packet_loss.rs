@@ -58,16 +58,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
+    let what_packets_do = "are lost";
+    let problem_name = "packet loss";
     report_affected_paths(
         host,
         ctx,
         paths.len(),
         &lossy,
-        ("are lost", "packet loss"),
+        (what_packets_do, problem_name),
         out,
     );
 
-    // The check cannot pass if this fact could not be read.
+    // The echoes over the overlays are part of the measurement, so the check cannot pass without them.
     host.overlays.get()?;
     Ok(())
 }

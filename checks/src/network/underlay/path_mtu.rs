@@ -48,7 +48,7 @@ const ENCRYPTED: bool = true;
 const PLAIN: bool = false;
 
 /// Pings (echoes) of several sizes over the overlays show the size [`Limit`] of the path to each node. If every path is
-/// limited, this node gets one finding, unless there is only one path and it drops silently. Otherwise each link gets its own.
+/// limited, this node gets one finding. Otherwise each link gets its own.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
@@ -69,6 +69,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let underlay = underlay_interface(host)?;
     let interfaces = host.interfaces.get()?;
+    // With a single peer, the link gets the finding, unless the kernel itself reports the limit to senders.
     let affects_all = limited.len() == nodes.len()
         && (limited.len() > 1 || limited.iter().all(|(_, _, limit)| limit.reported));
 
@@ -112,12 +113,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn summarize(host: &Host, peers: &str, echo: &OverlayEcho<'_>, limit: Limit) -> String {
     let network = &echo.overlay.name;
     let mtu = echo.plane.mtu;
-    let passes = match limit.passes {
+    let sizes = match limit.passes {
         Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
         None => format!("{} bytes do not pass, small packets do", limit.stops),
     };
     format!(
-        "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({passes})",
+        "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({sizes})",
         host.name
     )
 }
@@ -125,8 +126,12 @@ fn summarize(host: &Host, peers: &str, echo: &OverlayEcho<'_>, limit: Limit) -> 
 /// The overlays with packets that do not pass to some node, the ingress network first.
 fn oversized_overlays<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
     let mut overlays: Vec<&Overlay> = Vec::new();
-    let stops = |echo: &&OverlayEcho<'a>| echo.peer.limit(echo.plane.mtu).is_some();
-    for echo in nodes.iter().flat_map(|node| &node.echoes).filter(stops) {
+    let is_limited = |echo: &&OverlayEcho<'a>| echo.peer.limit(echo.plane.mtu).is_some();
+    for echo in nodes
+        .iter()
+        .flat_map(|node| &node.echoes)
+        .filter(is_limited)
+    {
         if !overlays.iter().any(|other| other.id == echo.overlay.id) {
             overlays.push(echo.overlay);
         }
@@ -170,13 +175,13 @@ fn align_mtu(
     let narrow_interface = underlay.filter(|interface| interface.mtu < wanted);
 
     // The first of these is recommended, and the others are offered as alternatives.
-    let mut steps = Vec::new();
+    let mut choices = Vec::new();
     if let Some(passes) = limit.passes {
         let resized: Vec<_> = overlays
             .iter()
             .map(|overlay| with_mtu(host, overlay, passes + OVERHEAD))
             .collect();
-        steps.push(
+        choices.push(
             step!(
                 "network/lower-network-mtu",
                 Target::AnyManager,
@@ -187,11 +192,11 @@ fn align_mtu(
     }
     // The narrow interface may be on the other node, which only a run there can show.
     if limit.passes.is_none() && narrow_interface.is_none() {
-        steps.push(run_on_peer(ctx.name_of(echo.peer.node)));
+        choices.push(run_on_peer(ctx.name_of(echo.peer.node)));
     }
     // A tunnel needs its smaller MTU for its own headers, and the provider's network under it can seldom be changed.
     if !narrow_interface.is_some_and(is_tunnel) {
-        steps.push(match narrow_interface {
+        choices.push(match narrow_interface {
             Some(Interface { name, mtu, .. }) => {
                 step!("network/raise-interface-mtu", host, name, mtu, wanted)
             }
@@ -204,10 +209,11 @@ fn align_mtu(
             ),
         });
     }
-    let mut choices = steps.into_iter();
+    let mut choices = choices.into_iter();
 
     let mut plan = Vec::new();
-    // A path that silently drops large packets also stalls the sessions, and without those no node gets its tasks back.
+    // A path that silently drops large packets also stalls the nodes' sessions with the managers. The interfaces need the
+    // smaller MTU first, or no node would get its tasks back after the overlays are re-created.
     if narrow_interface.is_none()
         && !limit.reported
         && let Some(interface) = underlay

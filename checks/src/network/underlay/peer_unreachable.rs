@@ -53,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
     let local_managers = 0;
     let knows_no_manager = is_worker
-        && Managers::seen_from(host, local_managers).is_ok_and(|seen| seen.present() == 0);
+        && Managers::seen_from(host, local_managers).is_ok_and(|managers| managers.present() == 0);
 
     for reach in probes_by_peer(probes) {
         // A peer that is not in the node list was removed or has moved, and only gossip still remembers it.
@@ -67,37 +67,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
 
-        let refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
+        let is_refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
         // If the engine runs, it is a firewall that rejects the port, and another check reports that.
-        if refused && out.known(host, engine_runs(host, &reach, ctx)) != Some(false) {
+        if is_refused && out.known(host, engine_runs(host, &reach, ctx)) != Some(false) {
             continue;
         }
 
         let to = ctx.name_of_peer(reach.peer);
         let arp_entry = match &neighbours {
-            Ok(neighbours) if !refused => find_current_entry(neighbours, &reach),
+            Ok(neighbours) if !is_refused => find_current_entry(neighbours, &reach),
             _ => None,
         };
-        let through = if arp_entry.is_none() && !refused {
+        let join_addr = if arp_entry.is_none() && !is_refused {
             joined_through(host, &reach)
         } else {
             None
         };
         // If the host answers other probes, its blocked ports have separate findings.
-        if !refused && reach.host_answers() {
+        if !is_refused && reach.host_answers() {
             continue;
         }
 
         let is_needed_manager = knows_no_manager && reach.peer.manager_port.is_some();
-        let (summary, mut remedy) = if refused && is_needed_manager && has_left(host, &reach, ctx) {
-            explain_departed_manager(&to)
-        } else if refused {
-            explain_stopped_engine(&to)
-        } else if let Some(through) = through {
-            explain_unreachable_address(host, &reach, &to, through)
-        } else {
-            explain_silence(host, &reach, &to, arp_entry)
-        };
+        let (summary, mut remedy) =
+            if is_refused && is_needed_manager && has_left(host, &reach, ctx) {
+                explain_departed_manager(&to)
+            } else if is_refused {
+                explain_stopped_engine(&to)
+            } else if let Some(join_addr) = join_addr {
+                explain_unreachable_address(host, &reach, &to, join_addr)
+            } else {
+                explain_silence(host, &reach, &to, arp_entry)
+            };
 
         let finding = out.report(
             Subject::link(host, to.clone()),
@@ -112,6 +113,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             finding.with(Evidence::value(neighbours, describe_neighbour(arp_entry)));
         }
         if is_needed_manager {
+            // Neither address is known, so the command has a placeholder for the manager.
             let shell_join = join_command(None, None);
             remedy
                 .steps
@@ -138,10 +140,10 @@ fn explain_unreachable_address(
     host: &Host,
     reach: &Reach<'_>,
     to: &NodeName,
-    through: SocketAddr,
+    join_addr: SocketAddr,
 ) -> (String, Remedy) {
     let summary = format!(
-        "{to} does not answer at its advertised address {} ({} joined the swarm through {through})",
+        "{to} does not answer at its advertised address {} ({} joined the swarm through {join_addr})",
         reach.peer.addr, host.name
     );
     (summary, remedy!("network/advertise-reachable-address", to))
@@ -166,7 +168,7 @@ fn explain_silence(
     to: &NodeName,
     arp_entry: Option<&Neighbour>,
 ) -> (String, Remedy) {
-    let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
+    let no_answer = format!("{to} does not answer on its swarm ports or to any other probe");
     let in_gossip = is_in_gossip(host, reach).unwrap_or(false);
     let got_icmp_error = reach.gossip()
         == Some(&Outcome::Unreachable {
@@ -180,7 +182,7 @@ fn explain_silence(
     match arp_entry.map(|arp_entry| arp_entry.state) {
         Some(NeighbourState::Failed) => (
             format!(
-                "{nothing}, and no host on this network answers ARP for {}",
+                "{no_answer}, and no host on this network answers ARP for {}",
                 reach.peer.addr
             ),
             remedy!("network/restore-host-without-arp", to),
@@ -195,16 +197,16 @@ fn explain_silence(
         ),
         Some(NeighbourState::Reachable) => (
             format!(
-                "{nothing}, although the host answers ARP for {}",
+                "{no_answer}, although the host answers ARP for {}",
                 reach.peer.addr
             ),
             remedy!("network/restore-connectivity", to),
         ),
         _ if in_gossip => (
-            format!("{nothing}, although gossip lists it"),
+            format!("{no_answer}, although gossip lists it"),
             remedy!("network/restore-path", to, here = host.name),
         ),
-        _ => (nothing, remedy!("network/restore-host", to)),
+        _ => (no_answer, remedy!("network/restore-host", to)),
     }
 }
 
@@ -212,16 +214,16 @@ fn explain_silence(
 /// The manager is then running, but behind NAT.
 fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
     let state = host.swarm_state.get().ok()?.value.as_ref()?;
-    let through: SocketAddr = state.remote_addr.parse().ok()?;
-    let advertised = host
+    let join_addr: SocketAddr = state.remote_addr.parse().ok()?;
+    let is_advertised = host
         .probes
         .get()
         .ok()?
         .iter()
-        .any(|probe| probe.peer.addr == through.ip());
+        .any(|probe| probe.peer.addr == join_addr.ip());
     let fails = |line: &Line| line.message == "agent: session failed";
     let session_fails = since_start(host.log.get().ok()?).iter().any(fails);
-    (reach.peer.manager_port.is_some() && !advertised && !session_fails).then_some(through)
+    (reach.peer.manager_port.is_some() && !is_advertised && !session_fails).then_some(join_addr)
 }
 
 /// The entry of the kernel's neighbour table.

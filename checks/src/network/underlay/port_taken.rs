@@ -49,16 +49,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .and_then(|engine| engine.process.as_ref())
         .map(|process| process.pid);
     let membership = membership(host);
-    let data_path = host.data_path_port();
+    let data_path_port = host.data_path_port();
     let saved_state = host.swarm_state.peek().and_then(Option::as_ref);
 
     let mut has_unknown_owner = false;
-    for (protocol, port, purpose) in needed_ports(&membership, saved_state, data_path) {
+    for (protocol, port, purpose) in needed_ports(&membership, saved_state, data_path_port) {
         let holders = listeners
             .iter()
             .filter(|listener| listener.protocol == protocol && listener.port == port);
         // The kernel's VXLAN socket belongs to no process, so its owner always looks unknown.
-        has_unknown_owner |= port != data_path
+        has_unknown_owner |= port != data_path_port
             && holders
                 .clone()
                 .any(|listener| matches!(listener.owner, Owner::Unknown));
@@ -121,12 +121,12 @@ fn find_other_program<'a>(
 fn needed_ports(
     membership: &Membership,
     saved_state: Option<&SwarmState>,
-    data_path: u16,
+    data_path_port: u16,
 ) -> Vec<(Protocol, u16, &'static str)> {
     let mut swarm_ports = vec![
         (Protocol::Tcp, GOSSIP_PORT, "gossip"),
         (Protocol::Udp, GOSSIP_PORT, "gossip"),
-        (Protocol::Udp, data_path, "VXLAN"),
+        (Protocol::Udp, data_path_port, "VXLAN"),
     ];
     // A host outside a swarm may yet become a manager.
     if membership.is_manager || !membership.is_member {
@@ -201,7 +201,9 @@ mod tests {
             listen_addr: "0.0.0.0:2400".into(),
             ..SwarmState::default()
         };
-        assert_eq!(needed_ports(&manager, Some(&state), 4789)[0].1, 2400);
-        assert_eq!(needed_ports(&manager, None, 4789)[0].1, 2377);
+        let (_, saved_port, _) = needed_ports(&manager, Some(&state), 4789)[0];
+        let (_, default_port, _) = needed_ports(&manager, None, 4789)[0];
+        assert_eq!(saved_port, 2400);
+        assert_eq!(default_port, 2377);
     }
 }

@@ -58,10 +58,11 @@ fn report(conflict: Conflict, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         proof,
     } = conflict;
     let port = spec.published;
+    let replacement = None;
     let commands = port_option::replace_port_commands(
         &service,
         &spec,
-        None,
+        replacement,
         &port_option::ports_of(&service, ctx),
     );
     let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
@@ -111,7 +112,8 @@ fn find_in_mesh(ctx: &CheckContext<'_>) -> Result<Vec<Conflict>, Gap> {
     let mut conflicts = Vec::new();
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
-        for port in mesh_ports(host, &[])?
+        let known_services = &[];
+        for port in mesh_ports(host, known_services)?
             .iter()
             .filter(|port| is_swarm_port(port.published, Some(port.protocol)))
         {
