@@ -32,8 +32,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
+        let kept_ports = &[];
         let commands = ports.iter().flat_map(|port| {
-            publish_in_host_mode(&service.name, port, port.published, port.target, &[])
+            publish_in_host_mode(&service.name, port, port.published, port.target, kept_ports)
         });
         let summary = format!(
             "{} sees addresses of the ingress network instead of the addresses of its clients",

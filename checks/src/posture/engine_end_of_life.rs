@@ -58,6 +58,7 @@ fn is_end_of_life(engine: &str, now: Timestamp) -> bool {
         return false;
     };
 
-    let has_long_term_support = version.0 == 25 && now < END_OF_25;
+    let EngineVersion(major, ..) = version;
+    let has_long_term_support = major == 25 && now < END_OF_25;
     version < EngineVersion(29, 0, 0) && !has_long_term_support
 }

@@ -29,9 +29,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let file = host.daemon_json.get()?;
     let key = |name| file.value.as_ref().and_then(|file| file.key(name));
-    let limited = key("log-opts").is_some_and(|options| options.get("max-size").is_some());
+    let has_size_limit = key("log-opts").is_some_and(|options| options.get("max-size").is_some());
     let driver = key("log-driver").and_then(|driver| driver.as_str());
-    if limited || driver.is_some_and(|driver| driver != "json-file") {
+    if has_size_limit || driver.is_some_and(|driver| driver != "json-file") {
         return Ok(());
     }
 

@@ -21,11 +21,15 @@ check! {
     for each Cluster: run
 }
 
+/// The default election and heartbeat ticks.
+const DEFAULT_TICKS: (u64, u64) = (10, 1);
+const DEFAULT_TICKS_BEFORE_18_09: (u64, u64) = (3, 1);
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
     if let Some((election, heartbeat)) = cluster
         .raft_ticks
-        .filter(|ticks| *ticks != (10, 1) && *ticks != (3, 1))
+        .filter(|ticks| *ticks != DEFAULT_TICKS && *ticks != DEFAULT_TICKS_BEFORE_18_09)
     {
         let summary =
             format!("raft's election tick is {election} and its heartbeat tick is {heartbeat}");

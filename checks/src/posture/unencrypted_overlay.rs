@@ -23,6 +23,8 @@ check! {
     for each Cluster: run
 }
 
+const MAX_SERVICES_LISTED: usize = 8;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let services = ctx.snapshot.services.get()?;
@@ -40,7 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let users: Vec<&str> = services
                 .iter()
                 .filter(|service| is_attached(service, network))
-                .take(8)
+                .take(MAX_SERVICES_LISTED)
                 .map(|service| service.name.as_str())
                 .collect();
             if users.is_empty() {
