@@ -81,7 +81,7 @@ fn check_quorum(
         .losses(node, ctx)
         .into_iter()
         .find(|loss| loss.kind == LossKind::QuorumGap);
-    let (summary, text) = match quorum_loss {
+    let (summary, step_text) = match quorum_loss {
         Some(loss) if down.is_empty() => (
             loss.summary,
             "promote a further manager, and save the swarm state".to_owned(),
@@ -104,7 +104,7 @@ fn check_quorum(
     let step = Step::manual(
         &node.name,
         Effect::Reads,
-        text,
+        step_text,
         [swarm_model::remedies::BACKUP.to_owned()],
     );
     out.report(Subject::Node(node.name.clone()), summary, shown)
@@ -155,8 +155,8 @@ fn report_start_loss(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     if let Some(finding) = &loss.finding {
-        let lead = format!("{} would not come back", node.name);
-        if let Some(copy) = report_copy(finding, &lead, out) {
+        let prefix = format!("{} would not come back", node.name);
+        if let Some(copy) = report_copy(finding, &prefix, out) {
             copy.severity(Severity::Error);
         }
         return Ok(());
@@ -181,13 +181,13 @@ fn report_start_loss(
     Ok(())
 }
 
-/// Reports the finding of another check, with its evidence and its remedy.
+/// Reports the finding of another check, with its evidence and its remedy. `prefix` and a colon go before its summary.
 fn report_copy<'f>(
     finding: &Finding,
-    lead: &str,
+    prefix: &str,
     out: &'f mut Findings<'_>,
 ) -> Option<&'f mut Finding> {
-    let summary = format!("{lead}: {}", finding.summary);
+    let summary = format!("{prefix}: {}", finding.summary);
     let copy = out.report_all(
         finding.subject.clone(),
         summary,
@@ -279,9 +279,9 @@ fn with_engine_version(snapshot: &Snapshot, version: &str) -> Snapshot {
     let mut upgraded = snapshot.clone();
     for host in &mut upgraded.hosts {
         let min_api = chosen_min_api(host).unwrap_or_else(|| default_min_api(version).to_owned());
-        if let Fact::Seen(seen) = &mut host.version {
-            version.clone_into(&mut seen.value.engine);
-            seen.value.min_api = min_api;
+        if let Fact::Seen(host_version) = &mut host.version {
+            version.clone_into(&mut host_version.value.engine);
+            host_version.value.min_api = min_api;
         }
         if let Fact::Seen(info) = &mut host.info {
             version.clone_into(&mut info.value.server_version);

@@ -94,7 +94,8 @@ pub(super) static INTERRUPTION: Hazard = Hazard {
         ],
     ),
     run: |prediction, ctx, out| {
-        report_services(prediction, ctx, out, None, advise_on_interruption)?;
+        let required_loss = None;
+        report_services(prediction, ctx, out, required_loss, advise_on_interruption)?;
         report_inventory(prediction, ctx, out, LossKind::Start, remedy_for_start)
     },
 };
@@ -175,12 +176,12 @@ struct Advice {
     remedy: Remedy,
 }
 
-/// Reports each service whose tasks stop. With a `kind`, only those for which the forecast has such a loss.
+/// Reports each service whose tasks stop. With a `required_loss`, only those for which the forecast has such a loss.
 fn report_services(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-    kind: Option<LossKind>,
+    required_loss: Option<LossKind>,
     advise: fn(&Fate<'_>, &Node) -> Option<Advice>,
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
@@ -192,7 +193,7 @@ fn report_services(
         let losses = prediction.change.losses(node, ctx);
         for fate in fates(&Outlook::new(&plan, ctx)) {
             let name = &fate.service.name;
-            let has_loss = kind.is_none_or(|kind| {
+            let has_loss = required_loss.is_none_or(|kind| {
                 losses
                     .iter()
                     .any(|loss| loss.kind == kind && loss.object == *name)
@@ -254,13 +255,13 @@ fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
         ),
         Obstacle::Platform => make_room("build the image for their platform", None),
         Obstacle::MaxReplicas => {
-            let most = service
+            let max_per_node = service
                 .placement
                 .max_replicas
                 .saturating_add(fate.stranded.len() as u64);
             make_room(
                 "allow more tasks on one node",
-                Some(format!("--replicas-max-per-node {most}")),
+                Some(format!("--replicas-max-per-node {max_per_node}")),
             )
         }
         Obstacle::HostPort(_) => make_room("add a node", None),
@@ -274,15 +275,15 @@ fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
 
 fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Advice {
     let name = &fate.service.name;
-    let left = fate.elsewhere + fate.moved.len();
-    let all = left + fate.stranded.len();
+    let running_count = fate.elsewhere + fate.moved.len();
+    let total_count = running_count + fate.stranded.len();
     let summary = format!(
-        "without {}, {name} would run {left} of {all} tasks because {reason}",
+        "without {}, {name} would run {running_count} of {total_count} tasks because {reason}",
         node.name
     );
     Advice {
         summary,
-        is_severe: left == 0,
+        is_severe: running_count == 0,
         remedy,
     }
 }
@@ -348,7 +349,8 @@ fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     };
     Some(Advice {
         summary,
-        // A path may be shared storage, and replicas copy their data from each other.
+        // Only a volume without a replica elsewhere is severe: a path may be shared storage, and replicas may copy their data
+        // from each other.
         is_severe: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
         remedy: remedy.then([update_step(fate, &text, pin)]),
     })
@@ -378,7 +380,8 @@ fn advise_on_interruption(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let name = &fate.service.name;
     let from = &node.name;
     let to = &fate.moved.first()?.name;
-    // A second task of a database would not share the data of the first.
+    // A task on another node keeps the service up. A service with local data is skipped too, because the remedy starts a
+    // second task, which would not have the data of the first.
     if fate.elsewhere > 0 || LocalData::used_by(fate.service).is_some() {
         return None;
     }
