@@ -67,12 +67,12 @@ pub(super) fn move_bridge(
 
     let host = client_host(trace, ctx)?;
     // Default routes (/0, or two /1) cover every address, so they would leave no subnet free.
-    let routed = host.routes.items().iter().filter(|route| route.prefix > 1);
-    let taken = Vec::from_iter(routed.map(|route| Address {
+    let specific_routes = host.routes.items().iter().filter(|route| route.prefix > 1);
+    let taken_subnets = Vec::from_iter(specific_routes.map(|route| Address {
         addr: route.network,
         prefix: route.prefix,
     }));
-    let subnet = free_subnet(host.networks.items(), &taken, NEW_PREFIX_LENGTH);
+    let subnet = free_subnet(host.networks.items(), &taken_subnets, NEW_PREFIX_LENGTH);
 
     if network.name != "bridge" {
         return Some(remedy!(

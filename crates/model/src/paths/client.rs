@@ -47,7 +47,8 @@ impl<'a> ClientService<'a> {
 
     /// The routes, if this is a proxy whose configuration was read.
     pub fn routing(&self) -> Option<&'a RouteTable> {
-        self.log_source?.0.routing.as_ref()
+        let (container, _) = self.log_source?;
+        container.routing.as_ref()
     }
 
     /// The backend host, if all routes that overlap this path prefix lead to the same one.
@@ -81,7 +82,8 @@ impl<'a> ClientService<'a> {
             .collect()
     }
 
-    /// The most informative dependency on a host. One from a setting beats one that the user asked about, since a remedy can change it.
+    /// The most informative dependency on a host: one that was probed, then one with a port, then one that the client has itself.
+    /// That beats one that the user only asked about, because a remedy can change a client's setting.
     pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
         let matching = self.dependencies.iter().filter(|dependency| {
             dependency.host.eq_ignore_ascii_case(host)
@@ -338,7 +340,7 @@ fn from_containers<'a>(
         (has_only_output, is_quiet)
     });
 
-    // Keep every view from inside, but output alone only if there is nothing better.
+    // Keep every container that was examined from inside. Keep one that is known only by its output if it is the workload's first.
     let mut names = BTreeSet::new();
     workloads.retain(|workload| {
         let is_first = names.insert(workload.name);
@@ -440,7 +442,7 @@ fn note_exits<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
     }
 }
 
-/// A task that has been running for a while has left the failure of its predecessor behind.
+/// Whether a task of the service has been running for so long that an earlier task's failure no longer counts.
 fn has_recovered<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
     ctx.tasks_of(service)
         .any(|task| task.state == TaskState::Running && ctx.age_of(task.since) > MIN_STABLE_UPTIME)

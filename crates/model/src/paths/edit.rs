@@ -113,10 +113,10 @@ fn cover_file_of_image(
     ctx: &CheckContext<'_>,
 ) -> Step {
     let FileLine { path, line, .. } = location;
-    let on_manager = workload
+    let container_on_manager = workload
         .container
         .filter(|(_, node)| workload.service.is_some() && ctx.manager().as_ref() == Some(node));
-    let Some((container, node)) = on_manager else {
+    let Some((container, node)) = container_on_manager else {
         return step!("paths/edit-and-deploy", Target::AnyManager, new, line, path);
     };
 

@@ -5,7 +5,7 @@
 
 use super::listening::{self, ListenerMismatch};
 use super::remedy::{
-    copied_network, is_internal, is_scaled_down, network_to_join, remedy_for, rests_on_claim,
+    copied_network, is_internal, is_scaled_down, network_to_join, remedy_for, rests_on_log_alone,
 };
 use super::{Instance, PathFailure, Trace};
 use crate::remedies::app_naming::name_like_sibling;
@@ -39,13 +39,13 @@ pub fn report_path_failure<'f>(
     }
 
     link_to_causes(finding, trace, fault, ctx);
-    if is_uncertain(trace, fault, ctx) || rests_on_claim(trace, fault) {
+    if is_uncertain(trace, fault, ctx) || rests_on_log_alone(trace, fault) {
         finding.confidence(Confidence::Medium);
     }
     finding.remedy(remedy_for(trace, fault, ctx))
 }
 
-/// The finding is usually about the client. It is about the server if that binds the wrong address, or if the client is a plain
+/// The finding is usually about the client. It is about the server if the server binds the wrong address, or if the client is a plain
 /// container. A plain container without a known server is reported under its node, unless it is a proxy.
 fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
     let client = trace.client_service;
@@ -226,7 +226,7 @@ fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<Str
             ..
         } if doubts_port => Some(variable.clone()),
         Origin::Variable { variable, .. } => Some(variable.clone()),
-        // The finding about a proxy names its route.
+        // A proxy's file is not named here, because the finding about a proxy names its route.
         Origin::File {
             proxy: None, at, ..
         } => Some(format!("line {} of {}", at.line, at.path)),
@@ -255,7 +255,7 @@ fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Str
 
     let up_to_port = hops.len();
     let up_to_network = up_to_port - 1;
-    let reached = match fault {
+    let hop_count = match fault {
         PathFailure::Refused(..)
         | PathFailure::OfNode(_)
         | PathFailure::Outside(Some(Outcome::Refused { .. })) => up_to_port,
@@ -268,7 +268,7 @@ fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Str
         PathFailure::NoTask => UP_TO_TASKS,
         _ => UP_TO_NAME,
     };
-    hops.truncate(reached);
+    hops.truncate(hop_count);
     hops
 }
 
@@ -327,8 +327,8 @@ pub fn summarize_path_failure(
         }
         PathFailure::NoSharedNetwork => {
             match (copied_network(trace, ctx), network_to_join(trace, ctx)) {
-                (Some((copy, meant)), _) => format!(
-                    "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {meant}"
+                (Some((copy, original)), _) => format!(
+                    "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {original}"
                 ),
                 (None, Some(network)) => format!(
                     "{client} cannot reach {to} because {server} is on the network {network}, and {client} is not"

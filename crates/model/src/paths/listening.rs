@@ -206,6 +206,7 @@ pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
         .iter()
         .filter(|(name, _)| is_bind_variable(name))
         .map(|(_, value)| value);
+    // The second word of a pair is either the value in `--host localhost`, or an option such as `--host=localhost`.
     let options = service
         .args
         .windows(2)

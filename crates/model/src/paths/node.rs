@@ -44,8 +44,8 @@ impl<'a> NodePort<'a> {
         let listeners = &host.listeners.get().ok()?.value;
         let program = listening_program(listeners, connect.port);
         let mismatch = find_listener_mismatch(listeners, &[connect.addr], connect.port);
-        // A published port is reached by another path, so the node's sockets say little about it.
-        let is_published = is_published(connect.port, program, ctx);
+        // Connections to a published port are forwarded to a container, so the node's own sockets say little about such a port.
+        let is_published = is_published_port(connect.port, program, ctx);
 
         let is_explained = match mismatch {
             Some(ListenerMismatch::Elsewhere(_)) => true,
@@ -133,7 +133,7 @@ impl<'a> NodePort<'a> {
     }
 }
 
-fn is_published(port: u16, program: &str, ctx: &CheckContext<'_>) -> bool {
+fn is_published_port(port: u16, program: &str, ctx: &CheckContext<'_>) -> bool {
     let is_held_by_docker = ["dockerd", "docker-proxy"].contains(&program) && port != METRICS_PORT;
     let mut service_ports = ctx
         .snapshot

@@ -62,7 +62,7 @@ pub(super) fn copied_network<'a>(
     ctx: &CheckContext<'a>,
 ) -> Option<(String, &'a str)> {
     let service = trace.server_service()?;
-    // An alias would not come along to the other network, so the client has to use the service's full name.
+    // The server would not have its aliases on the client's network, so joining it helps only if the client uses the full name.
     if service.name != trace.wanted_name() {
         return None;
     }
@@ -96,13 +96,13 @@ fn key_in_stack_file(network: &Network) -> Option<&str> {
 }
 
 /// Whether the remedy would rely on the client's log alone, with no setting to confirm that the client needs this connection.
-pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+pub(super) fn rests_on_log_alone(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let dependency = trace.dependency;
     match fault {
         // The engine confirms that the address is vacant, and the remedy takes no value from the log.
         PathFailure::Gone(..) => false,
         _ if dependency.origin == Origin::Output => true,
-        // These remedies open a port.
+        // The remedy opens a port of the node, so it matters whether only the log names that port.
         PathFailure::OfNode(_) => dependency.port_is_logged,
         // If the server has a single port, that must be the one for clients. One of several may be meant only for administration.
         PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_)))
@@ -125,7 +125,7 @@ pub(super) fn remedy_for(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let remedy = choose_remedy(trace, fault, ctx);
-    if rests_on_claim(trace, fault) {
+    if rests_on_log_alone(trace, fault) {
         remedy.on_claim()
     } else {
         remedy
@@ -231,21 +231,21 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
 /// Changes the name in the client if a command can do that, or else gives the server an alias.
 fn correct_name(trace: &Trace<'_, '_>, intended: &Service, ctx: &CheckContext<'_>) -> Remedy {
     let edit = readdress(trace, &intended.name, trace.dependency.port, ctx);
-    let is_manual = edit.steps.iter().all(|step| step.commands().is_empty());
+    let lacks_command = edit.steps.iter().all(|step| step.commands().is_empty());
     match add_alias(trace, intended, ctx) {
-        Some(alias) if is_manual => alias,
+        Some(alias) if lacks_command => alias,
         _ => edit,
     }
 }
 
 /// Picks one of the ports on which the server listens. If the client uses a published port, that port's target is the one.
 fn choose_port(trace: &Trace<'_, '_>, open_ports: &[u16]) -> Option<u16> {
-    let used = trace.dependency.port.unwrap_or_default();
+    let used_port = trace.dependency.port.unwrap_or_default();
     let mut mappings = trace
         .server_service()
         .into_iter()
         .flat_map(|service| &service.ports);
-    match mappings.find(|port| port.published == used && open_ports.contains(&port.target)) {
+    match mappings.find(|port| port.published == used_port && open_ports.contains(&port.target)) {
         Some(port) => Some(port.target),
         None => open_ports.first().copied(),
     }
@@ -405,7 +405,8 @@ fn attach_client(trace: &Trace<'_, '_>, network: &str) -> Step {
     }
 }
 
-/// The proxy of this swarm that serves a public name. From inside, that name often does not resolve, or does not come back through NAT.
+/// The proxy of this swarm that serves a public name. From inside the swarm, such a name often does not resolve, or the router does not
+/// forward the connection back in.
 fn find_proxy_for_public_name<'a>(
     trace: &Trace<'_, '_>,
     ctx: &CheckContext<'a>,

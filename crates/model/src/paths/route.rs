@@ -138,12 +138,13 @@ impl<'a> Trace<'a, '_> {
         };
 
         let task = server.instances.iter().find(|task| task.netns.is_none())?;
-        let reason = guess_listener_mismatch(server, task, self.dependency.port?)
-            .filter(|reason| *reason != ListenerMismatch::Silent)?;
-        Some(PathFailure::Refused(task.clone(), Some(reason)))
+        let mismatch = guess_listener_mismatch(server, task, self.dependency.port?)
+            .filter(|mismatch| *mismatch != ListenerMismatch::Silent)?;
+        Some(PathFailure::Refused(task.clone(), Some(mismatch)))
     }
 
-    /// Whether a host that is no service's name cannot be anything else either, for a proxy that was not examined.
+    /// Decides, for a proxy that was not examined from inside, that a host cannot resolve. The caller has found no service with that
+    /// name, so this rules out everything else that the name could stand for.
     fn is_undefined_name(&self, ctx: &CheckContext<'a>) -> bool {
         let proxy = self.client_service;
         // An entry in the hosts file, or a plain container on an attachable network, may have any name.
@@ -183,6 +184,7 @@ impl<'a> Trace<'a, '_> {
             return None;
         }
 
+        // These tasks ended after nginx had read its files, so it may have got one of their addresses.
         let old_addresses: Vec<_> = old_tasks
             .filter(|task| task.since > Some(loaded_at))
             .flat_map(|task| &task.attachments)

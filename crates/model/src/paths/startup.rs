@@ -25,7 +25,8 @@ pub fn start_time(image: &str) -> SignedDuration {
 
 /// How long a task may refuse connections at a port. `mismatch` is what its sockets show, if they are known.
 ///
-/// A program that already listens somewhere else has started. A well-known one may open its ports one after the other, though.
+/// A program that already listens on another port or address has started, and gets little time. The exception is a well-known
+/// program that may open its ports one after the other.
 pub fn time_to_open(image: &str, port: u16, mismatch: Option<&ListenerMismatch>) -> SignedDuration {
     match mismatch {
         None | Some(ListenerMismatch::Silent) => start_time(image),

@@ -45,7 +45,7 @@ impl<'a> Trace<'a, '_> {
         let addr: IpAddr = self.dependency.host.parse().ok()?;
         let route = self.routes().find(|route| route.owner.is_some())?;
         let server = Server::behind(route.owner.as_deref()?, self.client_service, ctx)?;
-        // If a label gives the address itself, the proxy only uses what it was told to.
+        // If a label gives the address itself, the proxy has not picked it.
         if server
             .service
             .is_some_and(|service| has_host_in_label(service, &self.dependency.host))
@@ -54,7 +54,7 @@ impl<'a> Trace<'a, '_> {
         }
 
         let current_network = match server.service {
-            Some(service) => network_with(addr, service, ctx),
+            Some(service) => service_network_with(addr, service, ctx),
             None => self.container_network_with(addr, server.name, ctx),
         };
         let may_be_former_address =
@@ -91,7 +91,7 @@ impl<'a> Trace<'a, '_> {
             .collect()
     }
 
-    /// The id of the network on which a container, or a replica beside it, has the address.
+    /// The id of the named container's network on which it, or another container on the proxy's node, has the address.
     fn container_network_with(
         &self,
         addr: IpAddr,
@@ -156,7 +156,11 @@ fn last_change(server: &Server<'_>, route: &Route, ctx: &CheckContext<'_>) -> Op
 }
 
 /// The id of the network on which the address is the VIP of the service, or that of a running task.
-fn network_with<'a>(addr: IpAddr, service: &'a Service, ctx: &CheckContext<'a>) -> Option<&'a str> {
+fn service_network_with<'a>(
+    addr: IpAddr,
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a str> {
     let running = ctx
         .tasks_of(service)
         .filter(|task| task.state == TaskState::Running);
@@ -294,7 +298,8 @@ fn choose_network(
 ) -> Remedy {
     const NEWER_LABEL: &str = "traefik.swarm.network";
 
-    // Traefik ignores a service that has both labels, and only the older one works in each version.
+    // Traefik ignores a service that has both labels, so keep the newer label if it is there.
+    // Otherwise use the older one, which works in every version.
     let label = if service.labels.contains_key(NEWER_LABEL) {
         NEWER_LABEL
     } else {

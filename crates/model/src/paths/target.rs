@@ -122,12 +122,12 @@ impl<'a> Server<'a> {
             for container in containers
                 .filter(|container| container.service.is_empty() && container.started.is_some())
             {
-                let shared: Vec<_> = container
+                let shared_attachments: Vec<_> = container
                     .attachments
                     .iter()
                     .filter(|attachment| client_networks.contains(&attachment.network.as_str()))
                     .collect();
-                let addrs: Vec<IpAddr> = shared
+                let addrs: Vec<IpAddr> = shared_attachments
                     .iter()
                     .filter_map(|attachment| attachment.addr)
                     .collect();
@@ -146,7 +146,9 @@ impl<'a> Server<'a> {
                     return Some(Self {
                         name: &container.name,
                         service: None,
-                        network: shared.first().map(|attachment| attachment.network.as_str()),
+                        network: shared_attachments
+                            .first()
+                            .map(|attachment| attachment.network.as_str()),
                         instances: vec![instance],
                         announced: &container.listeners,
                     });
@@ -183,7 +185,7 @@ impl<'a> Server<'a> {
 
     /// Guesses the server's port from its sockets and its log, then from its published ports, and then from its image.
     pub fn likely_port(&self) -> Option<u16> {
-        let open: Vec<u16> = self
+        let open_ports: Vec<u16> = self
             .instances
             .iter()
             .filter_map(|task| task.netns)
@@ -192,7 +194,7 @@ impl<'a> Server<'a> {
             .filter(|socket| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback())
             .map(|socket| socket.port)
             .collect();
-        if let Some(port) = prefer_http_port(&open) {
+        if let Some(port) = prefer_http_port(&open_ports) {
             return Some(port);
         }
 
@@ -213,9 +215,9 @@ impl<'a> Server<'a> {
         client_networks: &[&str],
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
-        let mut shared = known_networks(ctx)
+        let mut shared_networks = known_networks(ctx)
             .filter(|network| !network.ingress && client_networks.contains(&network.id.as_str()));
-        shared.find_map(|network| {
+        shared_networks.find_map(|network| {
             let records = network.records.as_ref()?;
             let found = records
                 .iter()

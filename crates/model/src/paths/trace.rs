@@ -132,7 +132,7 @@ impl<'a, 't> Trace<'a, 't> {
             };
         }
 
-        // A name that resolves without a shared network belongs to a host outside the swarm.
+        // If the name resolves although its service shares no network with the client, it belongs to a host outside the swarm.
         let name_resolves = trace.resolved().is_some() && trace.address().is_none();
         if name_resolves {
             trace.server = trace.server.filter(|server| server.network.is_some());
@@ -165,7 +165,7 @@ impl<'a, 't> Trace<'a, 't> {
     /// The probes succeed, so any fault must be in the client program itself.
     fn find_fault_in_client(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let lookup_fault = match &self.server {
-            Some(server) => self.find_kept_address(server, ctx),
+            Some(server) => self.find_stale_address(server, ctx),
             None => self.find_ignored_hosts_entry(),
         };
         lookup_fault.or_else(|| self.find_abandoned_connection(ctx))
@@ -240,7 +240,7 @@ impl<'a, 't> Trace<'a, 't> {
             .filter(|connect| !connect.outcome.is_untested())
     }
 
-    /// Whether each probe was accepted.
+    /// Whether the host was probed, and each probe was accepted.
     pub fn is_open(&self) -> bool {
         let Some(resolved) = self.resolved() else {
             return false;
@@ -248,11 +248,12 @@ impl<'a, 't> Trace<'a, 't> {
 
         // With an entry in its hosts file, the client never gets to the tasks that DNS lists.
         let is_pinned = self.probe().is_some_and(|probe| probe.from_hosts_file);
-        let mut used = self
+        let mut relevant_connects = self
             .connects()
             .filter(|connect| !is_pinned || resolved.contains(&connect.addr))
             .peekable();
-        used.peek().is_some() && used.all(|connect| connect.outcome == Outcome::Open)
+        relevant_connects.peek().is_some()
+            && relevant_connects.all(|connect| connect.outcome == Outcome::Open)
     }
 
     /// Whether the program was seen to fail in the way that the fault explains, or is known to try.

@@ -119,24 +119,24 @@ impl<'a> Trace<'a, '_> {
         ctx: &CheckContext<'a>,
     ) -> Option<PathFailure<'a>> {
         let failure = self.failure()?;
-        let reason = guess_listener_mismatch(server, task, port);
+        let mismatch = guess_listener_mismatch(server, task, port);
 
         // An error from while the server was still starting proves nothing.
         let image = server.service.map_or("", |service| &service.image);
-        let start_time = match failure.error {
+        let grace_period = match failure.error {
             Error::Unanswered => SET_UP_TIME,
-            _ => time_to_open(image, port, reason.as_ref()),
+            _ => time_to_open(image, port, mismatch.as_ref()),
         };
         let failure_age = failure.at.map_or(0, |at| seconds_since(Some(at), ctx));
         let task_age_at_failure = task.age? - failure_age;
-        if task_age_at_failure < start_time.as_secs() {
+        if task_age_at_failure < grace_period.as_secs() {
             return None;
         }
 
         // One error is not enough: a second fact has to explain it, or it has to persist.
         match failure.error {
-            Error::Refused | Error::Unspecified if reason.is_some() => {
-                Some(PathFailure::Refused(task.clone(), reason))
+            Error::Refused | Error::Unspecified if mismatch.is_some() => {
+                Some(PathFailure::Refused(task.clone(), mismatch))
             }
             Error::Refused if self.keeps_failing(ctx) => {
                 Some(PathFailure::Refused(task.clone(), None))

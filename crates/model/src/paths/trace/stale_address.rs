@@ -20,7 +20,7 @@ const MAX_DNS_CACHE_AGE: SignedDuration = SignedDuration::from_secs(35);
 
 impl<'a> Trace<'a, '_> {
     /// Detects that the name leads to the server, while the client still logs errors about a vacant address.
-    pub(super) fn find_kept_address(
+    pub(super) fn find_stale_address(
         &self,
         server: &Server<'a>,
         ctx: &CheckContext<'a>,
@@ -50,7 +50,8 @@ impl<'a> Trace<'a, '_> {
         (is_after_update && is_current).then_some(PathFailure::Gone(service, addr))
     }
 
-    /// Whether the client really holds on to the address. Any client may fail at a task while that task runs or ends.
+    /// Whether the client really holds on to the address. A failure alone does not show that, because any client may fail
+    /// while the task with that address still runs, or just as it ends.
     ///
     /// A client is cleared if it is known to resolve names again, or has succeeded since. Otherwise its failure must have come long
     /// enough after the task ended.
@@ -81,10 +82,10 @@ impl<'a> Trace<'a, '_> {
             return false;
         }
 
-        let owners = ctx
+        let former_tasks = ctx
             .tasks_of(service)
             .filter(|task| task.addresses.contains(&addr));
-        let Some(task_ended_at) = owners.filter_map(|task| task.since).max() else {
+        let Some(task_ended_at) = former_tasks.filter_map(|task| task.since).max() else {
             // A vacant address does not answer, so a refusal came from a task that still had it.
             return self
                 .failure()

@@ -48,11 +48,11 @@ impl<'a> Trace<'a, '_> {
             return false;
         };
 
-        let is_logged = self.address().is_none()
+        let is_lookup_error_logged = self.address().is_none()
             && self
                 .failure()
                 .is_some_and(|failure| failure.error == Error::Unresolved);
-        if is_logged && self.keeps_failing(ctx) {
+        if is_lookup_error_logged && self.keeps_failing(ctx) {
             return true;
         }
 
@@ -60,7 +60,7 @@ impl<'a> Trace<'a, '_> {
         let should_be_service = self.client_service.container.is_none()
             && self.dependency.is_inner_database()
             && service.hosts.is_empty();
-        (is_logged || should_be_service) && self.guess_meant_service(ctx).is_some()
+        (is_lookup_error_logged || should_be_service) && self.guess_meant_service(ctx).is_some()
     }
 
     fn explain_unresolved_name(&self, ctx: &CheckContext<'a>) -> PathFailure<'a> {
@@ -102,8 +102,8 @@ impl<'a> Trace<'a, '_> {
 
     /// Finds an overlay of the client whose subnet covers the address of a host outside the swarm.
     fn find_shadowing_overlay(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let probed = self.connects().next().map(|connect| connect.addr);
-        let addr = probed
+        let probed_addr = self.connects().next().map(|connect| connect.addr);
+        let addr = probed_addr
             .or(self.address())
             .or_else(|| last_address_in(&self.failure()?.line))?;
 
