@@ -19,6 +19,7 @@ pub fn replace_hint(finding: &mut Finding, unreached: &[NodeName]) {
         .or(unreached.first());
     let replacement = match node {
         Some(node) => Some(step!("shared/examine-unreached-node", node)),
+        // All nodes were examined. The hint is dropped, unless it is the remedy's first step.
         None if index == 0 => Some(step!("shared/read-timeline", crate::Target::AnyManager)),
         None => None,
     };

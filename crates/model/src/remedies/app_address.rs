@@ -7,8 +7,8 @@ use swarm_facts::app::{Origin, Setting};
 
 /// Corrects the address in an application's settings.
 ///
-/// `verb` says what the application does with the address, and `fix` is the setting with its new value. If environment `variables`
-/// can set it, the remedy is a service update. `NAME` in their values stands for the service.
+/// `verb` completes the title "Configure the address that SERVICE ...", and `fix` is the setting with its new value. If environment
+/// `variables` can set it, the remedy is a service update. `NAME` in their values stands for the service.
 pub fn configure_app_address(
     service: &str,
     verb: &str,

@@ -72,7 +72,7 @@ pub fn use_own_hostname(
     remedy.then(renaming.into_steps(ctx))
 }
 
-/// An entry of `extra_hosts` takes precedence over the task's own address, so it has to go first.
+/// An entry of `extra_hosts` takes precedence over the task's own address, so it has to be removed before any other change.
 fn remove_overriding_host_entry(
     member: &Member<'_>,
     host_settings: &[&HostSetting],
@@ -103,7 +103,7 @@ struct Renaming<'a> {
     command_option: Option<String>,
     file_edits: Vec<Step>,
     /// Instructions for which there is no command.
-    manual: Vec<String>,
+    manual_instructions: Vec<String>,
 }
 
 impl<'a> Renaming<'a> {
@@ -114,7 +114,7 @@ impl<'a> Renaming<'a> {
             service_changes: Vec::new(),
             command_option: None,
             file_edits: Vec::new(),
-            manual: Vec::new(),
+            manual_instructions: Vec::new(),
         }
     }
 
@@ -138,7 +138,7 @@ impl<'a> Renaming<'a> {
                     .or_else(|| write_name_into_config(self.member, host_setting, self.name));
                 match edit {
                     Some(step) => self.file_edits.push(step),
-                    None => self.manual.push(format!(
+                    None => self.manual_instructions.push(format!(
                         "in {path}, line {line}, set {}={value}",
                         setting.name
                     )),
@@ -146,7 +146,9 @@ impl<'a> Renaming<'a> {
             }
             // `add_arguments` rewrites all arguments at once.
             Origin::Argument if !self.is_template() => {}
-            _ => self.manual.push(format!("set {} to {value}", setting.name)),
+            _ => self
+                .manual_instructions
+                .push(format!("set {} to {value}", setting.name)),
         }
     }
 
@@ -162,7 +164,7 @@ impl<'a> Renaming<'a> {
                 self.set_variable(variable, whole.replace(old, value))
             }
             _ => self
-                .manual
+                .manual_instructions
                 .push(format!("in {variable} replace {old} with {value}")),
         }
     }
@@ -181,14 +183,15 @@ impl<'a> Renaming<'a> {
         self.command_option = rewrite_arguments(self.member, &arguments);
         if self.command_option.is_none() {
             for (setting, value) in arguments {
-                self.manual.push(format!("set {} to {value}", setting.name));
+                self.manual_instructions
+                    .push(format!("set {} to {value}", setting.name));
             }
         }
     }
 
     fn add_notes(&mut self, host_settings: &[&HostSetting]) {
-        if self.member.config.is_sentinel && !self.manual.is_empty() {
-            self.manual
+        if self.member.config.is_sentinel && !self.manual_instructions.is_empty() {
+            self.manual_instructions
                 .push("every Sentinel needs the line sentinel resolve-hostnames yes".into());
         }
         if self.is_template() && self.file_edits.is_empty() {
@@ -197,7 +200,8 @@ impl<'a> Renaming<'a> {
                 .filter_map(|host| template_note(&host.setting.origin))
                 .collect();
             notes.dedup();
-            self.manual.extend(notes.into_iter().map(str::to_owned));
+            self.manual_instructions
+                .extend(notes.into_iter().map(str::to_owned));
         }
     }
 
@@ -216,7 +220,7 @@ impl<'a> Renaming<'a> {
             "set the hostname {}, and configure it in {}",
             self.name, self.member.program.title
         );
-        for instruction in &self.manual {
+        for instruction in &self.manual_instructions {
             text.push_str("; ");
             text.push_str(instruction);
         }
@@ -237,21 +241,22 @@ impl<'a> Renaming<'a> {
 
         let changes = self.service_changes.clone();
         if changes.is_empty() {
-            let edits_are_enough = self.manual.is_empty() && !self.file_edits.is_empty();
+            let edits_are_enough =
+                self.manual_instructions.is_empty() && !self.file_edits.is_empty();
             return if edits_are_enough {
                 restart_tasks_step(service)
             } else {
                 Step::manual(manager, Effect::RestartsTasks, text, None)
             };
         }
-        if self.manual.is_empty() {
+        if self.manual_instructions.is_empty() {
             return Step::update(service, text, changes);
         }
 
-        // The update alone would leave the application between two names, so it is not automatic.
+        // Without the manual instructions, the update would leave some settings with the old name. So it is not automatic.
         match self.member.spec {
             Some(_) => Step::update(service, text, changes).by_hand(),
-            // A run on a manager may find the commands for the rest.
+            // The specification is unknown, so give no command. A run on a manager may find commands for all of the changes.
             None => Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None),
         }
     }
@@ -313,7 +318,8 @@ fn rewrite_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<
     edit_command(service, &replacements)
 }
 
-/// The old and the new text of an argument. If its name is in the same word, they include the name, which makes the match unique.
+/// The old and the new text of an argument. If one word has both the option's name and its value, as in `--host=kafka`, both texts
+/// include that name, which makes the match unique.
 fn argument_replacement(service: &Service, setting: &Setting, value: &str) -> (String, String) {
     let name = setting.name.trim_start_matches('-');
     for separator in ['=', ' '] {
@@ -467,14 +473,14 @@ pub fn with_wildcard(host_setting: &HostSetting) -> String {
     const WILDCARD: &str = "0.0.0.0";
     let list = with_host(host_setting, WILDCARD);
     let is_wildcard = |url: &&str| url.contains(WILDCARD);
-    let ports: Vec<_> = list
+    let wildcard_ports: Vec<_> = list
         .split(',')
         .filter(is_wildcard)
         .map(|url| url.rsplit(':').next())
         .collect();
     let kept = list
         .split(',')
-        .filter(|url| is_wildcard(url) || !ports.contains(&url.rsplit(':').next()));
+        .filter(|url| is_wildcard(url) || !wildcard_ports.contains(&url.rsplit(':').next()));
     kept.collect::<Vec<_>>().join(",")
 }
 

@@ -212,14 +212,14 @@ fn log_reader(host: &Host, service: &EngineService) -> Option<String> {
             shell_quote(&format!("snap.{}", service.name))
         )),
         _ => {
-            let last = host
+            let last_engine_line = host
                 .log
                 .peek()?
                 .lines
                 .iter()
                 .rfind(|line| line.program == Program::Engine)?;
             // The name of a log can have a remark after its path.
-            let path = last
+            let path = last_engine_line
                 .file
                 .split(' ')
                 .next()

@@ -6,6 +6,8 @@ use crate::networks::gateway_bridge::GATEWAY;
 use swarm_facts::Host;
 use swarm_facts::host::Address;
 
+const PREFIX_LENGTH: u8 = 24;
+
 /// The options with which the engine creates the bridge itself.
 pub const OPTIONS: [(&str, &str); 3] = [
     ("com.docker.network.bridge.name", GATEWAY),
@@ -45,7 +47,7 @@ fn free_subnet(host: &Host) -> Option<String> {
     for interface in host.interfaces.peek()? {
         taken.extend(&interface.addresses);
     }
-    // A VPN sends everything through two routes of length 1, which name no network of their own.
+    // Skip default routes (/0, or the two /1 routes of a VPN). They cover every address, so they would leave no subnet free.
     for route in host.routes.peek()?.iter().filter(|route| route.prefix > 1) {
         taken.push(Address {
             addr: route.network,
@@ -53,7 +55,7 @@ fn free_subnet(host: &Host) -> Option<String> {
         });
     }
 
-    find_free_subnet(networks, &taken, 24)
+    find_free_subnet(networks, &taken, PREFIX_LENGTH)
 }
 
 pub(crate) fn create_command(subnet: &str) -> String {

@@ -5,6 +5,8 @@ use crate::networks::free_subnet::free_subnet;
 use crate::{CheckContext, Remedy, Target};
 use swarm_facts::network::Network;
 
+const LARGER_PREFIX_LENGTH: u8 = 22;
+
 /// Re-creates the network with more addresses.
 pub fn larger_subnet(
     network: &Network,
@@ -16,7 +18,7 @@ pub fn larger_subnet(
     with_subnet(
         title,
         network,
-        free_subnet(all_networks, &[], 22),
+        free_subnet(all_networks, &[], LARGER_PREFIX_LENGTH),
         text,
         ctx,
     )

@@ -5,7 +5,7 @@ use crate::{Remedy, Target};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 
-/// Leaves the swarm in the way that fits the host's role. A sole manager is told to stay, because its swarm would end with it.
+/// Leaves the swarm in the way that fits the host's role. A sole manager is advised to stay, because its swarm would end with it.
 pub fn leave_first(host: &Host) -> Remedy {
     let name = &host.name;
     let swarm = host.info.get().ok().map(|info| &info.value.swarm);

@@ -16,7 +16,8 @@ pub fn on_request(host: &Host) -> Option<Remedy> {
         return None;
     }
 
-    let managers = Managers::seen_from(host, 1).ok()?;
+    let own_votes = 1;
+    let managers = Managers::seen_from(host, own_votes).ok()?;
     let step = Step::ForceNewCluster {
         node: host.into(),
         lost: managers

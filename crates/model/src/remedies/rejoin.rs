@@ -197,7 +197,7 @@ fn describe_quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<St
         .filter(|other| other.name != *node)
         .filter_map(|other| Some((other, other.manager.as_ref()?)))
         .collect();
-    let present = others
+    let answering = others
         .iter()
         .filter(|(_, manager)| manager.leader || manager.reachable)
         .count();
@@ -213,7 +213,7 @@ fn describe_quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<St
             only.name
         )),
         several => Some(format!(
-            "{present} of the {} other managers answer and {} are needed",
+            "{answering} of the {} other managers answer and {} are needed",
             several.len(),
             several.len() / 2 + 1
         )),
@@ -244,8 +244,8 @@ pub fn old_entry(id: Option<&NodeId>, node: &NodeName) -> String {
         return shell_quote(id.as_str());
     }
 
-    let line = shell_quote(&format!(" {node} Down$"));
+    let pattern = shell_quote(&format!(" {node} Down$"));
     format!(
-        "\"$(docker node ls --format '{{{{.ID}}}} {{{{.Hostname}}}} {{{{.Status}}}}' | grep -m 1 {line} | cut -d ' ' -f 1)\""
+        "\"$(docker node ls --format '{{{{.ID}}}} {{{{.Hostname}}}} {{{{.Status}}}}' | grep -m 1 {pattern} | cut -d ' ' -f 1)\""
     )
 }

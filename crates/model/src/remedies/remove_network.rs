@@ -58,12 +58,12 @@ pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<St
         .collect();
     // The managers remove the ingress network even while a task is still stopping, and its node then keeps a copy that blocks the
     // name. `docker service ps` does not list such a task, so wait for a fixed time.
-    if let Some(grace) = updates
+    if let Some(stop_secs) = updates
         .iter()
         .map(|update| update.service.stop_seconds())
         .max()
     {
-        commands.push(format!("sleep {}", grace.saturating_add(TEARDOWN_SECS)));
+        commands.push(format!("sleep {}", stop_secs.saturating_add(TEARDOWN_SECS)));
     }
     commands.extend(wanted.iter().flat_map(recreate_with_retries));
     commands.extend(updates.iter().map(|update| update.command(&update.attach)));
@@ -134,7 +134,7 @@ fn network_add_option(service: &Service, network: &Network) -> String {
 
 /// Docker refuses both the removal and the creation for some seconds, until tasks have stopped and the node has let go of the network.
 fn recreate_with_retries(wanted: &Network) -> [String; 2] {
-    // The command asks before it removes the ingress network, and would take the next pasted line as the answer.
+    // `docker network rm` asks before it removes the ingress network, and would take the next pasted line as the answer.
     let answer = if wanted.ingress { "echo y | " } else { "" };
     let remove = format!("{answer}docker network rm {}", shell_quote(&wanted.name));
     [

@@ -88,7 +88,8 @@ fn add_address_by_hand(
     )
 }
 
-/// The kernel does not send from a second address in the same subnet, but other nodes accept overlay packets only from `addr`.
+/// Whether the host needs a route that makes it send from `addr`. If it has another address in that subnet, the kernel would send
+/// from that one, but other nodes accept overlay packets only from `addr`.
 fn has_to_be_source(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
     let mut addresses = host
         .interfaces
@@ -103,7 +104,7 @@ fn has_to_be_source(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
     has_peers && addr.is_ipv4() && addresses.any(|address| address.covers(addr))
 }
 
-/// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.
+/// Reconnects a host to the network in which it had `addr`. Starts the `stopped` interface if there is one, or else adds the address.
 pub fn restore_network(
     host: &Host,
     addr: IpAddr,

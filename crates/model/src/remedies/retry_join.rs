@@ -63,12 +63,12 @@ fn open_ports(
         .and_then(|(_, port)| port.parse().ok())
         .unwrap_or(2377);
     // A firewall that lacks the manager port usually lacks the others too. The node would then join, but reach no task.
-    let open_node_ports: Vec<String> = node_ports(DATA_PATH_PORT)
+    let node_port_commands: Vec<String> = node_ports(DATA_PATH_PORT)
         .into_iter()
         .flat_map(|port| allow_port_commands(port, host))
         .collect();
     let mut commands = allow_port_commands(Flow::tcp(manager_port), host);
-    commands.extend_from_slice(&open_node_ports);
+    commands.extend_from_slice(&node_port_commands);
 
     let mut steps = vec![Step::manual(
         target,
@@ -77,7 +77,7 @@ fn open_ports(
         commands,
     )];
     if failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
-        steps.push(step!("join/open-node-ports", host).running(open_node_ports));
+        steps.push(step!("join/open-node-ports", host).running(node_port_commands));
     }
     steps
 }

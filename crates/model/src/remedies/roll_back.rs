@@ -60,7 +60,7 @@ fn can_fail_tasks(part: &SpecPart) -> bool {
     )
 }
 
-/// Whether a rollback leads to other tasks than those that fail.
+/// Whether a rollback may help: the previous specification differs in a way that matters to tasks, and did not fail too.
 ///
 /// Swarm keeps only one previous specification. Every update overwrites it, even `--force`, scaling or a repeated deployment.
 pub fn has_way_back(service: &Service, ctx: &CheckContext<'_>) -> bool {
@@ -152,7 +152,8 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
 fn warn_if_all_tasks_stopped(remedy: &mut Remedy, service: &Service) {
     let config = &service.update_config;
     let replicas = service.replicas.unwrap_or(0);
-    // A service without update settings has a parallelism of 0 too, and swarm replaces its tasks one by one.
+    // A parallelism of 0 means no limit. But a service without update settings shows 0 too, and swarm replaces its tasks one by
+    // one. So 0 counts only if the update changed those settings.
     let is_unlimited =
         config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
     let stops_all = !config.start_first && (is_unlimited || config.parallelism >= replicas);

@@ -70,18 +70,18 @@ fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
 fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let file = StateFile::Managers.path();
     let path = format!("{}/{file}", data_root_of(host));
-    let saved = host
+    let saved_state = host
         .swarm_state
         .get()
         .ok()
         .and_then(|state| state.value.as_ref());
-    let joined = saved.and_then(|state| {
+    let saved_addr = saved_state.and_then(|state| {
         [&state.remote_addr, &state.advertise_addr]
             .into_iter()
             .find_map(|addr| addr.parse().ok())
     });
     let manager = join_target(&host.name, ctx)
-        .or(joined)
+        .or(saved_addr)
         .map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
 
     let line = format!(r#"[{{"addr":"{manager}"}}]"#);
@@ -117,7 +117,7 @@ fn write_docker_state(host: &Host) -> Remedy {
     )
 }
 
-/// For the only manager, which has no other copy of the log: a later engine repairs it, and a backup is the last resort.
+/// For the only manager, which has no other copy of the log: a newer engine version repairs it, and a backup is the last resort.
 fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let swarm = swarm_folder(host);
     let upgrade = step!(
@@ -198,11 +198,11 @@ fn rejoin_from_other_swarm(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     remedy!("shared/rejoin-with-new-identity", host).then([join, remove, promote])
 }
 
-/// Whether the node was a manager, by its certificate or by the error.
+/// Whether the node was a manager: its certificate says so, or its engine reports an error about the raft log.
 fn was_manager(host: &Host) -> bool {
-    let by_error = host
+    let has_raft_error = host
         .info
         .get()
         .is_ok_and(|info| info.swarm.error.contains("raft") || info.swarm.error.contains("WAL"));
-    host.certified_manager().unwrap_or(false) || by_error
+    host.certified_manager().unwrap_or(false) || has_raft_error
 }

@@ -13,10 +13,10 @@ pub fn choose_hostname(member: &Member<'_>) -> String {
     // Java accepts no `_` in a hostname, so drop the stack's prefix.
     let base = member.service.rsplit('_').next().unwrap_or_default();
     let is_global = member.spec.is_some_and(|spec| spec.replicas.is_none());
-    let has_several = member
+    let has_several_tasks = member
         .replicas()
         .map_or_else(|| member.has_twins(), |replicas| replicas > 1);
-    unique_name(base, has_several, is_global)
+    unique_name(base, has_several_tasks, is_global)
 }
 
 pub(crate) fn has_single_task(member: &Member<'_>) -> bool {
@@ -73,12 +73,12 @@ pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Op
 pub fn certified_name<'a>(member: &Member<'a>) -> Option<&'a str> {
     let spec = member.spec.filter(|spec| spec.replicas == Some(1))?;
     let short_name = member.service.rsplit('_').next()?.replace('-', "");
-    let listed = member
+    let certified_names = member
         .app?
         .http_probes
         .iter()
         .flat_map(|probe| &probe.certified_instead);
-    let mut usable = listed
+    let mut usable = certified_names
         .map(String::as_str)
         .filter(|name| is_distinct_hostname(name, member));
 
@@ -89,10 +89,10 @@ pub fn certified_name<'a>(member: &Member<'a>) -> Option<&'a str> {
 }
 
 /// A hostname for each task of a service with this short name.
-pub fn unique_name(base: &str, several: bool, global: bool) -> String {
-    if global {
+pub fn unique_name(base: &str, has_several_tasks: bool, is_global: bool) -> String {
+    if is_global {
         format!("{base}-{{{{.Node.Hostname}}}}")
-    } else if several {
+    } else if has_several_tasks {
         format!("{base}-{{{{.Task.Slot}}}}")
     } else {
         format!("{base}-1")

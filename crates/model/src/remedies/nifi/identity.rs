@@ -36,13 +36,13 @@ impl<'m> Identity<'m> {
             return None;
         }
 
-        let current = scope_inside(&host.host, member, ctx);
+        let current_scope = scope_inside(&host.host, member, ctx);
         Some(Self {
             hostname: "0.0.0.0".into(),
             is_new_hostname: false,
             hosts: vec![host],
             interfaces: Vec::new(),
-            opens_port: matches!(current, HostScope::Own | HostScope::Loopback),
+            opens_port: matches!(current_scope, HostScope::Own | HostScope::Loopback),
             needs_certificate: false,
         })
     }
@@ -98,24 +98,24 @@ impl<'m> Identity<'m> {
         }
 
         // Without a setting, the image binds the hostname.
-        let current = web
+        let current_scope = web
             .bind
             .as_ref()
             .map_or(HostScope::Own, |host| scope_inside(&host.host, member, ctx));
-        let gets_name = web
+        let gets_hostname = web
             .bind
             .as_ref()
-            .is_some_and(|web| self.hosts.iter().any(|host| host.setting == web.setting));
-        if current == HostScope::AnyAddress && !gets_name {
+            .is_some_and(|bind| self.hosts.iter().any(|host| host.setting == bind.setting));
+        if current_scope == HostScope::AnyAddress && !gets_hostname {
             return;
         }
 
         let is_published = is_port_published(web, member);
-        let serves_localhost = matches!(current, HostScope::AnyAddress | HostScope::Loopback);
+        let serves_localhost = matches!(current_scope, HostScope::AnyAddress | HostScope::Loopback);
         if is_published || (serves_localhost && checks_health_at_localhost(member)) {
             self.interfaces = interface_names(member, ctx);
             self.opens_port =
-                is_published && matches!(current, HostScope::Own | HostScope::Loopback);
+                is_published && matches!(current_scope, HostScope::Own | HostScope::Loopback);
         }
     }
 }
@@ -141,11 +141,11 @@ fn known_hostname(member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String>
         .map(|(_, host)| host.host.as_str());
     let own_alias = configured.find(|host| member.goes_by(host) && is_usable(host));
 
-    let current = spec
+    let current_hostname = spec
         .hostname
         .as_deref()
         .filter(|name| is_usable(name) && !name.contains("{{"));
-    current
+    current_hostname
         .map(str::to_owned)
         .or_else(|| known_name(member))
         .or_else(|| name_like_sibling(spec, ctx))

@@ -169,7 +169,7 @@ impl Changes {
     }
 
     fn into_steps(self, source: &PropertiesSource<'_>, member: &Member<'_>) -> Vec<Step> {
-        // Applying only the automatic part would leave NiFi between two names, so then everything is manual.
+        // Applying only the automatic part would leave some settings with the old name, so one manual part makes everything manual.
         if !self.by_hand.is_empty() {
             return vec![self.into_manual_step(member)];
         }
