@@ -49,7 +49,7 @@ impl<'a> Balancer<'a> {
     pub(super) fn backends(&self, service: &str) -> Option<Observation> {
         self.sandbox.backends.as_ref()?;
         let server = self.servers.get(service)?;
-        let entry = if self.network.ingress {
+        let entrance = if self.network.ingress {
             "its ports".to_owned()
         } else {
             format!("VIP {}", server.vip)
@@ -60,8 +60,8 @@ impl<'a> Balancer<'a> {
             .backends_of(server)
             .filter(|backend| backend.weight > 0);
         let reading = match Vec::from_iter(active.map(|backend| backend.addr)).as_slice() {
-            [] => (State::Broken, format!("{entry} to no backend")),
-            addrs => (State::Holds, format!("{entry} to {}", join_names(addrs))),
+            [] => (State::Broken, format!("{entrance} to no backend")),
+            addrs => (State::Holds, format!("{entrance} to {}", join_names(addrs))),
         };
         let observation = self.observe(Condition::Backends, service, reading);
         Some(observation.about(&self.network.name))

@@ -134,7 +134,8 @@ impl Finding {
         self.names_connection(connection) || cuts_off_server || breaks_client_lookups
     }
 
-    /// Whether the finding may affect this published port. A flow other than TCP may, because the mesh uses overlay packets.
+    /// Whether the finding may affect this published port. A finding about UDP or ESP may affect any port, because the
+    /// routing mesh forwards connections in overlay packets.
     fn may_affect_port(&self, port: Flow) -> bool {
         self.flows.is_empty()
             || self
@@ -215,8 +216,8 @@ impl Vitals {
             return BTreeMap::new();
         }
 
-        let reasons = findings.iter().copied().enumerate();
-        let reasons = FindingIndex::new(reasons.filter(|(_, finding)| {
+        let numbered = findings.iter().copied().enumerate();
+        let reasons = FindingIndex::new(numbered.filter(|(_, finding)| {
             finding.restates.is_none() && finding.severity > Severity::Info
         }));
         let mut explanations = BTreeMap::new();
@@ -279,11 +280,11 @@ impl Vitals {
                 continue;
             }
 
-            let error = errors
+            let error_summary = errors
                 .explaining(vital)
                 .next()
                 .map(|(_, finding)| finding.summary.clone());
-            match (vital.health, error) {
+            match (vital.health, error_summary) {
                 // No error is left for a broken vital, so its finding was either postponed after a restart, or ignored.
                 (Health::Broken, None) if has_postponed => vital.health = Health::Starting,
                 (Health::Broken, None) => vital.is_excused = true,

@@ -23,9 +23,9 @@ const CHANNELS: [(Layer, Channel); 4] = [
 ];
 
 /// The links of a host, thinned out in a large swarm to limit the use of memory.
-pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, nodes: usize) -> Vec<Vital> {
+pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, node_count: usize) -> Vec<Vital> {
     let mut links = measure(host, ctx);
-    if nodes > MAX_UNSAMPLED_NODES {
+    if node_count > MAX_UNSAMPLED_NODES {
         let rest = links.split_off(SAMPLE_SIZE.min(links.len()));
         links.extend(
             rest.into_iter()

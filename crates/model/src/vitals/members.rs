@@ -111,7 +111,7 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
         .iter()
         .filter(|probe| probe.host.is_none() && url_path(probe) == first_path);
 
-    let mut silent = Vec::new();
+    let mut silent_addresses = Vec::new();
     for probe in probes {
         match &probe.result {
             Ok(reply) => {
@@ -120,22 +120,24 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
                     vital.record_hop(Condition::Serving, member.subject(), State::Holds, evidence);
                 hop.object = Some(probe.authority().to_owned());
             }
-            Err(_) => silent.push(probe.authority()),
+            Err(_) => silent_addresses.push(probe.authority()),
         }
     }
 
-    if !silent.is_empty() {
+    if !silent_addresses.is_empty() {
         // A busy server answers too late, and one that wants a client certificate never does. So silence is no fault.
         // The only hops so far are the answers from above. If there is one, the member does listen.
-        let (condition, state) = match vital.raw_hops() {
-            [] => (Condition::Serving, State::Unknown),
-            _ => (Condition::Listening, State::Holds),
+        let has_answered = !vital.raw_hops().is_empty();
+        let (condition, state) = if has_answered {
+            (Condition::Listening, State::Holds)
+        } else {
+            (Condition::Serving, State::Unknown)
         };
         vital.record_hop(
             condition,
             member.subject(),
             state,
-            format!("no answer at {}", join_names(&silent)),
+            format!("no answer at {}", join_names(&silent_addresses)),
         );
     }
 }

@@ -95,11 +95,11 @@ fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stan
 
 /// `is_connected` is what NiFi's API says, if it answered.
 fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
-    let (line, _) = logged_by_nifi(&app.log)?;
+    let (message, _) = logged_by_nifi(&app.log)?;
     let is_late = !is_new(app);
-    let is_heartbeat = line.is(Kind::Connected);
+    let is_heartbeat = message.is(Kind::Connected);
 
-    // The API is newer than the log, so it overrules a heartbeat.
+    // A heartbeat counts unless the API, whose answer is newer than the log, says that the node is not connected.
     if is_heartbeat && is_connected != Some(false) {
         let is_waiting = is_connected.is_none() && !is_late && awaits_admission(&app.log);
         return Some(if is_waiting {
@@ -109,13 +109,13 @@ fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
         });
     }
 
-    if line.row.ambiguous {
+    if message.row.ambiguous {
         Some(Standing::Unknown)
     } else if is_heartbeat {
         None
     } else {
         Some(Standing::NotJoined {
-            is_late: is_late || !line.is(Kind::Joining),
+            is_late: is_late || !message.is(Kind::Joining),
         })
     }
 }
@@ -212,7 +212,7 @@ pub enum Sign<'a> {
     Alone(ErrorMatch, &'a str),
 }
 
-/// The newest line that tells whether a program has its cluster.
+/// The newest line that shows whether a program has joined its cluster or is alone.
 pub fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<Sign<'a>> {
     let is_for_program = |row: &&Row| row.programs.iter().any(|name| name == program);
     for line in log.iter().rev() {

@@ -88,8 +88,10 @@ impl CheckContext<'_> {
             .connection_vitals()
             .iter()
             .map(|connection| &connection.vital);
-        let services = self.service_vitals().iter().chain(ports).chain(connections);
-        services
+        self.service_vitals()
+            .iter()
+            .chain(ports)
+            .chain(connections)
             .chain(self.site_vitals())
             .chain(self.member_vitals())
     }

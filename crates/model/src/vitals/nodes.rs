@@ -21,19 +21,23 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 
     let mut listed = BTreeSet::new();
     if let Ok(nodes) = snapshot.nodes.get() {
-        let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
-        let ready: BTreeSet<_> = ready.map(|node| &node.name).collect();
+        let ready_names: BTreeSet<_> = nodes
+            .iter()
+            .filter(|node| node.state == NodeState::Ready)
+            .map(|node| &node.name)
+            .collect();
         // Skip the old entry of a node that has joined again.
         for node in nodes
             .iter()
-            .filter(|node| node.state == NodeState::Ready || !ready.contains(&node.name))
+            .filter(|node| node.state == NodeState::Ready || !ready_names.contains(&node.name))
         {
             listed.insert(&node.name);
             vitals.push(vital_from_node_list(node, &nodes.source, ctx));
         }
     }
 
-    // A host's own view stands alone if it shows a failure, or if the host is not listed. Otherwise it only adds details.
+    // A host gets a vital of its own if its engine shows a failure, or if the node list lacks it. Otherwise its hops are added to
+    // the vital from the node list.
     for host in &snapshot.hosts {
         let Some(host_vital) = vital_from_host(host, ctx) else {
             continue;

@@ -94,31 +94,32 @@ impl Vitals {
     pub fn broken_link_of(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Option<&Vital> {
         let links = self.links_under(connection, ctx);
 
-        // Names and routes outlast the gossip that brought them, so broken gossip counts only with a second sign of trouble.
+        // Names and routes outlast the gossip that brought them. So broken gossip counts only if a hop of the connection has failed,
+        // or if no overlay link is seen to work.
         let has_failed = connection.has_failed_hop();
         let carries_traffic = links
             .iter()
             .any(|link| is_overlay(link) && link.health == Health::Holds);
-        let needs_gossip = has_failed || !carries_traffic;
+        let gossip_counts = has_failed || !carries_traffic;
 
         links
             .into_iter()
-            .find(|link| link.health == Health::Broken && (is_overlay(link) || needs_gossip))
+            .find(|link| link.health == Health::Broken && (is_overlay(link) || gossip_counts))
     }
 
     /// The links for gossip and overlay traffic between the nodes of a client and those of its server.
     /// None of them matters if a probe has got through.
     pub fn links_under(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Vec<&Vital> {
-        let (Part::Dependency(to) | Part::Route(to)) = &connection.part else {
+        let (Part::Dependency(ends) | Part::Route(ends)) = &connection.part else {
             return Vec::new();
         };
         if connection.health == Health::Holds || connection.is_unused {
             return Vec::new();
         }
 
-        let clients = nodes_running(&to.client, ctx);
-        let servers = nodes_running(&to.server, ctx);
-        let connects = |from, to| clients.contains(from) && servers.contains(to);
+        let client_nodes = nodes_running(&ends.client, ctx);
+        let server_nodes = nodes_running(&ends.server, ctx);
+        let connects = |from, to| client_nodes.contains(from) && server_nodes.contains(to);
         self.iter()
             .filter(|link| match &link.part {
                 Part::Link { from, to, channel } => {

@@ -350,10 +350,10 @@ impl Publisher<'_, '_> {
     ) -> TriedPort {
         let name = &self.service.name;
         let number = port.published;
-        let (open, mut failed): (Vec<&PortProbe>, Vec<&PortProbe>) = probes
+        let (passed, mut failed): (Vec<&PortProbe>, Vec<&PortProbe>) = probes
             .iter()
             .partition(|probe| probe.outcome == Outcome::Open);
-        // The first probe stands for all, so put refusals in front.
+        // Only the first failed probe is analysed, so put refusals in front.
         failed.sort_by_key(|probe| !matches!(probe.outcome, Outcome::Refused { .. }));
 
         let node = &failed[0].node;
@@ -378,12 +378,12 @@ impl Publisher<'_, '_> {
             return TriedPort::without_failure(
                 vital
                     .with_health(Health::Starting, why)
-                    .blocking_if(open.is_empty()),
+                    .blocking_if(passed.is_empty()),
             );
         }
 
         TriedPort {
-            vital: self.judge_failure(vital, &failure, &open),
+            vital: self.judge_failure(vital, &failure, &passed),
             failure: Some(failure),
         }
     }
@@ -398,7 +398,7 @@ impl Publisher<'_, '_> {
         let is_refused = matches!(first.outcome, Outcome::Refused { .. });
         let netns = self.server.instances.iter().find_map(|task| task.netns);
 
-        // The node's address stands in for the one at which the connection arrives in the task.
+        // The probed address of the node stands in for the task's own address when looking for a socket that accepts the connection.
         let task = Instance {
             addrs: vec![first.addr.ip()],
             ..task.clone()
@@ -443,7 +443,12 @@ impl Publisher<'_, '_> {
         is_new || (failure.mismatch.is_none() && self.is_swarm_changing(&failure.probes))
     }
 
-    fn judge_failure(&self, mut vital: Vital, failure: &PortFailure, open: &[&PortProbe]) -> Vital {
+    fn judge_failure(
+        &self,
+        mut vital: Vital,
+        failure: &PortFailure,
+        passed: &[&PortProbe],
+    ) -> Vital {
         let name = &self.service.name;
         let number = failure.port.published;
         let nodes = failure.nodes();
@@ -452,18 +457,18 @@ impl Publisher<'_, '_> {
         } else {
             "does not answer"
         };
-        let seen = format!("port {number} of {name} {verb} on {}", join_names(&nodes));
+        let symptom = format!("port {number} of {name} {verb} on {}", join_names(&nodes));
 
         vital.may_recover = failure.is_refused_by_program()
             && matches!(failure.mismatch, None | Some(ListenerMismatch::Silent));
         let unexamined = nodes.into_iter().filter(|node| !self.ctx.is_examined(node));
         vital.elsewhere.extend(unexamined.cloned());
 
-        if self.fails_for_clients(failure, open) {
-            return vital.with_health(Health::Broken, seen);
+        if self.fails_for_clients(failure, passed) {
+            return vital.with_health(Health::Broken, symptom);
         }
 
-        let why = format!("{seen}, so it is unknown whether clients reach it");
+        let why = format!("{symptom}, so it is unknown whether clients reach it");
         vital
             .with_health(Health::NotTried, why)
             .blocking_if(failure.is_refused || failure.is_of_web())
@@ -471,7 +476,7 @@ impl Publisher<'_, '_> {
 
     /// Whether the failed probes prove that clients fail too. Between two nodes, a firewall may reject a probe and still let
     /// clients in, so a failure on the probing node itself counts for more.
-    fn fails_for_clients(&self, failure: &PortFailure, open: &[&PortProbe]) -> bool {
+    fn fails_for_clients(&self, failure: &PortFailure, passed: &[&PortProbe]) -> bool {
         let interfaces = self.manager.interfaces.items();
         let fails_locally = failure.probes.iter().any(|probe| {
             interfaces
@@ -481,7 +486,7 @@ impl Publisher<'_, '_> {
 
         if failure.is_refused {
             let is_host_mode = !failure.port.ingress;
-            let fails_everywhere = open.is_empty();
+            let fails_everywhere = passed.is_empty();
             is_host_mode || fails_everywhere || fails_locally || failure.is_of_web()
         } else {
             fails_locally && failure.is_of_web()

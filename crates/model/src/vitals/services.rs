@@ -17,7 +17,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
         return Vec::new();
     };
     let observer = Observer::of_swarm(ctx.snapshot);
-    // A task on a node that is down stays listed as running, so both lists are needed.
+    // A task on a node that is down stays listed as running, so the tasks can be judged only together with the node list.
     let tasks = ctx.snapshot.nodes.get().and(ctx.snapshot.tasks.get());
     let settling = LazyCell::new(|| Settling::new(ctx));
 

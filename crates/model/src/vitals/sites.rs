@@ -27,7 +27,7 @@ fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
         .workload
         .and_then(|name| ClientService::called(name, ctx))
         .filter(|_| fails_at_proxy);
-    let failed = failing_proxy
+    let failed_backend = failing_proxy
         .as_ref()
         .and_then(|proxy| visit.failed_backend(proxy, ctx));
 
@@ -35,7 +35,7 @@ fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
         host: visit.host().to_owned(),
         digest: request.digest.clone(),
         entrance: visit.subject(),
-        unreached: failed.as_ref().and_then(unreached_address),
+        unreached: failed_backend.as_ref().and_then(unreached_address),
     };
     let mut vital = Vital::new(
         Part::Site(site),
@@ -51,7 +51,7 @@ fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
     let mut vital = conclude_from_hops(vital);
 
     // The remaining hops only add details, and do not change the verdict.
-    if let Some(failed) = failed {
+    if let Some(failed) = failed_backend {
         note_backend(&mut vital, failed.backend, State::Broken, visit);
     } else if failing_proxy.is_some()
         && let Some(working) = request
@@ -73,7 +73,7 @@ fn unreached_address(failed: &FailedBackend<'_>) -> Option<(String, u16)> {
     is_unreached.then(|| (failed.backend.host.clone(), failed.backend.port))
 }
 
-/// The worst hop decides. Among equals, that is the request itself, or else the earliest.
+/// The worst hop decides. Of equally bad hops, the one for the request itself wins, or else the earliest.
 fn conclude_from_hops(vital: Vital) -> Vital {
     let worst = vital
         .hops
@@ -104,7 +104,7 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
         };
         let evidence = format!("there the request {}{remark}", describe_exchange(exchange));
         let hop = visit.observation(Condition::PublicAddress, outcome.state(), evidence);
-        // Clients skip such an IPv6 address, so do not name it as one that leads to the site.
+        // Clients fall back from this IPv6 address to IPv4, so do not name it as one that leads to the site.
         vital.add(if outcome == PublicOutcome::FallsBack {
             hop
         } else {
@@ -142,14 +142,14 @@ fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visi
         return;
     };
 
-    let all = backend.tasks.len();
-    let alike = backend
+    let total = backend.tasks.len();
+    let with_same_reply = backend
         .tasks
         .iter()
         .filter(|task| task.reply == example.reply)
         .count();
     let evidence = format!(
-        "from inside the proxy it {}, at {alike} of {all} tasks",
+        "from inside the proxy it {}, at {with_same_reply} of {total} tasks",
         describe_exchange(example)
     );
     vital.add(

@@ -142,7 +142,7 @@ impl Vital {
         }
     }
 
-    /// Keeps the run from passing until this vital is decided.
+    /// Sets [`Self::is_open`], which keeps the run from passing until this vital is decided.
     pub(super) fn blocking(self) -> Self {
         self.blocking_if(true)
     }
@@ -252,7 +252,7 @@ impl Vital {
         (self.is_open && self.health != Health::Broken).then(|| self.as_gap())
     }
 
-    /// The vital as a gap, even if it is not open. A deployment gate also waits for such vitals.
+    /// The vital as a gap, even if [`Self::is_open`] is not set. A deployment gate waits for a starting vital in that case too.
     pub fn as_gap(&self) -> Gap {
         let what = self.evidence.clone();
         let why = match self.health {

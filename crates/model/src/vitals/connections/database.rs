@@ -1,4 +1,4 @@
-//! Rates a broken connection that an environment variable sets up to the application's own database.
+//! Rates a broken connection from an application to its own database, whose address is in an environment variable.
 //!
 //! An idle application logs no failure, so a second fact has to show that the variable is in use. Redis needs more proof, because
 //! frameworks come with a setting for it that many applications never use.
@@ -48,7 +48,7 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
     let reaches_other_database = trace.client_service.dependencies.iter().any(|other| {
         other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
     });
-    // A cache may have been stopped because nothing uses it.
+    // Redis may have been scaled to 0 because nothing uses it, so among stopped servers only a real database is certain.
     let is_certain = if database.replicas == Some(0) {
         is_database
     } else {
@@ -67,8 +67,8 @@ fn is_past_startup(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Servic
         return true;
     }
 
-    let youngest = server.instances.iter().map(|task| task.age).min().flatten();
-    let is_new = youngest.is_none_or(|age| age < SET_UP_TIME.as_secs())
+    let youngest_age = server.instances.iter().map(|task| task.age).min().flatten();
+    let is_new = youngest_age.is_none_or(|age| age < SET_UP_TIME.as_secs())
         || trace
             .fault
             .as_ref()

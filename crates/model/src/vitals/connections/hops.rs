@@ -206,12 +206,13 @@ fn note_vip(
     }
 
     let mut vips = server.service.into_iter().flat_map(|service| &service.vips);
-    let answering = vips.find(|(_, vip)| {
+    let answering_vip = vips.find(|(_, vip)| {
         trace
             .connects()
             .any(|connect| connect.addr == *vip && connect.outcome == Outcome::Open)
     });
-    let (state, evidence) = match (&trace.fault, answering) {
+    let (state, evidence) = match (&trace.fault, answering_vip) {
+        // The tasks answer, and the VIP does not.
         (Some(PathFailure::Vip), _) => (State::Broken, "only its tasks do".to_owned()),
         (None, Some((_, vip))) => (State::Holds, format!("a probe connects to {vip}")),
         _ => return,

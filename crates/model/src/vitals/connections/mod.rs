@@ -94,7 +94,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
         .collect()
 }
 
-/// Settings name many hosts outside the swarm, which only a failure makes interesting.
+/// Whether a dependency gets a vital. Settings name many hosts outside the swarm, so those are skipped without a sign of use.
 fn is_of_interest(
     client_service: &ClientService<'_>,
     dependency: &Dependency,

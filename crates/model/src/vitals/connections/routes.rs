@@ -15,8 +15,8 @@ use swarm_facts::connection::routes::Route;
 use swarm_facts::link::Outcome;
 use swarm_facts::service::Service;
 
-/// Traefik reads the services every 15 s, and may just have missed a change.
-const SWITCH_TIME: SignedDuration = SignedDuration::from_secs(30);
+/// How long Traefik may take to notice that a service has changed. It reads the services every 15 s.
+const TRAEFIK_REFRESH_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) enum RouteVerdict {
     /// No route needs the connection, or the route says nothing about this fault.
@@ -110,7 +110,7 @@ fn may_still_be_starting(
         PathFailure::Refused(..) | PathFailure::Unanswered(_) => is_too_new(trace, fault),
         PathFailure::Stray(_) => trace
             .server_service()
-            .is_some_and(|service| ctx.age_of(service.updated) < SWITCH_TIME),
+            .is_some_and(|service| ctx.age_of(service.updated) < TRAEFIK_REFRESH_GRACE),
         // The services of a stack are created one after the other, so the backend may not exist yet.
         PathFailure::NoSuchName(_) => proxy_age.is_some_and(|age| age < SET_UP_TIME),
         PathFailure::Itself(None) => {
@@ -119,8 +119,8 @@ fn may_still_be_starting(
         }
         PathFailure::NoRecord | PathFailure::Vip => {
             let tasks = trace.server.iter().flat_map(|server| &server.instances);
-            let oldest = tasks.filter_map(|task| task.age).max();
-            oldest.is_some_and(|age| age < SET_UP_TIME.as_secs())
+            let oldest_age = tasks.filter_map(|task| task.age).max();
+            oldest_age.is_some_and(|age| age < SET_UP_TIME.as_secs())
         }
         _ => false,
     }

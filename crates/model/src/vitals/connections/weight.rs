@@ -14,6 +14,7 @@ use crate::paths::{ClientService, PathFailure, StrayAddress, Trace, is_internal}
 use crate::requests::SentRequest;
 use crate::tasks::usage::blocking_gauge;
 use crate::{CheckContext, Severity};
+use std::collections::BTreeMap;
 use swarm_facts::app::Program;
 use swarm_facts::connection::{Dependency, Origin, Proxy, sockets};
 use swarm_facts::service::Service;
@@ -128,11 +129,12 @@ pub(super) fn is_in_question(
 
     // The probes come after the request. A task that a resource limit has killed since then has lost its name and its address,
     // so that fault is not what failed the request.
-    let is_gone = matches!(
+    let is_task_gone = matches!(
         trace.fault,
         Some(PathFailure::NoRecord | PathFailure::Unanswered(_))
     );
-    if failed_requests.is_empty() || (is_gone && blocking_gauge(trace.target(), ctx).is_some()) {
+    if failed_requests.is_empty() || (is_task_gone && blocking_gauge(trace.target(), ctx).is_some())
+    {
         return false;
     }
 
@@ -207,12 +209,13 @@ fn is_between_cluster_members(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) ->
 }
 
 fn program_name(service: Option<&Service>) -> Option<&'static str> {
-    Some(Program::of_service(service?, &Default::default())?.name)
+    let named_by_user = BTreeMap::new();
+    Some(Program::of_service(service?, &named_by_user)?.name)
 }
 
 /// Whether the fault deserves at least a warning. A setting may be unused, so most faults count only if the client is seen to try.
 ///
-/// The order of the arms matters: each `_ if` arm rules out all faults below it.
+/// The order of the arms matters: if the guard of a `_ if` arm holds, none of the faults below that arm is reported.
 fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let client = trace.client_service;
     let is_attempted = is_attempted(trace, fault);
@@ -282,7 +285,7 @@ fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext
             .client_service
             .container
             .is_some_and(|(container, _)| container.silent_since.is_some()),
-        // Without a probe, only the client's log shows these.
+        // Without a probe, only the client's log shows that the server is silent or refuses, and that is too weak for an error.
         PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => {
             trace.connects().next().is_some()
         }
@@ -305,9 +308,9 @@ fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let has_no_socket = client_service.container.is_some_and(|(client, _)| {
         client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
     });
-    // A proxy logs the address that it has cached, and its settings have the name.
-    let is_cached = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
+    // A proxy's settings have only the name, so an outdated address in its log comes from its cache and not from a visitor.
+    let is_cached_address = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
     let takes_requests = !client_service.exits && !has_no_socket;
 
-    dependency.origin == Origin::Output && is_rare && takes_requests && !is_cached
+    dependency.origin == Origin::Output && is_rare && takes_requests && !is_cached_address
 }
