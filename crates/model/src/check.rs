@@ -35,8 +35,8 @@ pub trait Check: Send + Sync {
 /// The description of a check.
 #[derive(Clone, Debug)]
 pub struct Meta {
-    /// `swarm/stale-advertise-addr`, which is also `checks/src/swarm/stale_advertise_addr.rs`. A large category has a folder for
-    /// each topic in between.
+    /// The id follows the path of the source file: `swarm/stale-advertise-addr` is in `checks/src/swarm/stale_advertise_addr.rs`.
+    /// A large category groups its files in topic folders, which are not part of the id.
     pub id: Str,
     /// The problem as a statement that reads after "because".
     pub title: Str,

@@ -132,7 +132,7 @@ impl<'a> CheckContext<'a> {
     pub fn known_name(&self, addr: IpAddr) -> Option<NodeName> {
         for node in self.snapshot.nodes.items() {
             let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
-            if node.addr == Some(addr) || raft_addr.is_some_and(|raft| raft.ip() == addr) {
+            if node.addr == Some(addr) || raft_addr.is_some_and(|socket| socket.ip() == addr) {
                 return Some(node.name.clone());
             }
         }

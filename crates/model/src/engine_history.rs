@@ -5,7 +5,7 @@ use swarm_facts::engine::EngineProcess;
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{SignedDuration, Timestamp};
 
-/// The clock is set anew at each boot, so the last lines before a quick reboot may seem to come after it.
+/// Each boot sets the clock again, so the last lines before a quick reboot may seem to have been logged after the boot.
 const BOOT_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 
 /// One start of an engine.
@@ -23,7 +23,7 @@ pub struct EngineStart {
 pub(crate) struct Restarts {
     /// From the log of the node, if it was examined.
     pub(crate) starts: Option<Vec<EngineStart>>,
-    /// From the node list: the latest time at which it may have got a new session.
+    /// From the node list: the latest time at which the node may have got a new session.
     pub(crate) last_session: Option<Timestamp>,
 }
 
@@ -108,7 +108,8 @@ pub fn start_limit(log: &Log) -> Option<&Line> {
     find_systemd_line_since_ready(log, Kind::StartLimit)
 }
 
-/// Whether the next start may run into the start limit. systemd retries a failed unit by itself, and reaches it within seconds.
+/// Whether the engine's unit has failed since the engine was last ready. The next start may then run into the start limit, because
+/// systemd retries a failed unit by itself and reaches that limit within seconds.
 pub fn has_unit_failed(log: &Log) -> bool {
     start_limit(log).is_some()
         || find_systemd_line_since_ready(log, Kind::EngineUnitFailed).is_some()

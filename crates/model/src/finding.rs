@@ -73,7 +73,7 @@ pub struct Finding {
     pub known_error: Option<&'static str>,
     /// The hops of a broken path, from the client to the broken hop.
     pub hops: Vec<String>,
-    /// Replaces a summary that counts log lines, when `explain` has only one line. It follows the title of the check.
+    /// What `explain` prints after the check's title when it was given a single log line, in place of a summary that counts lines.
     pub gist: Option<String>,
     /// The service whose last update the remedy describes.
     pub named_update: Option<String>,
@@ -143,7 +143,7 @@ impl Finding {
             && self.rests_on == other.rests_on
     }
 
-    /// Whether the subject includes a node that [`Self::on_nodes`] named.
+    /// Whether the given subject includes one of the nodes in [`Self::on_nodes`].
     pub fn shows_on(&self, subject: &Subject) -> bool {
         self.on_nodes
             .iter()
@@ -156,7 +156,7 @@ impl Finding {
         self
     }
 
-    /// The service that fails, if the cause is not known.
+    /// The name of the failing service, if this finding is a warning or an error that shows only a symptom.
     pub fn unexplained_service(&self) -> Option<&str> {
         match &self.subject {
             Subject::Service(name)
@@ -256,7 +256,7 @@ impl Finding {
         self
     }
 
-    /// Names a flow that the finding is about. It explains no finding about other flows.
+    /// Names a flow that the finding is about. The finding then cannot be the cause of findings about other flows.
     pub fn about(&mut self, flow: Flow) -> &mut Self {
         self.flows.push(flow);
         self

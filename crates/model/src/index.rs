@@ -27,7 +27,7 @@ pub struct Index {
     pub(crate) restarts: OnceLock<HashMap<NodeId, Restarts>>,
     service_states: OnceLock<HashMap<ServiceId, OnceLock<ServiceState>>>,
     pub(crate) vitals: Measured,
-    /// The services that run a known clustered program.
+    /// The services that run a known clustered program, each as its position in the list of services and that program.
     pub programs: OnceLock<Vec<(usize, &'static Program)>>,
 }
 

@@ -2,7 +2,7 @@
 
 use swarm_facts::Fact;
 
-/// A list that was not collected is empty here. Checks read the fact itself first, to get its gap.
+/// Treats a list that was not collected as empty. A check reads the fact itself first, and so learns why the list is missing.
 pub(crate) fn items_or_empty<T>(fact: &Fact<Vec<T>>) -> &[T] {
     match fact {
         Fact::Seen(list) => list,

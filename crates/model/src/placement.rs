@@ -21,13 +21,13 @@ impl<'a> Constraint<'a> {
     /// Parses `key==value` or `key!=value`. Returns `None` if malformed, in which case swarm rejects it too.
     pub fn parse(text: &'a str) -> Option<Self> {
         // The first operator counts, and the value may contain another one.
-        let operator = ["==", "!="]
+        let operator_start = ["==", "!="]
             .iter()
             .filter_map(|operator| text.find(operator))
             .min()?;
-        let key = text[..operator].trim();
-        let equal = text[operator..].starts_with("==");
-        let value = text[operator + 2..].trim();
+        let key = text[..operator_start].trim();
+        let equal = text[operator_start..].starts_with("==");
+        let value = text[operator_start + 2..].trim();
 
         (!key.is_empty() && !value.is_empty()).then_some(Self { key, equal, value })
     }
@@ -39,7 +39,7 @@ impl<'a> Constraint<'a> {
 
     /// Whether swarm knows the key. A constraint with an unknown key holds on no node.
     pub fn is_known(&self) -> bool {
-        let plain = [
+        let fixed_keys = [
             "node.id",
             "node.hostname",
             "node.ip",
@@ -47,7 +47,9 @@ impl<'a> Constraint<'a> {
             "node.platform.os",
             "node.platform.arch",
         ];
-        plain.iter().any(|key| self.key.eq_ignore_ascii_case(key))
+        fixed_keys
+            .iter()
+            .any(|key| self.key.eq_ignore_ascii_case(key))
             || self.node_label().is_some()
             || strip_prefix_ignore_case(self.key, "engine.labels.").is_some()
     }
@@ -81,7 +83,7 @@ impl<'a> Constraint<'a> {
 
     /// Whether the constraint holds on a node. Like swarm, this ignores case.
     pub fn holds(&self, node: &Node) -> bool {
-        let same = if self.key.eq_ignore_ascii_case("node.ip") {
+        let has_value = if self.key.eq_ignore_ascii_case("node.ip") {
             node.addr.is_some_and(|addr| covers(self.value, addr))
         } else {
             match self.found_on(node) {
@@ -89,7 +91,7 @@ impl<'a> Constraint<'a> {
                 None => return false,
             }
         };
-        same == self.equal
+        has_value == self.equal
     }
 }
 

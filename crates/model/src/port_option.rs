@@ -22,9 +22,9 @@ pub fn replace_port_commands(
     let add = new
         .map(|new| format!(" --publish-add {new}"))
         .unwrap_or_default();
-    let mut options = vec![format!("--publish-rm {}{add}", publish_rm_value(old))];
-    options.extend(add_all(removed_with(old, service_ports)));
-    options
+    let mut updates = vec![format!("--publish-rm {}{add}", publish_rm_value(old))];
+    updates.extend(add_all(removed_with(old, service_ports)));
+    updates
         .iter()
         .map(|options| update_command(options, service))
         .collect()
@@ -56,11 +56,12 @@ pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
         return listed.ports.clone();
     }
 
+    let no_services = &[];
     let ports = ctx
         .snapshot
         .hosts
         .iter()
-        .find_map(|host| mesh_ports(host, &[]).ok())
+        .find_map(|host| mesh_ports(host, no_services).ok())
         .unwrap_or_default();
     ports
         .iter()
@@ -138,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_port_keeps_its_mode_and_protocol() {
-        for (ingress, protocol, old, new) in [
+        for (ingress, protocol, rm_value, add_value) in [
             (true, Some(Protocol::Tcp), "53", "54:53"),
             (
                 true,
@@ -165,8 +166,8 @@ mod tests {
                 target: 53,
                 ingress,
             };
-            assert_eq!(publish_rm_value(&port), old);
-            assert_eq!(publish_add_value(&port), new);
+            assert_eq!(publish_rm_value(&port), rm_value);
+            assert_eq!(publish_add_value(&port), add_value);
         }
     }
 }

@@ -139,22 +139,25 @@ struct Reading {
     rows: Vec<(Option<Vec<String>>, bool)>,
     failure: Option<swarm_facts::connection::Error>,
     /// The host and port at which a connection failed.
-    failed_at: Vec<String>,
+    failed_targets: Vec<String>,
     is_part_of_object: bool,
 }
 
 impl Reading {
     fn new(text: &str, rows: &[&'static Row]) -> Self {
         let line = Line { at: None, text };
-        let mut failed_at = Vec::new();
-        add_failures(&mut failed_at, [line].into_iter(), |_| Vec::new());
+        let mut failed_dependencies = Vec::new();
+        add_failures(&mut failed_dependencies, [line].into_iter(), |_| Vec::new());
         Self {
             rows: rows
                 .iter()
                 .map(|row| (row.values_in(text), row.is_ended_by(text)))
                 .collect(),
             failure: line.failure(),
-            failed_at: failed_at.iter().map(ToString::to_string).collect(),
+            failed_targets: failed_dependencies
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             is_part_of_object: is_part_of_object(text),
         }
     }

@@ -27,10 +27,10 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
     }
 
     let script = shell_quote(&sed_script(edits)?);
-    let read =
+    let template =
         format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{QUOTED_WORD}{{{{end}}}}");
     let value = format!(
-        "$(docker service inspect -f '{read}' {} | sed {script})",
+        "$(docker service inspect -f '{template}' {} | sed {script})",
         shell_quote(&service.name)
     );
     Some(format!("{option} \"{value}\""))
@@ -85,7 +85,8 @@ pub(crate) fn edit_config_as(
     );
     let options = [&[swap], flags].concat().join(" ");
 
-    // A service does not show whether its config is a template, so the command looks up the old driver. An empty one means none.
+    // A service does not show whether its config is a template, so the command looks up the old config's template driver.
+    // For a config that is no template, that lookup prints an empty string.
     let driver = if script.contains("{{.") {
         "golang".to_owned()
     } else {

@@ -234,7 +234,7 @@ fn line_substitutions(old: &str, new: &str, withheld: &[&str]) -> Option<Vec<Str
 fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
     let old = tokenize(old);
     let new = tokenize(new);
-    let offset = |token: usize| old[..token].iter().map(|token| token.len()).sum::<usize>();
+    let byte_offset = |index: usize| old[..index].iter().map(|token| token.len()).sum::<usize>();
 
     let mut differences = Vec::new();
     let mut start = 0;
@@ -249,7 +249,7 @@ fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
                 start
             };
             differences.push((
-                offset(first)..offset(end),
+                byte_offset(first)..byte_offset(end),
                 old[first..start].concat() + &new[added].concat(),
             ));
         }
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "sed is the judge here")]
-    fn sed_makes_the_new_value_without_being_told_the_secret() {
+    fn sed_makes_the_new_value_without_the_secret_in_its_script() {
         for (old, new) in [
             ("db:5433 tulip db:5433", "db:5433 tulip db:5432"),
             ("pg://db/tulip", "pg://db:5432/tulip"),

@@ -165,12 +165,12 @@ impl Settling {
             return Some(election.clone());
         }
 
-        let starting = self
+        let unfinished_start = self
             .setting_up
             .iter()
             .find(|returned| cause.subject == Subject::Node(returned.node.clone()));
         let broken: Vec<_> = cause.role.broken().collect();
-        if let Some(returned) = starting
+        if let Some(returned) = unfinished_start
             && consists_of(&broken, SET_UP_BY_ENGINE)
         {
             return Some(returned.gap());
@@ -182,7 +182,7 @@ impl Settling {
             return None;
         }
 
-        // A finding that names its own reason, or a peer that is still down, is more than an effect of the restart.
+        // The restart is not the whole explanation if the finding names a reason of its own, or if a peer is still down.
         let is_symptom = cause.role.explains.is_empty() && consists_of(shows, RECOVERS_BY_ITSELF);
         let all_answer = ctx.snapshot.hosts.iter().all(all_peers_answer);
         (is_symptom && all_answer).then(|| returned.gap())
@@ -256,7 +256,7 @@ fn shows_present_start(log: &Log, host: &Host) -> bool {
     })
 }
 
-/// Without the log, a restart shows in a young process whose gossip lacks a node that answers.
+/// Detects a restart without the log: dockerd has only just started, and a node that answers probes is not in its gossip yet.
 fn unlogged_return(host: &Host) -> Option<Return> {
     let Fact::Seen(engine) = &host.engine else {
         return None;
@@ -267,13 +267,14 @@ fn unlogged_return(host: &Host) -> Option<Return> {
         .peek()?
         .iter()
         .find(|network| network.ingress)?;
-    let answering = probes_by_peer(host.probes.peek()?)
+    let answering_peers = probes_by_peer(host.probes.peek()?)
         .into_iter()
         .filter(|reach| answers_as_member(reach, host))
         .count();
 
-    // The peers of a network include this node.
-    let lacks_peer = answering > 0 && ingress.peers.iter().flatten().count() <= answering;
+    // The peers of a network include this node, so a complete list has one more entry than there are answering peers.
+    let lacks_peer =
+        answering_peers > 0 && ingress.peers.iter().flatten().count() <= answering_peers;
     (lacks_peer && host.taken.duration_since(started) < REJOIN_LIMIT).then(|| Return {
         node: host.name.clone(),
         at: None,
@@ -283,7 +284,7 @@ fn unlogged_return(host: &Host) -> Option<Return> {
 
 /// The last return of this node itself, and of each of its peers.
 fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
-    // A manager opens its API only once it has a session, so the process alone counts too.
+    // A manager opens its API only once it has a session, so a running dockerd counts even if it answers no ping.
     let is_engine_running = host.ping.peek().is_some()
         || host
             .engine
@@ -378,8 +379,8 @@ fn last_absence(
     }
 
     // A hung engine also drops out of gossip with its ports open. So require a failed connection or a new session.
-    let session = new_session(reach, history.left?, ctx);
-    history.last_failed_dial.max(session)
+    let new_session_at = new_session(reach, history.left?, ctx);
+    history.last_failed_dial.max(new_session_at)
 }
 
 /// When the managers listed a peer as Ready again, if that was after it left gossip.
@@ -405,14 +406,14 @@ fn find_unfinished_start(host: &Host) -> Option<Return> {
     let started = engine
         .running()
         .map_or(engine.booted, |dockerd| dockerd.started)?;
-    let ready = log
+    let ready_at = log
         .lines
         .iter()
         .rfind(|line| line.is_engine_ready())
         .and_then(|line| line.at);
 
-    let is_fresh = match ready.filter(|ready| *ready >= started) {
-        Some(ready) => host.taken.duration_since(ready) < SET_UP_LIMIT,
+    let is_fresh = match ready_at.filter(|at| *at >= started) {
+        Some(at) => host.taken.duration_since(at) < SET_UP_LIMIT,
         None => host.taken.duration_since(started) < REJOIN_LIMIT,
     };
     is_fresh.then(|| Return {
@@ -449,15 +450,15 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
 
     let now = ctx.snapshot.taken;
     let gossip = gossip_since_start(log);
-    // The log may have been read in the second before gossip noticed. The end of the session shows first.
+    // The log may have been read just before gossip noticed that a manager is gone. The failed session is logged earlier.
     let session_just_ended = log
         .within(now, ELECTION_LIMIT.as_secs())
         .find(|line| line.message == "agent: session failed")
         .is_some_and(|first| first.age(now) < REPORT_LIMIT.as_secs());
 
-    let mut others = probes_by_peer(host.probes.peek()?);
-    others.retain(|reach| reach.peer.manager_port.is_some());
-    let (just_gone, remaining): (Vec<_>, Vec<_>) = others.iter().partition(|reach| {
+    let mut other_managers = probes_by_peer(host.probes.peek()?);
+    other_managers.retain(|reach| reach.peer.manager_port.is_some());
+    let (just_gone, remaining): (Vec<_>, Vec<_>) = other_managers.iter().partition(|reach| {
         match gossip
             .get(&reach.peer.addr)
             .and_then(GossipHistory::gone_since)
@@ -473,7 +474,7 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
         .filter(|reach| answers_as_member(reach, host) && reach.has_shaken_hands());
     // Both counts include this manager. Without a majority, no election can succeed.
     let voters = 1 + other_voters.count();
-    let members = 1 + others.len() + old_entries(host).len();
+    let members = 1 + other_managers.len() + old_entries(host).len();
     if voters * 2 <= members {
         return None;
     }

@@ -15,7 +15,7 @@ impl Thresholds {
     /// Two clocks that differ by this many milliseconds are a problem.
     pub const CLOCK_SKEW_MS: i64 = 5_000;
 
-    /// Whether a path loses so many echoes that it is a problem. A busy host loses some, too.
+    /// Whether a path loses so many echoes that it is a problem. Even a healthy path loses some if a host is busy.
     pub fn is_lossy(&self, burst: swarm_facts::link::Burst) -> bool {
         burst.loss_percent() >= self.packet_loss_percent.map_or(20, u32::from)
     }
@@ -27,9 +27,9 @@ impl Thresholds {
             "network/packet-loss" => &mut self.packet_loss_percent,
             "network/addresses-low" => &mut self.addresses_used_percent,
             _ => {
-                let known =
-                    "host/disk-full, network/packet-loss and network/addresses-low have one";
-                return Err(format!("{check:?} has no threshold; {known}, such as 10%"));
+                return Err(format!(
+                    "{check:?} has no threshold; host/disk-full, network/packet-loss and network/addresses-low have one, such as 10%"
+                ));
             }
         };
 

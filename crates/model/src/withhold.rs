@@ -69,7 +69,7 @@ fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
             .items()
             .iter()
             .find(|listed| listed.name == *service);
-        let printable = changes
+        let printable: Option<Vec<ServiceChange>> = changes
             .iter()
             .map(|change| make_printable(change, listed, withheld))
             .collect();
@@ -98,7 +98,7 @@ fn withhold_in_instruction(instruction: &mut Instruction, withheld: &Withheld) {
         .map(|command| withheld.mask(&command.line()))
         .collect();
 
-    // If pasted, such a command would write the asterisks. So it moves into the text.
+    // Pasting a masked command would write the asterisks in place of the secret. So the commands move into the text.
     if masked.iter().any(|command| command.contains("***")) {
         *text = format!(
             "{text}. Replace the asterisks with the real value, and run: {}",

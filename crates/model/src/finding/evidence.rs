@@ -32,17 +32,17 @@ pub enum Evidence {
 
 impl Evidence {
     /// Quotes a value of a fact.
-    pub fn value<T>(seen: &Sourced<T>, shown: impl fmt::Display) -> Self {
+    pub fn value<T>(fact: &Sourced<T>, shown: impl fmt::Display) -> Self {
         Self::Value {
-            source: seen.source.clone(),
+            source: fact.source.clone(),
             shown: shown.to_string(),
         }
     }
 
     /// Quotes a line of a file.
-    pub fn line<T>(seen: &Sourced<T>, line: u32, text: impl Into<String>) -> Self {
+    pub fn line<T>(fact: &Sourced<T>, line: u32, text: impl Into<String>) -> Self {
         Self::Line {
-            source: seen.source.clone(),
+            source: fact.source.clone(),
             line,
             at: None,
             text: text.into(),
@@ -50,10 +50,10 @@ impl Evidence {
     }
 
     /// Quotes a line of the engine's log, with its error.
-    pub fn log<T>(seen: &Sourced<T>, line: &swarm_facts::log::Line) -> Self {
+    pub fn log<T>(fact: &Sourced<T>, line: &swarm_facts::log::Line) -> Self {
         let source = Source {
             origin: line.file.clone(),
-            ..seen.source.clone()
+            ..fact.source.clone()
         };
         Self::Line {
             source,
@@ -64,9 +64,9 @@ impl Evidence {
     }
 
     /// States that a fact lacks something.
-    pub fn absent<T>(seen: &Sourced<T>, what: impl Into<String>) -> Self {
+    pub fn absent<T>(fact: &Sourced<T>, what: impl Into<String>) -> Self {
         Self::Absent {
-            source: seen.source.clone(),
+            source: fact.source.clone(),
             what: what.into(),
         }
     }
