@@ -56,7 +56,8 @@ fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> 
         });
     }
 
-    // For other nodes, the exit code has to fit, and the end has to be reported with the node's new session.
+    // Without the node's log, the exit code has to be that of a shutdown, and the node has to have reported the task's end when it
+    // began its new session.
     // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
     let fits_shutdown = matches!(task.exit_code, Some(0 | 137 | 143 | 255))
         || shows(Kind::ContainerGone, &task.error);
@@ -67,7 +68,8 @@ fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> 
             .is_some_and(|session| was_reported_at(session, task, service, ctx))
 }
 
-/// Swarm replaces a task as soon as it learns of its end, so the creation of the next task also dates the report.
+/// Whether the managers learned of the task's end at about `time`. Swarm replaces a task as soon as it learns of its end, so the
+/// creation of the next task also dates the report.
 fn was_reported_at(
     time: Timestamp,
     task: &Task,
@@ -75,7 +77,7 @@ fn was_reported_at(
     ctx: &CheckContext<'_>,
 ) -> bool {
     let is_global = task.slot == 0;
-    let replaced = ctx
+    let replaced_at = ctx
         .tasks_of(service)
         .filter(|other| other.slot == task.slot && (!is_global || other.node == task.node))
         .filter(|other| other.created > task.created)
@@ -83,7 +85,7 @@ fn was_reported_at(
         .min();
 
     let is_near = |event: Timestamp| event.duration_since(time).abs() <= REPORT_DELAY;
-    task.since.is_some_and(is_near) || replaced.is_some_and(is_near)
+    task.since.is_some_and(is_near) || replaced_at.is_some_and(is_near)
 }
 
 fn restarts_by_node(ctx: &CheckContext<'_>) -> HashMap<NodeId, Restarts> {

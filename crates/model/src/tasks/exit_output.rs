@@ -55,13 +55,13 @@ pub fn last_lines(
         ));
     }
 
-    let cause = cause.map(|cause| cause.line);
+    let cause_line = cause.map(|cause| cause.line);
     let last = &exited.lines[exited.lines.len().saturating_sub(LAST_LINES)..];
     let others = last
         .iter()
         .map(String::as_str)
-        .filter(|line| Some(*line) != cause);
-    for line in cause.into_iter().chain(others) {
+        .filter(|line| Some(*line) != cause_line);
+    for line in cause_line.into_iter().chain(others) {
         evidence.push(Evidence::value(apps, format!("its log: {line}")));
     }
     evidence
@@ -84,7 +84,8 @@ impl Explained<'_> {
             .is_some_and(ErrorSource::is_of_program)
     }
 
-    /// Whether the specification rules the cause out, because the row blames some mount and the service has none.
+    /// Whether the specification rules the cause out, because the row blames a mount without naming it, while the service
+    /// mounts nothing and sets no user.
     pub fn is_contradicted_by(&self, service: &Service) -> bool {
         let has_files = !service.mounts.is_empty()
             || !service.configs.is_empty()
@@ -147,13 +148,13 @@ fn explain_line(
 ) -> Option<Explained<'_>> {
     let error = errors.find(source, line)?;
     // Packets to a public address pass no overlay, so they get another explanation.
-    let is_outside = error
+    let names_public_address = error
         .claim("name")
         .map(Claim::unconfirmed)
         .and_then(|name| name.parse().ok())
         .is_some_and(is_public);
     Some(Explained {
-        error: error.when(When::PublicAddress, is_outside),
+        error: error.when(When::PublicAddress, names_public_address),
         line,
         writer,
     })
@@ -205,7 +206,8 @@ pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorM
         at: None,
         text: line,
     };
-    if untimed.is_failure() {
+    let is_about_connection = untimed.is_failure();
+    if is_about_connection {
         return None;
     }
 

@@ -134,7 +134,7 @@ pub fn health_command_line(test: &[String]) -> String {
 
 /// Rewrites a health check for an image that lacks curl or wget. Alpine and busybox have wget, and other images with a shell have bash.
 fn replace_http_client(missing: &str, line: &str) -> Option<String> {
-    let other = match missing.rsplit('/').next()? {
+    let other_client = match missing.rsplit('/').next()? {
         "curl" => "wget -q -O /dev/null",
         "wget" => "curl -fsS -o /dev/null",
         _ => return None,
@@ -142,10 +142,10 @@ fn replace_http_client(missing: &str, line: &str) -> Option<String> {
     let url = find_url(line)?;
     let (host, port) = host_and_port(&url)?;
 
-    let (program, _) = other.split_once(' ')?;
+    let (program, _) = other_client.split_once(' ')?;
     let connect = format!("bash -c \": </dev/tcp/{host}/{}\"", port?);
     Some(format!(
-        "if command -v {program}; then {other} \"{url}\"; else {connect}; fi"
+        "if command -v {program}; then {other_client} \"{url}\"; else {connect}; fi"
     ))
 }
 

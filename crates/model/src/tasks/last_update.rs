@@ -18,9 +18,9 @@ pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(1
 /// How long an update stays a suspect if nothing is known about the time before it.
 const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(1);
 
-/// An update that changed the containers of a service, none of which is seen to have failed before it.
+/// An update that changed the containers of a service. Nothing shows that the service was already failing before it.
 pub struct SuspectUpdate {
-    /// Whether the service is seen to have worked until then.
+    /// Whether the failures are seen to have begun with the update.
     pub is_cause: bool,
     pub is_paused: bool,
 }
@@ -164,7 +164,7 @@ fn describe_command_change(service: &Service) -> String {
 }
 
 /// Whether the failures began with the update, according to the task history.
-/// Returns `None` if that has no older task, because a crash loop fills it within a minute.
+/// Returns `None` if the history has no task from before the update. A crash loop pushes those out within a minute.
 fn tasks_blame_update(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
     let known = ctx.tasks_of(service).filter(|task| task.template.is_some());
     let (new, old): (Vec<&Task>, Vec<&Task>) =

@@ -10,7 +10,7 @@ use swarm_facts::service::{Mount, Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{TaskState, Timestamp, only};
 
-/// Folders that serve the same purpose on each node.
+/// Folders that serve the same purpose on each node, so a task that moves loses nothing in them.
 const SYSTEM_FOLDERS: [&str; 9] = [
     "/dev",
     "/etc/localtime",
@@ -23,7 +23,7 @@ const SYSTEM_FOLDERS: [&str; 9] = [
     "/var/run",
 ];
 
-/// Agents mount these to watch a node. A folder below them may well hold data.
+/// Agents mount these folders to watch a node. Only the exact path is a system folder, because one below it may well hold data.
 const SYSTEM_ROOTS: [&str; 3] = ["/", "/var/lib/docker", "/var/lib/docker/volumes"];
 
 /// Data that exists on only one node. The kind that is more certain to be missing elsewhere sorts last.
@@ -125,7 +125,7 @@ pub fn rejoined_entry<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node
     }
 
     let tasks = ctx.snapshot.tasks.listed().ok()?;
-    let last_of_old = task_creation_times(old, tasks).max();
+    let last_created_on_old = task_creation_times(old, tasks).max();
     let namesakes = ctx
         .snapshot
         .nodes
@@ -136,7 +136,7 @@ pub fn rejoined_entry<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node
     // A namesake at another address that had tasks at the same time is a different machine.
     only(namesakes.filter(|node| {
         node.addr == old.addr
-            || task_creation_times(node, tasks).all(|created| Some(created) > last_of_old)
+            || task_creation_times(node, tasks).all(|created| Some(created) > last_created_on_old)
     }))
 }
 
@@ -168,8 +168,8 @@ fn node_of<'a>(task: &Task, ctx: &CheckContext<'a>) -> Option<&'a Node> {
 
 /// The tasks that last worked with the data. A task that crashes at once does not count, as it may already be on the wrong node.
 ///
-/// Running tasks come first, then those that were cut off with their node, and then all that ever started. For a single replica, the
-/// last task that swarm shut down is enough.
+/// These are the running tasks, or else those that were cut off with their node, or else all that ever started. If a service with a
+/// single replica has no running task, the last task that swarm shut down is enough.
 fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     let state = ctx.state_of(service);
     if !state.running.is_empty() && state.phase != Phase::AfterCrash {

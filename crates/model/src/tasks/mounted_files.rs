@@ -50,7 +50,7 @@ pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
 }
 
 fn is_data_folder(folder: &Path, data_roots: &[String]) -> bool {
-    // Neither a top-level folder such as `/srv` nor a whole home folder qualifies. The root counts as a component.
+    // Neither a top-level folder such as `/srv` nor a whole home folder qualifies. `/` is a component too, so `/srv` has depth 2.
     let max_shared_depth = if folder.starts_with("/home") { 3 } else { 2 };
     let is_deep_enough = folder.iter().count() > max_shared_depth;
     let has_unsafe_part = folder.iter().any(|part| part == ".." || part == ".ssh");
@@ -84,7 +84,7 @@ pub(super) fn services_sharing<'a>(
         }
 
         for other_mount in &other.mounts {
-            // A volume can be a folder of the node.
+            // The other service may mount the same folder of the node through a volume whose option `device` names it.
             let device = if mount.kind == "bind" {
                 other_mount.options.get("device")
             } else {
@@ -92,7 +92,7 @@ pub(super) fn services_sharing<'a>(
             };
             let source = Path::new(device.unwrap_or(&other_mount.source));
             let is_inside = source.starts_with(folder);
-            // A monitor that mounts a whole part of the node does not count.
+            // A mount further up counts only if it is a data folder. A monitoring agent that mounts `/`, for example, does not.
             let is_around = folder.starts_with(source) && is_own_data(other_mount, &[]);
             if is_inside || is_around {
                 found.push((other.name.as_str(), source));

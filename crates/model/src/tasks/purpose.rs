@@ -44,7 +44,7 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
     }
 
     let exits = exited_tasks(service, ctx);
-    let by_policy = match service.restart {
+    let purpose_by_policy = match service.restart {
         RestartCondition::None => Purpose::Finish,
         RestartCondition::OnFailure
             if exits
@@ -61,7 +61,7 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
     if has_clients(service, ctx) {
         Purpose::Run
     } else {
-        by_policy
+        purpose_by_policy
     }
 }
 
@@ -118,8 +118,8 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
         _ => false,
     };
 
-    // A server that the engine stops for its health check also exits with 0 at regular intervals, and that is no schedule.
     let has_unlimited_restarts = service.restart_attempts == 0;
+    // A server that the engine stops for its health check also exits with 0 at regular intervals, and that is no schedule.
     has_schedule && has_unlimited_restarts && !has_health_check(service, ctx)
 }
 
@@ -128,7 +128,7 @@ fn specifies_health_check(service: &Service) -> bool {
     service.health_test.len() > 1
 }
 
-/// Also detects a health check of the image, which is not in the specification.
+/// Whether the service has a health check. One that comes from the image is not in the specification, so its effects count too.
 fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let mut exited = ctx
         .snapshot
@@ -169,7 +169,7 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
 
 /// Whether a task that has ended was meant to keep running.
 pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
-    let by_policy = match service.restart {
+    let is_meant_by_policy = match service.restart {
         RestartCondition::None => false,
         RestartCondition::OnFailure => {
             task.state != TaskState::Complete
@@ -179,5 +179,5 @@ pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>
         }
         RestartCondition::Any => true,
     };
-    by_policy || !service.ports.is_empty()
+    is_meant_by_policy || !service.ports.is_empty()
 }

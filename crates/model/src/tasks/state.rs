@@ -20,7 +20,7 @@ const PROBATION: SignedDuration = SignedDuration::from_secs(9);
 const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A task that lived longer did not fail at its start.
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
-/// A program may exit once or twice until its database is up.
+/// This many early exits in a row are a crash loop. A program may exit once or twice until its database is up.
 const EXITS_IN_LOOP: usize = 3;
 /// How long a slot may stay without a task before it counts as stuck.
 const MAX_EMPTY_SECS: i64 = 30;
@@ -165,7 +165,7 @@ pub fn changed_at(service: &Service) -> Option<Timestamp> {
         .or(service.updated)
 }
 
-/// The newest error of a task, to follow a sentence.
+/// The newest error among the tasks of a service, as `: ERROR` to append to a sentence. Empty if no task has an error.
 pub(crate) fn last_error(service: &Service, ctx: &CheckContext<'_>) -> String {
     let failed = ctx.tasks_of(service).filter(|task| {
         matches!(
@@ -264,7 +264,7 @@ impl<'a> Tasks<'a, '_> {
         match purpose(service, ctx) {
             Purpose::Run if has_finished && !has_clients(service, ctx) => Phase::Ended,
             Purpose::Run => Phase::Failed(Failure::NotReplaced),
-            // A task that has failed becomes stuck if none replaces it.
+            // Some slot still wants a task. If its failed task is never replaced, `find_stuck_task` reports that later.
             _ if self.slots.len() > self.running.len() => Phase::Starting,
             _ if has_finished => {
                 Phase::AtRest(format!("{} of its tasks have completed", ended.len()))
@@ -273,25 +273,26 @@ impl<'a> Tasks<'a, '_> {
         }
     }
 
-    /// Whether the running tasks have outlived the crashes before them. A program that is meant to exit need not.
+    /// The phase according to the age of the running tasks. They count as `Running` once they are past [`PROBATION`] and have
+    /// outlived the tasks that crashed before them. A program that is meant to exit counts at once.
     fn phase_of_running_tasks(&self) -> Phase {
         // The time comes from the node of the task, whose clock may be far ahead, hence `abs`.
         let mut ages = self
             .running
             .iter()
             .map(|task| self.ctx.age_of(task.since).abs());
-        let Some(youngest) = ages.clone().min().filter(|age| *age < MAX_CRASH_LIFETIME) else {
+        let Some(youngest_age) = ages.clone().min().filter(|age| *age < MAX_CRASH_LIFETIME) else {
             return Phase::Running;
         };
 
         let replaced = self.slots.iter().filter_map(|slot| slot.ended().next());
         let crashes = replaced.filter(|task| self.crashed_at_start(task));
-        let longest_crash = crashes.map(|task| task_lifetime(task, self.ctx)).max();
-        let to_outlive = longest_crash.map_or(PROBATION, |life| life.max(PROBATION));
+        let longest_crashed_life = crashes.map(|task| task_lifetime(task, self.ctx)).max();
+        let required_age = longest_crashed_life.map_or(PROBATION, |life| life.max(PROBATION));
 
-        if youngest >= to_outlive || purpose(self.service, self.ctx) != Purpose::Run {
+        if youngest_age >= required_age || purpose(self.service, self.ctx) != Purpose::Run {
             Phase::Running
-        } else if longest_crash.is_some() && ages.all(|age| age < to_outlive) {
+        } else if longest_crashed_life.is_some() && ages.all(|age| age < required_age) {
             Phase::AfterCrash
         } else {
             Phase::JustStarted
@@ -353,12 +354,12 @@ impl<'a> Tasks<'a, '_> {
         let last_ended = slot.ended().next();
         let seconds_in_state = |task: &Task| self.ctx.age_of(task.since).as_secs();
 
-        // Swarm creates the next task at once, or never.
+        // Swarm creates the next task at once or never, so a slot that stays without one is stuck at the task that ended last.
         let Some(task) = slot.current() else {
-            let is_given_up =
+            let is_unrestarted_server =
                 service.restart == RestartCondition::None && !service.ports.is_empty();
             return last_ended
-                .filter(|task| is_given_up || seconds_in_state(task) > MAX_EMPTY_SECS);
+                .filter(|task| is_unrestarted_server || seconds_in_state(task) > MAX_EMPTY_SECS);
         };
 
         // A ready task waits for the restart delay. That is a problem only if a long delay follows a failure.

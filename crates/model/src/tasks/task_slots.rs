@@ -1,4 +1,6 @@
 //! The slots of a service, and the tasks that filled each, the newest first.
+//!
+//! A task is *refused* if its node could not create or start a container for it, whether swarm lists it as `Rejected` or as `Failed`.
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
@@ -10,9 +12,9 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeId, NodeName, ServiceId, SignedDuration, TaskState, Timestamp};
 
-/// How long a single rejection counts as a retry and not yet as a failure.
+/// How long a single refusal counts as a retry and not yet as a failure.
 const RETRY_GRACE: SignedDuration = SignedDuration::from_secs(15);
-/// Up to this many rejections are excused if a race for a network caused them all.
+/// Up to this many refusals are excused if a race for a network caused them all.
 const MAX_LOST_RACES: usize = 2;
 
 /// One slot of a service: a number for a replicated service, a node for a global one.
@@ -20,7 +22,7 @@ pub struct Slot<'a> {
     tasks: Vec<&'a Task>,
 }
 
-/// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
+/// The slots of a service that have a task that should run, or whose newest task has failed. A job that is complete has none.
 pub fn wanted_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
     select_slots(service, |slot| slot.is_wanted, ctx)
 }
@@ -144,7 +146,7 @@ impl<'a> Slot<'a> {
             .filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
-    /// Whether its next task has got further than the last one that failed.
+    /// Whether the task that ended last was refused, but [`Self::refused`] does not count that as what keeps the slot empty.
     pub fn may_recover(&self, ctx: &CheckContext<'_>) -> bool {
         self.ended().next().is_some_and(never_started) && self.refused(ctx).is_empty()
     }
@@ -156,33 +158,50 @@ impl<'a> Slot<'a> {
         }
 
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
-        let Some(newest) = refused.first() else {
-            return Vec::new();
+        if self.is_blocked_by_refusals(&refused, &ran, ctx) {
+            refused
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Whether refusals keep the slot empty. Its ended tasks are split into `refused` and `ran`, each with the newest first.
+    fn is_blocked_by_refusals(
+        &self,
+        refused: &[&Task],
+        ran: &[&Task],
+        ctx: &CheckContext<'_>,
+    ) -> bool {
+        let Some(newest_refused) = refused.first() else {
+            return false;
         };
-        let refusals_in_a_row = self.ended().take_while(|task| never_started(task)).count();
-
-        // If the last task has run on the node that rejected the earlier ones, the problem is over.
-        if refusals_in_a_row == 0
-            && let Some(last) = ran.first()
-            && refused.iter().all(|task| task.node == last.node)
-        {
-            return Vec::new();
+        if self.is_current_task_further_than(newest_refused, ctx) {
+            return false;
         }
 
-        // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
-        let is_lasting =
-            ctx.age_of(newest.since) > RETRY_GRACE && !self.current().is_some_and(makes_progress);
-        let is_pattern = refusals_in_a_row > 1
-            || (refusals_in_a_row > 0 && is_lasting)
-            || refused.len() > ran.len();
-        let is_brief_race = !is_lasting
-            && refused.len() <= MAX_LOST_RACES
-            && refused.iter().all(|task| lost_a_race(task));
-
-        if !is_pattern || is_brief_race || self.is_current_task_further_than(newest, ctx) {
-            return Vec::new();
+        let is_retry_overdue = ctx.age_of(newest_refused.since) > RETRY_GRACE
+            && !self.current().is_some_and(makes_progress);
+        let has_only_lost_races =
+            refused.len() <= MAX_LOST_RACES && refused.iter().all(|task| lost_a_race(task));
+        if has_only_lost_races && !is_retry_overdue {
+            return false;
         }
-        refused
+
+        // Refusals may alternate with tasks that run and exit. They are the slot's main problem if they are the majority.
+        let are_most_tasks_refused = refused.len() > ran.len();
+        let refusals_since_last_run = self.ended().take_while(|task| never_started(task)).count();
+        match refusals_since_last_run {
+            // The task that ended last did run. If it ran on the node that refused all the others, the problem is over.
+            0 => {
+                let ran_on_refusing_node = ran
+                    .first()
+                    .is_some_and(|last| refused.iter().all(|task| task.node == last.node));
+                are_most_tasks_refused && !ran_on_refusing_node
+            }
+            // In a slot whose tasks usually start, the retry after a single refusal may well succeed.
+            1 => are_most_tasks_refused || is_retry_overdue,
+            _ => true,
+        }
     }
 
     /// Whether the current task is starting, and so has got further than the one that was refused.
@@ -227,10 +246,10 @@ fn makes_progress(task: &Task) -> bool {
 
 /// Whether the task ran and swarm stopped it, or is stopping it: by an update, a drain or a scale-down.
 fn was_stopped(task: &Task) -> bool {
-    let stopping = matches!(task.desired, TaskState::Shutdown | TaskState::Remove);
+    let should_stop = matches!(task.desired, TaskState::Shutdown | TaskState::Remove);
     let has_run = task.state == TaskState::Running
         || (task.state == TaskState::Shutdown && task.exit_code.is_some());
-    stopping && has_run
+    should_stop && has_run
 }
 
 /// Whether no container could be created or started for the task. A container that was lost with its engine did run.
@@ -254,7 +273,8 @@ pub fn lacks_image(task: &Task) -> bool {
     is_missing_image(&task.error)
 }
 
-/// Whether a rejection is over, because a newer task lacks its image: the same node got that far, or the service was changed.
+/// Whether the error of a refused task is out of date, because a newer one was refused for a missing image instead. That counts if
+/// the newer task was on the same node, which then got as far as the pull, or if the service was changed in between.
 pub fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
     let replaces = |other: &Task| other.node == task.node || other.template != task.template;
     refused

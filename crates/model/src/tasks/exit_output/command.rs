@@ -49,7 +49,7 @@ impl Explained<'_> {
         let step = if self.is_general() && !error.row.is_own {
             self.advice(name, Target::AnyManager, logs)
         } else if target != Target::AnyManager && !error.row.commands.is_empty() {
-            // That node may be a worker, where `docker service logs` does not work.
+            // The step runs on a particular node. That may be a worker, where `docker service logs` does not work.
             error.step(target)
         } else {
             error.step(Target::AnyManager).running([logs])
@@ -70,7 +70,7 @@ impl Explained<'_> {
     }
 
     /// The text of the catalogue row without its commands, for cases that those do not fit.
-    fn advice(&self, name: &str, node: Target, read_log: String) -> Step {
+    fn advice(&self, name: &str, node: Target, log_command: String) -> Step {
         let error = self.error.clone().with("service", name);
         let mut text = error
             .row
@@ -85,7 +85,7 @@ impl Explained<'_> {
                 text += format!(" ({number}) {} {remedy}", meaning.cause).trim_end();
             }
         }
-        Step::manual(node, Effect::Varies, text, [read_log])
+        Step::manual(node, Effect::Varies, text, [log_command])
     }
 
     /// The host, file or number that the line names.
@@ -172,7 +172,7 @@ impl Explained<'_> {
         }
 
         let (repository, tag) = name_and_tag(&service.image);
-        // Alpine and Debian sort text differently, so the variant stays.
+        // Alpine and Debian sort text differently, so an Alpine image is replaced by an Alpine image.
         let variant = if tag.is_some_and(|tag| tag.contains("alpine")) {
             "-alpine"
         } else {
@@ -217,7 +217,8 @@ impl Explained<'_> {
             .iter()
             .find(|(_, file)| Path::new("/run/secrets").join(file) == logged_path);
         if let Some((secret, file)) = secret {
-            // The secret also gets a new owner, which grants access. So a program that still runs does not get this.
+            // The command also makes the service's user the owner of the secret. That grants access, so it is offered only if the
+            // program has exited.
             return match self.writer {
                 Writer::Running => None,
                 Writer::Exited => Some(vec![self.make_secret_private(service, secret, file)]),
