@@ -89,11 +89,11 @@ impl<'m> Model<'m> {
         condition: Condition,
         subject: Subject,
     ) -> Observation {
-        let seen = self.broken_by(finding, condition, subject);
+        let observation = self.broken_by(finding, condition, subject);
         if finding.severity == Severity::Error {
-            seen
+            observation
         } else {
-            seen.in_doubt()
+            observation.in_doubt()
         }
     }
 
@@ -117,7 +117,8 @@ fn affected_places(finding: &Finding) -> impl Iterator<Item = Subject> {
     finding.places().cloned().chain(nodes)
 }
 
-/// A check that could not complete might have found a fault anywhere, unless it is about the tasks of one service.
+/// Whether an observation counts for every subject. That is so for a check that could not complete, because it might have found a
+/// fault anywhere, unless its gap is about the tasks of one service.
 fn applies_everywhere(observation: &Observation) -> bool {
     let is_about_tasks = matches!(observation.subject, Subject::Service(_))
         && observation.condition.layer() >= Layer::Task;

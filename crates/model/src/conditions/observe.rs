@@ -107,20 +107,20 @@ impl Observer {
             .iter()
             .filter(|(_, gap)| gap.why.is_inconclusive());
 
-        let mut unknown = Vec::new();
+        let mut observations = Vec::new();
         for (subject, gap) in gaps.take(MAX_GAPS) {
             let basis = Basis::Gap {
                 needs_root: matches!(gap.why, GapReason::Denied { .. }),
             };
             for condition in check.meta.role.broken() {
                 let reading = Ok((State::Unknown, format!("{} is incomplete", check.meta.id)));
-                unknown.push(Observation {
+                observations.push(Observation {
                     basis,
                     ..self.reads(condition, subject.clone(), reading)
                 });
             }
         }
-        unknown
+        observations
     }
 }
 

@@ -236,8 +236,8 @@ impl Model<'_> {
 
     /// If the real cause may be something that could not be examined, tells the user how to find out.
     fn hint_at_hidden_cause(self, root: &Finding) -> Option<String> {
-        let has_reason = !root.role.explains.is_empty() || root.known_error.is_some();
-        if has_reason || root.severity < Severity::Error {
+        let is_explained = !root.role.explains.is_empty() || root.known_error.is_some();
+        if is_explained || root.severity < Severity::Error {
             return None;
         }
 
@@ -270,7 +270,7 @@ impl Model<'_> {
     }
 }
 
-/// A finding, its cause, the cause of that one, and so on. It ends, because no finding becomes the cause of its own cause.
+/// A finding, its cause, the cause of that one, and so on. The chain ends, because `find_direct_causes` creates no cycle.
 fn lineage(from: usize, parents: &[Option<usize>]) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(from), |index| parents[*index])
 }

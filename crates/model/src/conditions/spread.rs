@@ -127,7 +127,7 @@ impl<'a> Spread<'a> {
         candidates.iter().map(|candidate| candidate.index).collect()
     }
 
-    /// Whether `cause`, which breaks a condition `distance` needs away from `effect`, can be the reason for it.
+    /// Whether `cause` can be the reason for `effect`. It breaks `condition`, which is `distance` steps from what `effect` shows.
     fn can_explain(
         &self,
         cause: &Finding,
@@ -245,13 +245,13 @@ impl<'a> Spread<'a> {
             }
 
             let has_same_paths = match peers {
-                // A wider report of this very node.
+                // The same node reports this peer together with others.
                 [peer] if reporter == node => {
                     reported_peers.is_empty() || reported_peers.contains(peer)
                 }
-                // Each peer has lost all nodes, so the fault is on their side.
+                // The reporter has lost all nodes. If it is one of the peers, and all peers have, the fault is on their side.
                 _ if reported_peers.is_empty() => are_peers_cut_off && peers.contains(reporter),
-                // A node on the same side of a partition, or on the other side.
+                // In a partition, a node on the same side reports the same peers, and one on the other side reports this node.
                 _ => {
                     reported_peers == peers
                         || (peers.contains(reporter) && reported_peers.contains(node))
@@ -265,7 +265,7 @@ impl<'a> Spread<'a> {
         best
     }
 
-    /// Across how many needs `cause` can explain `effect`. A mere risk, or a failure in the past, does not spread far.
+    /// The greatest distance at which `cause` can still explain `effect`. A mere risk, or a failure in the past, does not spread far.
     fn max_distance(&self, cause: &Finding, effect: &Finding) -> usize {
         match cause.severity {
             Severity::Error if !cause.is_past(self.now) || effect.is_past(self.now) => usize::MAX,
@@ -288,15 +288,15 @@ fn rank_report<'n>(reporter: &'n NodeName, peers: &[NodeName]) -> (u8, &'n NodeN
 /// The conditions that all probes of a subject show to hold.
 fn conditions_proven_by_probes(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
     let mut worst = BTreeMap::new();
-    for seen in model
+    for observation in model
         .observed
         .iter()
-        .filter(|seen| seen.basis == Basis::Probe)
+        .filter(|observation| observation.basis == Basis::Probe)
     {
         let state = worst
-            .entry((&seen.subject, seen.condition))
-            .or_insert(seen.state);
-        *state = seen.state.max(*state);
+            .entry((&observation.subject, observation.condition))
+            .or_insert(observation.state);
+        *state = observation.state.max(*state);
     }
 
     worst
@@ -345,9 +345,13 @@ impl Condition {
 
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
-    let distances = needs_by_distance(&check.id, check.role.shows, check.role.may_rest_on, &|_| {
-        false
-    });
+    let nothing_works = |_: Condition| false;
+    let distances = needs_by_distance(
+        &check.id,
+        check.role.shows,
+        check.role.may_rest_on,
+        &nothing_works,
+    );
 
     let mut causes: Vec<&str> = check.caused_by.iter().map(AsRef::as_ref).collect();
     for other in all.filter(|other| other.id != check.id) {
@@ -497,7 +501,7 @@ impl Finding {
         }
     }
 
-    /// A service is affected by the nodes that it runs on, and by the path between them.
+    /// Whether one finding is about a service, and the other about a node that it runs on or a path that it uses.
     fn shares_node(&self, effect: &Self) -> bool {
         let runs_on = |node: &NodeName| effect.on_nodes.contains(node);
         match &self.subject {

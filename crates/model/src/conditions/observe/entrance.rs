@@ -15,14 +15,14 @@ use swarm_facts::service::{Service, base_name};
 
 /// Observes a port that no service or container publishes. That is fine if a program outside the swarm listens there.
 pub fn unpublished_port(number: u16, ctx: &CheckContext<'_>) -> Observation {
-    let outside = ctx
+    let outside_listener = ctx
         .snapshot
         .hosts
         .iter()
         .find_map(|host| describe_listener(host, number));
-    let reading = match (ctx.snapshot.services.get(), outside) {
+    let reading = match (ctx.snapshot.services.get(), outside_listener) {
         (Err(gap), _) => (State::Unknown, format!("the list of services: {}", gap.why)),
-        (_, Some(outside)) => (State::Holds, outside),
+        (Ok(_), Some(listener)) => (State::Holds, listener),
         (Ok(services), None) => {
             let hint = describe_other_port(services, number).unwrap_or_default();
             (State::Broken, format!("no service publishes it{hint}"))
@@ -62,6 +62,7 @@ fn describe_other_port(services: &[Service], number: u16) -> Option<String> {
 
 /// A route that the settings of a proxy have for a URL, or the reason why none is known.
 pub struct DeclaredRoute<'a> {
+    /// The observation of the proxy's settings. Its evidence says where the route is declared, or why none is known.
     pub seen: Observation,
     /// The host and port of each backend.
     pub backends: Vec<(String, Option<u16>)>,
@@ -72,6 +73,7 @@ pub struct DeclaredRoute<'a> {
 /// The routes that match a URL, or the reason why none is known.
 type RouteLookup<'a> = Result<Vec<DeclaredRoute<'a>>, &'static str>;
 
+/// The routes of a proxy that match a URL. If none is known, returns one entry without backends that gives the reason.
 pub fn declared_routes<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
@@ -96,7 +98,8 @@ fn find_routes<'a>(
         return find_in_table(table, proxy, url, ctx);
     }
 
-    // A bundle of an earlier release has only the labels and the servers in the files.
+    // There is no route table, as in a bundle that an earlier release wrote. For Traefik, fall back on the labels of the services.
+    // For another proxy, fall back on the upstream servers that its configuration files name.
     let service = proxy.service.ok_or("its routes were not read")?;
     if base_name(&service.image) == "traefik" {
         find_in_labels(proxy, url, ctx)
@@ -114,15 +117,16 @@ fn find_in_table<'a>(
     let container_port = proxy
         .published()
         .into_iter()
-        .find(|(outside, _)| *outside == url.port)
-        .map_or(url.port, |(_, inside)| inside);
+        .find(|(published, _)| *published == url.port)
+        .map_or(url.port, |(_, target)| target);
     let url = Url {
         port: container_port,
         ..url.clone()
     };
 
+    let matching_routes = table.taking(&url);
     let mut routes = Vec::new();
-    for route in table.taking(&url) {
+    for route in matching_routes {
         let state = if route.is_loaded == Some(false) {
             State::Unknown
         } else {
@@ -151,7 +155,8 @@ fn find_in_labels<'a>(
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {
-    let Some(Router { service, .. }) = Router::taking(url, ctx.snapshot.services.items()) else {
+    let matching_router = Router::taking(url, ctx.snapshot.services.items());
+    let Some(Router { service, .. }) = matching_router else {
         return Err("no rule in a label is known to match; a file of Traefik may have one");
     };
 
@@ -164,6 +169,7 @@ fn find_in_labels<'a>(
     }])
 }
 
+/// Makes a route of each upstream server that the proxy's files name for the URL's site, or else of those for any site.
 fn find_in_files<'a>(
     proxy: &ClientService<'a>,
     url: &Url,

@@ -27,7 +27,8 @@ pub(super) fn observe_workload(
     ctx: &CheckContext<'_>,
 ) -> Observation {
     let node = ClientService::called(name, ctx)
-        .and_then(|client_service| Some(client_service.container?.1));
+        .and_then(|client_service| client_service.container)
+        .map(|(_, node)| node);
     let host = ctx
         .snapshot
         .hosts
@@ -156,7 +157,8 @@ pub fn lost_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> {
     observations
 }
 
-/// Every site has an occasional error, so require at least two failures, a tenth of all requests, and a recent one.
+/// Whether a route fails now and then. Every site has an occasional error, so at least two requests and a tenth of all requests
+/// have to have failed, the last of them recently.
 fn is_unsteady(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
     let fails_often = requests.failed >= 2 && requests.failed * 10 >= requests.total;
     // `lapsed` is the time of the last failure, if a request had succeeded just before it.
