@@ -10,14 +10,14 @@ use swarm_facts::link::Outcome;
 const MAX_QUOTED_PEERS: usize = 2;
 
 /// Reports one finding for each `blocked` peer, or a single one about this host if all probed peers are blocked.
-/// `finish` adds the steps that have to follow once the port is open.
+/// `add_follow_up` adds the steps that have to follow once the port is open.
 pub fn report_blocked_port(
     host: &Host,
     ctx: &CheckContext<'_>,
     number: u16,
     probed_count: usize,
     blocked: &[(&Reach<'_>, &Outcome)],
-    finish: impl Fn(Remedy) -> Remedy,
+    add_follow_up: impl Fn(Remedy) -> Remedy,
     out: &mut Findings<'_>,
 ) {
     let Ok(probes) = host.probes.get() else {
@@ -84,7 +84,7 @@ pub fn report_blocked_port(
         finding
             .about(port)
             .confidence(confidence)
-            .remedy(finish(remedy));
+            .remedy(add_follow_up(remedy));
     }
 }
 

@@ -47,13 +47,13 @@ pub struct Affected<'a> {
 
 /// Reports each affected path, or this node once if all of its paths are affected.
 ///
-/// `packets` says what happens to the packets, such as "are lost". `name` is the noun for the problem in the remedy.
+/// `what_happens` follows "packets between A and B" in the summary, such as "are lost". `name` is the noun for the problem in the remedy.
 pub fn report_affected_paths(
     host: &Host,
     ctx: &CheckContext<'_>,
     probed_count: usize,
     affected: &[Affected<'_>],
-    (packets, name): (&str, &str),
+    (what_happens, name): (&str, &str),
     out: &mut Findings<'_>,
 ) {
     let here = &host.name;
@@ -63,7 +63,7 @@ pub fn report_affected_paths(
         let to = &ctx.name_of_peer(first.path.reach.peer);
         let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
         let summary = format!(
-            "packets between {here} and {peers} {packets}: {}",
+            "packets between {here} and {peers} {what_happens}: {}",
             first.burst
         );
         let evidence = group

@@ -19,8 +19,8 @@ pub fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
         .map(|interface| interface.name.clone())
 }
 
-/// Whether this host has taken `addr` from the network of its advertised address, on the same interface or on `lo`.
-/// Such an address belongs to another host, unlike one that every host has for itself.
+/// Whether this host has `addr` as a second address from the subnet of its advertised address, on the same interface or on `lo`.
+/// Such an address was taken from another host, unlike one that every host has for itself, such as that of `docker0`.
 pub fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let advertised = host.info.get()?.swarm.node_addr;
     let interfaces = host.interfaces.get()?;
@@ -103,7 +103,7 @@ pub fn routable_address(interface: &Interface) -> Option<&Address> {
     v4.or_else(|| interface.addresses.iter().find(routable))
 }
 
-/// An address in the host's own network cannot come from NAT. Any other address may.
+/// Whether the address is in a subnet of one of these interfaces. If so, it cannot come from NAT, whereas any other address may.
 pub fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
     interfaces
         .iter()

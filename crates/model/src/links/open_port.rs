@@ -24,7 +24,7 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, examined: &Ho
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
         Direction::In => vec![open_incoming(&node, port, examined)],
-        // A host that is yet to join has no list of nodes to go by.
+        // A host that is yet to join has no list of nodes, so the step that fixes the peer over SSH is not offered.
         Direction::InOnPeer if examined.own_id().is_none() => {
             vec![
                 run_on_peer(node.clone()),
@@ -42,7 +42,8 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, examined: &Ho
 }
 
 fn open_incoming(node: &NodeName, port: Flow, examined: &Host) -> Step {
-    // Without gossip no overlay is probed. A firewall that lacks this port usually lacks the other two, so open all three.
+    // While 7946/tcp is blocked, no overlay is probed. A firewall that blocks it usually blocks 7946/udp and the data path port as
+    // well, so open all three.
     let ports = if port == Flow::tcp(GOSSIP_PORT) {
         node_ports(examined.data_path_port()).to_vec()
     } else {
@@ -106,7 +107,8 @@ pub fn allow_port_commands(port: Flow, host: &Host) -> Vec<String> {
 
 fn allow_sender(sender: Sender, port: Flow, frontend: Option<Frontend>) -> Vec<String> {
     match frontend {
-        // Add the rule twice to avoid a reload, which deletes Docker's rules on engines before 25.0.13.
+        // Add the rule to both the running and the permanent configuration. That avoids a reload,
+        // which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {
             let precedes_deny_rules = false;
             let rule = sender.rich_rule(port, precedes_deny_rules);

@@ -145,7 +145,7 @@ impl OverlayEcho<'_> {
         } = self;
         let node = peer.node;
 
-        // These two are sent a second time if the first is lost.
+        // The small and the full-size echo are each sent again if they are lost, so a lost one was lost twice.
         let small = describe_echo(&peer.small, "lost twice");
         let full = describe_echo(&peer.full, "lost twice");
         let mut parts = vec![format!(

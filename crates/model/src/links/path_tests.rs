@@ -130,7 +130,7 @@ fn probe_cell(probes: &[Probe], attempt: Attempt) -> Result<Cell, Untested> {
         .find(|probe| probe.attempt == attempt)
         .ok_or(unknown("not probed"))?;
 
-    let (state, says) = match (&probe.outcome, attempt) {
+    let (state, label) = match (&probe.outcome, attempt) {
         (Outcome::Open, Attempt::Echo) => (Proven, &*format_millis(probe.took_us)),
         (Outcome::Open, _) => (Proven, "open"),
         // An echo that this node may not send shows nothing about the peer.
@@ -143,7 +143,7 @@ fn probe_cell(probes: &[Probe], attempt: Attempt) -> Result<Cell, Untested> {
     };
     Ok(Cell::new(
         state,
-        says,
+        label,
         format!("{attempt} {}", probe.outcome),
     ))
 }
@@ -155,7 +155,7 @@ fn gossip_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
         capture.listened_ms / 1000,
         capture.listened_ms % 1000 / 100
     );
-    let heard = capture
+    let peer_capture = capture
         .with(peer.addr)
         .ok_or(unknown("no packets were captured"))?;
     let PeerCapture {
@@ -163,10 +163,10 @@ fn gossip_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
         sent,
         answers,
         ..
-    } = heard;
+    } = peer_capture;
     let counted = format!("captured for {seconds}: {received} datagrams received, {sent} sent");
 
-    let (state, says, why) = match capture.gossip(heard) {
+    let (state, label, reason) = match capture.gossip(peer_capture) {
         Gossip::Proven => (
             Proven,
             "answers",
@@ -200,7 +200,7 @@ fn gossip_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
             format!("{counted}; capture for longer (--listen)"),
         ),
     };
-    Ok(Cell::new(state, says, why))
+    Ok(Cell::new(state, label, reason))
 }
 
 /// The peer's echoes over the overlays of one kind. The list is never empty.
@@ -303,7 +303,7 @@ fn explain_lost_echo(capture: Capture) -> (&'static str, String) {
     }
 }
 
-/// The ESP packets in the capture. They alone do not prove that both directions are open.
+/// A note on the ESP packets in the capture, to append to a reason. They alone do not prove that both directions are open.
 fn captured_esp(host: &Host, peer: &Peer) -> Option<String> {
     let PeerCapture {
         esp_received,
@@ -382,16 +382,16 @@ fn clock_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
         "its kernel did not report the time (ICMP timestamp)",
     ))?;
 
-    let says = match ahead.abs() {
+    let label = match ahead.abs() {
         0 => "0 ms".to_owned(),
         1..10_000 => format!("{ahead:+} ms"),
         _ => format!("{:+} s", ahead / 1000),
     };
-    let why = format!("clock offset to this node: {says}");
+    let reason = format!("clock offset to this node: {label}");
     let state = if ahead.abs() < Thresholds::CLOCK_SKEW_MS {
         Proven
     } else {
         Refuted
     };
-    Ok(Cell::new(state, says, why))
+    Ok(Cell::new(state, label, reason))
 }

@@ -12,8 +12,8 @@ use swarm_facts::overlay::Echo;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 
-/// How long the peers of networks may lack a node that returned to gossip. It returns over UDP, and its networks
-/// follow with the exchange of state over TCP, every 30 s.
+/// How long a node that has returned to gossip may be missing from the peer lists of networks. It returns over UDP, but the others
+/// learn its networks only from the exchange of state over TCP, every 30 s.
 const SYNC_GRACE: SignedDuration = SignedDuration::from_secs(90);
 /// How long gossip suspects a silent node before it gives the node up.
 const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(10);
@@ -127,9 +127,9 @@ impl<'a> Reach<'a> {
 }
 
 /// Fails if a connection shows nothing about its port, because this node lacked the resources for it.
-pub fn ensure_tested<T>(seen: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
+pub fn ensure_tested<T>(fact: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
     if outcome.is_untested() {
-        return Err(seen.undecidable(format!("the probe of {to} was {outcome}")));
+        return Err(fact.undecidable(format!("the probe of {to} was {outcome}")));
     }
     Ok(())
 }
@@ -173,7 +173,8 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Re
     worker_runs_by_gossip_log(host, reach, ctx)
 }
 
-/// A worker has no other port to try, and may be in gossip before the networks list it as a peer. So the log has to decide.
+/// Whether the log shows that a worker's engine runs. A worker has no port to try besides the gossip port, and may be in gossip
+/// before the networks list it as a peer.
 fn worker_runs_by_gossip_log(
     host: &Host,
     reach: &Reach<'_>,
@@ -221,7 +222,8 @@ fn has_just_gone_silent(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) 
 
 /// Whether the peer is back from a reboot that gossip has not noticed yet: its host answers, and all its overlays are gone.
 ///
-/// A firewall that rejects every port looks the same, but then gossip keeps the peer in spite of earlier refusals.
+/// A firewall that rejects every port looks the same. In that case the log has older failed connections to the peer's gossip port,
+/// and gossip has kept the peer all the same.
 fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
     let (Ok(overlays), Ok(log)) = (host.overlays.get(), host.log.get()) else {
         return false;
@@ -240,14 +242,14 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bo
     }
 
     let gossip_port = SocketAddr::new(reach.peer.addr, GOSSIP_PORT);
-    let Some(joined) = gossip_since_start(log)
+    let Some(joined_at) = gossip_since_start(log)
         .get(&reach.peer.addr)
         .map(|history| history.joined)
     else {
         return false;
     };
     let was_refused_earlier = log.lines.iter().any(|line| {
-        line.at > joined
+        line.at > joined_at
             && line.age(ctx.snapshot.taken) > MAX_SUSPICION.as_secs()
             && line.dialled().is_some_and(|(to, _)| to == gossip_port)
     });

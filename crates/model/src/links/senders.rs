@@ -96,9 +96,13 @@ impl Sender {
         )
     }
 
-    /// The firewalld rich rule that accepts the sender's packets. With `first`, it precedes all rules that deny.
-    pub fn rich_rule(self, flow: Flow, first: bool) -> String {
-        let priority = if first { " priority=-32768" } else { "" };
+    /// The firewalld rich rule that accepts the sender's packets.
+    pub fn rich_rule(self, flow: Flow, precedes_deny_rules: bool) -> String {
+        let priority = if precedes_deny_rules {
+            " priority=-32768"
+        } else {
+            ""
+        };
         let family = if self.is_ipv6() { "ipv6" } else { "ipv4" };
         let packets = match flow.protocol {
             Protocol::Esp => "protocol value=esp".to_owned(),

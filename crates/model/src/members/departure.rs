@@ -45,8 +45,9 @@ impl<'a> Departure<'a> {
             return None;
         }
 
-        let raft = earlier.find_map(|line| match_signature(Kind::Voters, &line.message));
-        let managers = raft.and_then(|raft| Some(raft.value("voters")?.split(' ').count()));
+        let voters_line = earlier.find_map(|line| match_signature(Kind::Voters, &line.message));
+        let managers =
+            voters_line.and_then(|found| Some(found.value("voters")?.split(' ').count()));
         Some(Self {
             line,
             abandoned,

@@ -130,14 +130,14 @@ pub fn identities_known_to(snapshot: &Snapshot) -> Vec<Identity> {
     let Some(host) = snapshot.hosts.first() else {
         return Vec::new();
     };
-    let present = probed_manager_addresses(host);
+    let present_addrs = probed_manager_addresses(host);
 
     match snapshot.nodes.peek() {
         Some(nodes) => nodes
             .iter()
-            .map(|node| listed_node(node, &present))
+            .map(|node| listed_node(node, &present_addrs))
             .collect(),
-        None => remembered_managers(host, &present),
+        None => remembered_managers(host, &present_addrs),
     }
 }
 
@@ -152,21 +152,21 @@ fn probed_manager_addresses(host: &Host) -> BTreeMap<&NodeId, IpAddr> {
     addresses
 }
 
-fn listed_node(node: &Node, present: &BTreeMap<&NodeId, IpAddr>) -> Identity {
+fn listed_node(node: &Node, present_addrs: &BTreeMap<&NodeId, IpAddr>) -> Identity {
     let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
     Identity {
         name: node.name.clone(),
         id: Some(node.id.clone()),
         swarm: None,
         joined: raft_addr.map(|addr| addr.ip()).or(node.addr),
-        present: present.get(&node.id).copied(),
+        present: present_addrs.get(&node.id).copied(),
         uplink: None,
         is_manager: node.manager.is_some(),
         membership: Membership::Unconfirmed,
     }
 }
 
-fn remembered_managers(host: &Host, present: &BTreeMap<&NodeId, IpAddr>) -> Vec<Identity> {
+fn remembered_managers(host: &Host, present_addrs: &BTreeMap<&NodeId, IpAddr>) -> Vec<Identity> {
     let reported = host
         .info
         .peek()
@@ -177,7 +177,7 @@ fn remembered_managers(host: &Host, present: &BTreeMap<&NodeId, IpAddr>) -> Vec<
     let mut managers = Vec::new();
     for manager in reported.chain(saved) {
         let joined = manager.addr.ip();
-        let present = present.get(&manager.node_id).copied();
+        let present = present_addrs.get(&manager.node_id).copied();
         let name = name_in_hosts_file(host, joined)
             .unwrap_or_else(|| present.unwrap_or(joined).to_string());
         managers.push(Identity {

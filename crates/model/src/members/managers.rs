@@ -14,7 +14,8 @@ use swarm_facts::{Gap, Host, NodeId};
 pub struct Managers {
     /// The managers other than this node.
     pub others: Vec<Manager>,
-    /// The addresses that have a second ID in raft. A manager that was reinstalled leaves such an entry, which counts and never votes.
+    /// The addresses that have a second ID in raft. A manager that was reinstalled leaves such an entry. It counts towards
+    /// the number of managers, and never votes.
     pub old_entries: Vec<IpAddr>,
     /// 1 if this node is itself a manager, otherwise 0.
     own_votes: usize,
@@ -243,10 +244,10 @@ pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
     let members = BTreeMap::from_iter(known.map(|manager| (&manager.node_id, manager.addr)));
 
     // `insert` fails for an address that an earlier ID has, so only the repeats remain.
-    let mut seen = BTreeSet::new();
+    let mut earlier_addrs = BTreeSet::new();
     members
         .into_values()
-        .filter(|addr| !seen.insert(*addr))
+        .filter(|addr| !earlier_addrs.insert(*addr))
         .map(|addr| addr.ip())
         .collect()
 }

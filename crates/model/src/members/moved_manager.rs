@@ -32,13 +32,13 @@ fn detect_move<'a>(host: &Host, node: &'a Node) -> Option<MovedManager<'a>> {
         return None;
     }
 
-    let raft = unreachable_at(node)?;
-    let session = session_address(node)?;
-    let has_moved = session != raft.ip() && !host_answers_at(host, raft.ip());
+    let raft_addr = unreachable_at(node)?;
+    let session_addr = session_address(node)?;
+    let has_moved = session_addr != raft_addr.ip() && !host_answers_at(host, raft_addr.ip());
     has_moved.then_some(MovedManager {
         node,
-        raft,
-        session,
+        raft: raft_addr,
+        session: session_addr,
     })
 }
 
@@ -96,11 +96,11 @@ pub fn unlisted_caller(
     ctx: &CheckContext<'_>,
 ) -> Result<Option<Sourced<IpAddr>>, Gap> {
     let nodes = ctx.snapshot.nodes.get()?;
-    let lost: Vec<SocketAddr> = nodes.iter().filter_map(unreachable_at).collect();
-    let [raft] = lost.as_slice() else {
+    let unreachable_addrs: Vec<SocketAddr> = nodes.iter().filter_map(unreachable_at).collect();
+    let [raft_addr] = unreachable_addrs.as_slice() else {
         return Ok(None);
     };
-    if host_answers_at(host, raft.ip()) {
+    if host_answers_at(host, raft_addr.ip()) {
         return Ok(None);
     }
 

@@ -44,7 +44,8 @@ impl MovedWorker<'_> {
 
 /// Matches workers that are missing from gossip with an address that gossip has lost, and that no listed node has.
 ///
-/// On a host with two networks the two addresses always differ, so the old one must also have stopped accepting gossip.
+/// A host with two networks may always use one address for gossip and another for its session. So a worker counts as moved only if
+/// the old address has also stopped accepting gossip.
 pub fn moved_workers<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
@@ -96,8 +97,8 @@ pub fn moved_workers<'a>(
         }
     }
 
-    // With several candidates it is unclear which one moved, unless gossip knew as many members by the old address. That happens
-    // when all virtual machines of a hypervisor share one.
+    // With several candidates it is unclear which one moved, unless gossip knew at least that many members by the old address. That
+    // happens when all virtual machines of a hypervisor share one address.
     let is_ambiguous = moved.len() > lost_address.members.len();
     Ok(if is_ambiguous { Vec::new() } else { moved })
 }

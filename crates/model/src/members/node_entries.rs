@@ -33,7 +33,7 @@ pub fn is_former_self(manager: &RemoteManager, host: &Host) -> Result<bool, Gap>
     let is_on_every_host = addr.is_loopback() || is_on_bridge;
     let is_worker = swarm.state == LocalState::Active && !swarm.control_available;
     let has_our_address = swarm.node_addr == Some(addr) && manager.node_id != swarm.node_id;
-    // Joining again needs another manager.
+    // The node can only have joined again through a manager at another address.
     let has_other_manager = swarm.managers.iter().any(|other| other.addr.ip() != addr);
 
     Ok(is_worker && has_our_address && has_other_manager && !is_on_every_host)

@@ -98,7 +98,7 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
 
 /// The last error about a state file of an engine that does not start.
 pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line)> {
-    // The error does not name which of the two files it read.
+    // The error about invalid JSON does not say whether it is about state.json or docker-state.json.
     let damaged_json_file = if is_malformed(&host.remembered_managers) {
         StateFile::Managers
     } else {

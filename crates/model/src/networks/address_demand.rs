@@ -22,7 +22,7 @@ pub struct Demand<'a> {
 
 impl<'a> Demand<'a> {
     /// `None` if the network has no IPv4 subnet.
-    pub fn of(network: &'a Network, services: &'a [Service], nodes: u64) -> Option<Self> {
+    pub fn of(network: &'a Network, services: &'a [Service], node_count: u64) -> Option<Self> {
         let capacities: Vec<u64> = network
             .subnets
             .iter()
@@ -38,14 +38,14 @@ impl<'a> Demand<'a> {
             .collect();
         let tasks = services
             .iter()
-            .map(|service| service.replicas.unwrap_or(nodes))
+            .map(|service| service.replicas.unwrap_or(node_count))
             .sum();
         let vips = services.iter().filter(|service| !service.dnsrr).count() as u64;
         // Every node has a load balancer on the ingress network.
         let balancers = if network.ingress {
-            nodes
+            node_count
         } else {
-            nodes.min(tasks)
+            node_count.min(tasks)
         };
 
         Some(Self {

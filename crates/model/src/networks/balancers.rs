@@ -17,7 +17,7 @@ pub fn steady_balancers<'a>(
     })
 }
 
-/// Whether no task accepts a published port, while the task that refused it serves another one.
+/// Whether the port of a refused connection is simply unused: no task accepts it, and the task that refused it accepts another port.
 pub fn is_unused(sandbox: &Sandbox, refused: &Connect) -> bool {
     let accepted: Vec<&Connect> = sandbox
         .connects

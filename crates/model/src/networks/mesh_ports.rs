@@ -57,7 +57,8 @@ impl PortInMesh<'_> {
         }
     }
 
-    /// The socket of another program that keeps the engine from publishing this port. A conflict on any port of the service does that.
+    /// The socket of another program that keeps the engine from publishing this port. The socket may be on any of the service's
+    /// ports, because one conflict keeps them all from being published.
     pub fn held_by<'h>(
         &self,
         host: &'h Host,
@@ -124,11 +125,11 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
 
     let mut ports = BTreeSet::new();
     for (published, records) in by_number {
-        let seen_on_node = infer_protocols(host, published, &records);
+        let inferred = infer_protocols(host, published, &records);
         for record in records {
             let (protocols, certainty) = match protocols_in_specification(record, services) {
                 Some(protocols) => (protocols, Certainty::Known),
-                None => seen_on_node.clone(),
+                None => inferred.clone(),
             };
             for protocol in protocols {
                 ports.insert(PortInMesh {
@@ -153,7 +154,8 @@ fn infer_protocols(
     let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
     let has_sctp = rules.is_some_and(|rules| rules.marked_sctp_ports.contains(&published));
     // There is one record for each protocol, so all but that for SCTP have to be TCP or UDP.
-    let protocols = protocols_on_node(host, published, records.len() - usize::from(has_sctp));
+    let tcp_and_udp_count = records.len() - usize::from(has_sctp);
+    let protocols = protocols_on_node(host, published, tcp_and_udp_count);
 
     if protocols.is_empty() && !has_sctp {
         (vec![Protocol::Tcp], Certainty::Assumed)

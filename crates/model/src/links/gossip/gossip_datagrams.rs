@@ -61,7 +61,7 @@ impl UdpLoss<'_> {
 /// Reports the nodes to which TCP passes and UDP does not.
 pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let log = host.log.get().ok();
-    // A node that left the swarm complains while it leaves.
+    // memberlist also complains while a node leaves the swarm, so the log of a node that has left proves nothing.
     if host
         .info
         .get()

@@ -45,7 +45,8 @@ impl<'a> GossipHistory<'a> {
 
     fn note_event(&mut self, event: &Event<'a>, at: Timestamp) {
         if event.member != self.name {
-            // A join under another name is a restart. A departure is only the old name of a node that has already returned.
+            // A join under another name means that the engine has restarted. A departure under another name is ignored, because it
+            // is about the old name of a node that has already returned.
             if event.joined {
                 *self = Self::new(event.member, at);
                 self.had_other_name = true;
@@ -58,6 +59,7 @@ impl<'a> GossipHistory<'a> {
         }
     }
 
+    /// When the peer left gossip, or else when its latest silence began.
     pub(crate) fn gone_since(&self) -> Option<Timestamp> {
         self.left.or(self.silent.map(|(first, _)| first))
     }

@@ -144,7 +144,7 @@ impl<'a> Expected<'a> {
         self.node_addresses.contains(&addr)
     }
 
-    /// The data path addresses in records of live tasks. The node list may have others.
+    /// The data path addresses in the records of live tasks. They may differ from the addresses in the node list.
     pub fn data_path_addresses(&self, records: &[EndpointRecord]) -> BTreeSet<IpAddr> {
         let mut addresses = BTreeSet::new();
         for record in records {
