@@ -314,7 +314,8 @@ fn member_from_container<'a>(
     let spec =
         services.and_then(|services| services.iter().find(|service| service.id == app.service));
 
-    // A container of a removed service, or of its earlier version, does not show the current state.
+    // Skip a container whose service was removed, and an exited one from an earlier version of its service. Without the service
+    // list, neither can be recognised.
     let is_current = spec.is_some_and(|spec| app.running || matches_spec(app, spec, program));
     if services.is_some() && !is_current {
         return None;
@@ -330,7 +331,7 @@ fn member_from_container<'a>(
     })
 }
 
-/// Whether another container of the service runs now with other settings.
+/// Whether this container has exited, and another one of its service runs now with other settings.
 fn is_superseded(app: &App, apps: &Apps) -> bool {
     !app.running
         && apps

@@ -63,7 +63,7 @@ pub fn advertised_with<'m>(
         .collect()
 }
 
-/// The nodes with this scope in the member's own list of its cluster.
+/// Quotes the nodes in the member's own list of its cluster whose address has this scope.
 pub fn listed_with(member: &Member<'_>, scope: &HostScope) -> Vec<Evidence> {
     let nodes = member.nodes();
     let matching = nodes
@@ -98,7 +98,7 @@ pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> 
     }
 
     match resolve_service(host, member, ctx) {
-        // Without a VIP the name stands for the tasks.
+        // A service in dnsrr mode has no VIP, so its name resolves to the addresses of its tasks.
         Some(service) if service.dnsrr => HostScope::Own,
         Some(service) => HostScope::Vip {
             what: describe_vips(service),

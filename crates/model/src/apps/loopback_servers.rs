@@ -113,6 +113,7 @@ fn is_loopback(address: &str) -> bool {
 mod tests {
     use super::loopback_server;
 
+    /// `Some(None)` is a server that listens on loopback by default, and `Some(Some(value))` one whose option says so.
     fn found(command: &str) -> Option<Option<String>> {
         let words: Vec<String> = command.split(' ').map(str::to_owned).collect();
         loopback_server(&words, std::iter::empty()).map(|found| found.option)

@@ -177,12 +177,12 @@ fn recognise_member<'a>(
         .command
         .first()
         .is_some_and(|word| word.rsplit('/').next() == Some(program.name));
-    let unused: &[&str] = if runs_program_directly {
+    let ignored_variables: &[&str] = if runs_program_directly {
         ENTRYPOINT_VARIABLES
     } else {
         &[]
     };
-    let wanted = |name: &str| program.wants(name) && !unused.contains(&name);
+    let wanted = |name: &str| program.wants(name) && !ignored_variables.contains(&name);
     let mut settings = Settings::from_env_and_args(env(), &service.command, &wanted);
     for file in readable_mounted_files(stack, service) {
         settings.add_file(&file.path, &file.text.0, &wanted);
@@ -211,7 +211,7 @@ pub fn readable_mounted_files<'a>(
         .filter(move |file| paths.iter().any(|path| provides_file(path, &file.path)))
 }
 
-/// Whether a mount is the file itself, or the folder of a file that is also looked for in folders.
+/// Whether a mount is the file itself, or its folder. A folder counts only for the file names in [`IN_FOLDERS`].
 fn provides_file(mounted_path: &str, file_path: &str) -> bool {
     mounted_path == file_path
         || file_path

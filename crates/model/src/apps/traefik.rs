@@ -31,6 +31,7 @@ impl Proxy {
         networks: Vec<String>,
         mut through_mesh: impl Iterator<Item = bool>,
     ) -> Self {
+        // There has to be at least one port, and all ports have to use the mesh.
         let uses_only_mesh =
             through_mesh.next() == Some(true) && through_mesh.all(|uses_mesh| uses_mesh);
         Self {
@@ -38,7 +39,7 @@ impl Proxy {
             networks,
             version: provider.version,
             ignores_swarm_labels: provider.ignores_swarm_labels,
-            sees_no_clients: uses_only_mesh && !provider.reads_clients,
+            sees_no_clients: uses_only_mesh && !provider.reads_forwarded_addresses,
         }
     }
 }
@@ -75,6 +76,7 @@ mod tests {
 
     #[test]
     fn an_option_belongs_to_a_version() {
+        // `None` means that the option is fine. Otherwise the value says whether it is certain to be wrong.
         let of = |image: &str, word: &str| {
             let words = [word.to_owned()];
             wrong_option(image, words.iter(), std::iter::empty()).map(|it| it.certain)

@@ -36,10 +36,10 @@ impl Concern {
         Ok(meets_condition(row, host, info, snapshot)?.then_some(concern))
     }
 
-    fn new<T>(row: &'static Regression, seen: &swarm_facts::Sourced<T>, version: String) -> Self {
+    fn new<T>(row: &'static Regression, fact: &swarm_facts::Sourced<T>, version: String) -> Self {
         Self {
             row,
-            evidence: Evidence::value(seen, &version),
+            evidence: Evidence::value(fact, &version),
             version,
         }
     }
@@ -79,13 +79,18 @@ impl Concern {
     pub fn remedy(&self, host: &Host) -> Remedy {
         let row = self.row;
         let fixed_in = row.fixed_in.as_deref().unwrap_or("a release that fixes it");
-        let site = match row.condition {
+        let target = match row.condition {
             Condition::EncryptedOverlayOfMixedVersions => {
                 Target::Described("each node with such a version")
             }
             _ => Target::from(&host.name),
         };
-        remedy!("shared/upgrade-engine", site, fixed_in, source = row.source)
+        remedy!(
+            "shared/upgrade-engine",
+            target,
+            fixed_in,
+            source = row.source
+        )
     }
 }
 
@@ -183,7 +188,7 @@ fn meets_condition(
 ) -> Result<bool, Gap> {
     Ok(match row.condition {
         Condition::Always => true,
-        // A worker cannot count the nodes, but it implies a manager besides itself.
+        // A worker cannot count the nodes, but its swarm has at least a manager as well.
         Condition::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
         Condition::PublishedPort => {
             let services = snapshot.services.get()?;

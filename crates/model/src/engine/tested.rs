@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::{NodeName, Snapshot};
 
-/// From the oldest to the newest. docs/install.md lists them, too.
+/// The tested engine versions, from the oldest to the newest. docs/install.md lists them, too.
 pub const TESTED: [&str; 5] = ["20.10", "26.1", "28.5", "29.7.2", "29.8.0-dev"];
 
 const OLDEST: &str = TESTED[0];
@@ -72,7 +72,7 @@ fn describe_untested(engines: &BTreeSet<&str>) -> Option<String> {
     ))
 }
 
-/// Orders versions. A development build comes before the release with its number.
+/// The sort key of a version, and whether it is a release. A development build thus comes before the release with its number.
 fn version_order(engine: &str) -> Option<(EngineVersion, bool)> {
     Some((EngineVersion::parse(engine)?, !engine.ends_with("-dev")))
 }

@@ -43,11 +43,11 @@ impl<'a> Visit<'a> {
         let reply = request.front.reply;
         let backends = &request.backends;
 
-        // Each backend answers 404 for the pages of the others, so a 404 alone does not single one out.
         let is_served = backends
             .iter()
             .flat_map(|backend| &backend.tasks)
             .any(Exchange::succeeded);
+        // Each backend answers 404 for the pages of the others, so a 404 alone does not single one out.
         if reply == Reply::Status(404) && (backends.len() > 1 || is_served) {
             return None;
         }
@@ -85,7 +85,7 @@ impl<'a> Visit<'a> {
         for backend in &request.backends {
             let failed_answer = backend.tasks.iter().find(|task| match task.reply {
                 Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_) => true,
-                // A healthy FastCGI or gRPC backend closes the connection too, so this does not single out one of several.
+                // A healthy FastCGI or gRPC backend gives no HTTP answer either, so this counts only if there is no other backend.
                 Reply::NotHttp => is_only_backend,
                 _ => false,
             });

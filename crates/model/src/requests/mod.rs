@@ -110,9 +110,9 @@ pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<Visit<'a>> {
 /// How informative a request is. The first field that differs decides.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Relevance {
-    /// Only such a node has seen which port the load balancer uses.
+    /// The node tried both 80 and 443, and so found that the load balancer in front of the swarm uses the port without TLS.
     knows_balancer_port: bool,
-    /// False if a node that has nothing on the port refused its own request.
+    /// False if the node sent the request to itself, has no workload on the port, and refused the connection.
     has_target: bool,
     has_failed: bool,
     is_final_answer: bool,

@@ -69,7 +69,7 @@ impl Visit<'_> {
             );
         }
 
-        // A bundle may have only the digest of the URL, and then the port has to tell.
+        // A bundle may have only the digest of the URL. Port 443 is then taken to mean TLS.
         let is_tls = self
             .url
             .as_ref()
@@ -79,7 +79,7 @@ impl Visit<'_> {
         }
 
         match state_of(front) {
-            // An API need not have a start page.
+            // A 4xx for a URL that `--sites` found in a route proves no fault, because an API need not have a start page.
             State::Broken
                 if request.is_discovered && matches!(front.reply, Reply::Status(400..500)) =>
             {
@@ -124,7 +124,7 @@ impl Visit<'_> {
         };
 
         let request = self.sent.request;
-        let way = match request.other_node {
+        let direction = match request.other_node {
             Some(_) => format!("from {} to {}", self.sent.from.name, self.node),
             None => format!("from {} to itself", self.node),
         };
@@ -139,7 +139,7 @@ impl Visit<'_> {
             Condition::Request,
             state,
             format!(
-                "it {}{redirects}, {way}{remark}{repeats}",
+                "it {}{redirects}, {direction}{remark}{repeats}",
                 describe_exchange(&request.front)
             ),
         )

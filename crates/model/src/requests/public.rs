@@ -35,9 +35,9 @@ impl PublicOutcome {
 impl<'a> Visit<'a> {
     /// The answers at the public addresses.
     pub fn public(&self) -> impl Iterator<Item = (&'a Exchange, PublicOutcome)> {
-        // Nodes may resolve a name differently. The first one speaks for the swarm.
-        let asking = self.all.iter().find(|sent| !sent.request.public.is_empty());
-        asking
+        // Nodes may resolve a name differently, so use only the answers of the first node that tried the public addresses.
+        let first_with_public = self.all.iter().find(|sent| !sent.request.public.is_empty());
+        first_with_public
             .into_iter()
             .flat_map(|sent| &sent.request.public)
             .map(|public| (&public.exchange, self.judge(public)))

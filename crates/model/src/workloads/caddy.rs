@@ -38,18 +38,18 @@ fn find_unreachable_route(service: &Workload<'_>, workloads: &[Workload<'_>]) ->
     let caddy = proxies.first()?;
     let name = service.name.value;
     let proxy = caddy.name.value;
-    let theirs = caddy.networks.join(", ");
+    let proxy_networks = caddy.networks.join(", ");
     let network = caddy.networks.first()?;
     Some(Flaw {
         summary: format!(
-            "{name} asks Caddy for a route ({label}) but shares no network with it: {proxy} is on {theirs}"
+            "{name} asks Caddy for a route ({label}) but shares no network with it: {proxy} is on {proxy_networks}"
         ),
         settings: vec![
             Setting {
                 line: route.line,
                 value: format!("label {label}={}", route.value),
             },
-            caddy.shown(format!("{proxy} is on {theirs}")),
+            caddy.shown(format!("{proxy} is on {proxy_networks}")),
         ],
         confidence: Confidence::High,
         title: format!("Attach {name} to the network of Caddy"),

@@ -79,7 +79,7 @@ fn target_of<'a>(mount: &Mount<'a>) -> &'a str {
 /// Whether a mount at `target` was probably meant to hold the data `folder`.
 fn is_meant_for(target: &str, folder: &str) -> bool {
     match folder {
-        // PostgreSQL 18 has a subfolder for each version, so of the paths below, only the old folder is wrong.
+        // PostgreSQL 18 has a subfolder for each version, so a mount below its folder may be right. Only the old data folder is wrong.
         "/var/lib/postgresql" => target == OLD_POSTGRES_FOLDER,
         // InfluxDB 1 used the folder without the 2.
         "/var/lib/influxdb2" => target == "/var/lib/influxdb",
@@ -90,7 +90,8 @@ fn is_meant_for(target: &str, folder: &str) -> bool {
 /// The value of `--mount-add` that mounts the data folder itself.
 fn corrected_mount(mount: &Mount<'_>, folder: &str) -> String {
     let kind = if mount.bind { "bind" } else { "volume" };
-    // A source that was mounted above the folder contains its mount point. A database wants an empty folder, so pick another source.
+    // If the source was mounted above the data folder, it now contains that folder's mount point. A database wants an empty folder,
+    // so use the matching subfolder of a bind mount, or a new volume.
     let source = match folder.strip_prefix(target_of(mount)) {
         Some(below) if mount.bind => format!("{}{below}", mount.source.trim_end_matches('/')),
         Some(_) => format!("{}-data", mount.source),

@@ -134,11 +134,9 @@ fn find_missing_socket(
 fn find_wrong_cluster_address(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Option<Flaw> {
     let Setting { line, value } = *service.env.get(CLUSTER)?;
     let host = value.trim_start_matches("tasks.");
-    let is_right = value.starts_with("tasks.") && service.is_called(host);
-    if is_right
-        || !service.has_several_tasks
-        || !workloads.iter().any(|other| other.is_called(host))
-    {
+    let names_own_tasks = value.starts_with("tasks.") && service.is_called(host);
+    let names_known_service = workloads.iter().any(|other| other.is_called(host));
+    if names_own_tasks || !service.has_several_tasks || !names_known_service {
         return None;
     }
 

@@ -30,8 +30,8 @@ pub struct Provider {
     pub network: Option<String>,
     /// The major version, if the image tag names one and no option changes the rule syntax.
     pub version: Option<u32>,
-    /// Whether a proxy in front of it passes the addresses of clients on.
-    pub(crate) reads_clients: bool,
+    /// Whether it takes the addresses of clients from a proxy in front of it, by the PROXY protocol or forwarded headers.
+    pub(crate) reads_forwarded_addresses: bool,
     /// Whether it is older than 3.2.2, which added the labels `traefik.swarm.*`.
     pub(crate) ignores_swarm_labels: bool,
 }
@@ -65,7 +65,7 @@ pub fn docker_provider<'a>(
         .iter()
         .find(|(name, _)| NETWORK_OPTIONS.contains(&name.as_str()))
         .map(|(_, network)| network.clone());
-    let reads_clients = settings
+    let reads_forwarded_addresses = settings
         .iter()
         .any(|(name, _)| name.contains("proxyprotocol") || name.contains("forwardedheaders"));
     let version = if has_section("core.defaultrulesyntax") {
@@ -80,7 +80,7 @@ pub fn docker_provider<'a>(
         remote,
         network,
         version,
-        reads_clients,
+        reads_forwarded_addresses,
         ignores_swarm_labels: predates_swarm_labels(image),
     })
 }
@@ -101,7 +101,7 @@ fn predates_swarm_labels(image: &str) -> bool {
         .trim_start_matches('v')
         .split('.')
         .map_while(|part| part.parse::<u32>().ok());
-    // A tag without a minor version is the newest of its major version.
+    // A short tag such as `v3` stands for the newest 3.x.y, so missing numbers count as the highest possible.
     let padded = numbers.chain(std::iter::repeat(u32::MAX)).take(3);
     padded.lt([3, 2, 2])
 }
@@ -158,7 +158,7 @@ pub fn wrong_option<'a>(
     let major = version(image).map(|(major, _)| major);
 
     let rejected = match major {
-        // Without a version the tag is `latest`, which is 3.
+        // A tag that names no version is taken for `latest`, which is Traefik 3.
         None | Some(3..) => find_removed_option(&settings, major),
         Some(2) => find_option_of_version_3(&settings),
         Some(_) => None,
