@@ -227,12 +227,13 @@ struct Assembler {
     /// The folder of the machine that is being read; empty at the top.
     machine: String,
     files: BTreeMap<String, Vec<u8>>,
+    /// The total size of `files`.
     bytes: u64,
-    /// The hosts whose folders are complete.
+    /// The folders that are complete, including the top folder.
     finished: BTreeSet<String>,
     /// Whether the top manifest announces several machines.
     merged: bool,
-    /// See [`skim`].
+    /// Whether only the digests of the first machine are verified, as in [`skim`].
     skims: bool,
 }
 
@@ -281,10 +282,10 @@ impl Assembler {
         self.bytes = 0;
         let mut files = std::mem::take(&mut self.files);
 
-        // More than one finished folder means that the top folder and the first machine are done.
-        let is_read_again = self.skims && self.finished.len() > 1;
+        // Skimming verifies only the first machine. That one is done once two folders are: the top folder and its own.
+        let skips_digests = self.skims && self.finished.len() > 1;
         if let Some(listed) = files.remove(SUMS)
-            && !is_read_again
+            && !skips_digests
         {
             sums::verify(&listed, &files)?;
         }
@@ -292,11 +293,12 @@ impl Assembler {
         let manifest = files
             .remove(MANIFEST)
             .ok_or(format!("it has no {MANIFEST}"))?;
+        // A bundle of several machines may have thousands of manifests. One in the present format is parsed directly, without the
+        // detour through untyped JSON that an upgrade needs.
         if self.merged
             && let Ok(manifest) = serde_json::from_slice::<Manifest>(&manifest)
             && manifest.schema == SCHEMA
         {
-            // Most manifests need no upgrade, and there may be thousands.
             each(Bundle {
                 manifest,
                 artifacts: files,

@@ -77,8 +77,9 @@ impl Writer {
             tool: env!("CARGO_PKG_VERSION").into(),
         };
         let manifest = serde_json::to_vec_pretty(&merged)?;
+        let mtime = 0;
         match &mut self.archive {
-            Some(archive) => archive.append_file(MANIFEST, &manifest, 0),
+            Some(archive) => archive.append_file(MANIFEST, &manifest, mtime),
             None => Ok(()),
         }
     }

@@ -16,7 +16,7 @@ const MIN_SUBNET_PREFIX: u8 = 12;
 
 #[derive(Default)]
 pub(super) struct Addresses {
-    /// Random, and never stored.
+    /// The key of the hash that picks the pseudonyms. It is random, and never stored.
     key: RandomState,
     /// The prefix length and the network address of each known subnet.
     subnets: BTreeSet<(u8, u32)>,
@@ -108,11 +108,12 @@ impl Addresses {
 
         let mut changed = bits;
         for bit in kept_bits..32_u8 {
-            let is_host_bit = self.subnets.contains(&(bit, bits & mask(bit)));
-            if is_host_bit {
+            let prefix = (bit, bits & mask(bit));
+            // If the bits so far are a known subnet, the remaining ones are its host bits.
+            if self.subnets.contains(&prefix) {
                 break;
             }
-            if self.key.hash_one((bit, bits & mask(bit))) & 1 == 1 {
+            if self.key.hash_one(prefix) & 1 == 1 {
                 changed ^= 1 << (31 - bit);
             }
         }
@@ -196,15 +197,19 @@ mod tests {
     #[test]
     fn a_subnet_keeps_its_shape() {
         let addresses = known(&["192.0.2.0/24", "10.20.0.0/16"]);
-        let said = |text: &str| addresses.replace_in(text);
-        let (one, other, net) = (said("192.0.2.1"), said("192.0.2.77"), said("192.0.2.0/24"));
+        let replaced = |text: &str| addresses.replace_in(text);
+        let (one, other, net) = (
+            replaced("192.0.2.1"),
+            replaced("192.0.2.77"),
+            replaced("192.0.2.0/24"),
+        );
         assert!(one.ends_with(".1") && other.ends_with(".77") && net.ends_with(".0/24"));
         let front = |text: &str| text.rsplit_once('.').unwrap().0.to_owned();
         assert_eq!((front(&one), front(&one)), (front(&other), front(&net)));
-        assert!(said("10.20.7.9").ends_with(".7.9"));
-        assert_eq!(said("10.0.0.0/8"), "10.0.0.0/8");
+        assert!(replaced("10.20.7.9").ends_with(".7.9"));
+        assert_eq!(replaced("10.0.0.0/8"), "10.0.0.0/8");
         assert_eq!(
-            said("0.0.0.0/0 127.0.0.1 169.254.1.1 255.255.255.0"),
+            replaced("0.0.0.0/0 127.0.0.1 169.254.1.1 255.255.255.0"),
             "0.0.0.0/0 127.0.0.1 169.254.1.1 255.255.255.0"
         );
     }

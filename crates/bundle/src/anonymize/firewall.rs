@@ -76,6 +76,7 @@ fn anonymize_ipv6_in_rule(
     addresses: &Addresses,
     address_sets: &mut BTreeSet<String>,
 ) {
+    // The registers that hold an IPv6 address, each with the netmask that was applied to it.
     let mut registers: BTreeMap<u32, u128> = BTreeMap::new();
     let does_nat = does_nat(exprs);
 
@@ -84,7 +85,8 @@ fn anonymize_ipv6_in_rule(
             Expr::Constant { data, .. } if does_nat && data.0.len() == 16 => {
                 replace_ipv6(data, addresses, u128::MAX)
             }
-            // A load of the source or destination address, or of its first bytes. The first two bytes never change.
+            // A load of the source or destination address, or of its first bytes. Shorter loads are skipped, because a pseudonym
+            // keeps the first two bytes.
             Expr::Load {
                 what:
                     Load::Network {

@@ -22,7 +22,7 @@ const PUBLIC_DOMAINS: [&str; 13] = [
     "opencontainers.org",
     "quay.io",
 ];
-/// In a message, a host name follows these.
+/// In a message, the word after one of these is a host name.
 const HOST_PREFIXES: [&str; 2] = ["://", "lookup "];
 
 pub(super) fn find_host_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
@@ -75,8 +75,8 @@ fn looks_like_host(word: &str, before: &str) -> bool {
     if is_domain(word) && !is_property(word) {
         return true;
     }
-    let is_announced = HOST_PREFIXES.iter().any(|prefix| before.ends_with(prefix));
-    (is_announced && is_plain(word)) || has_address(word)
+    let follows_host_prefix = HOST_PREFIXES.iter().any(|prefix| before.ends_with(prefix));
+    (follows_host_prefix && is_plain(word)) || has_address(word)
 }
 
 fn is_name_char(char: char) -> bool {

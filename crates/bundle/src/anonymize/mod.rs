@@ -68,7 +68,7 @@ impl Pseudonyms {
 
     /// Replaces the names and addresses in a bundle.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
-        // The details name configs and folders that cannot be recognized as names, so they are removed.
+        // The `Details` artifact mentions configs and folders whose names cannot be recognized, so it is removed as a whole.
         bundle
             .manifest
             .entries
@@ -76,7 +76,8 @@ impl Pseudonyms {
         bundle.artifacts.remove(artifact::Details::PATH);
         output::keep_matched_words(&mut bundle);
 
-        // Checks of a stack file judge the spelling of names, so pseudonyms may change their results.
+        // Checks of a stack file judge the spelling of names, so pseudonyms may change their results. The original facts are kept
+        // to compare the results at the end.
         let before = bundle
             .artifacts
             .contains_key(artifact::Stack::PATH)

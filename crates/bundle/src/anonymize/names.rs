@@ -136,14 +136,14 @@ impl Names {
             let names: Vec<&String> = names.iter().filter(|name| is_identifying(name)).collect();
             let width = names.len().to_string().len();
             for (number, name) in (1..).zip(names) {
-                let top = if kind == "domain" && name.contains('.') {
+                let top_level_domain = if kind == "domain" && name.contains('.') {
                     ".example"
                 } else {
                     ""
                 };
                 pseudonyms
                     .entry(name.clone())
-                    .or_insert_with(|| format!("{kind}-{number:0width$}{top}"));
+                    .or_insert_with(|| format!("{kind}-{number:0width$}{top_level_domain}"));
             }
         }
         pseudonyms
@@ -216,10 +216,12 @@ mod tests {
         names.learn_image("registry.corp.example:5000/team/nifi:1.28@sha256:00");
         names.learn_image("registry.corp.example:5000/team/front:2");
         names.settle();
-        let said = names.replace_in("registry.corp.example:5000/team/nifi:1.28");
+        let replaced = names.replace_in("registry.corp.example:5000/team/nifi:1.28");
         assert!(
-            said.ends_with("/nifi:1.28") && !said.contains("corp") && !said.contains("team"),
-            "{said}"
+            replaced.ends_with("/nifi:1.28")
+                && !replaced.contains("corp")
+                && !replaced.contains("team"),
+            "{replaced}"
         );
     }
 }

@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::bundle::Bundle;
-use swarm_facts::messages::{OF_PROGRAMS, edit_under};
+use swarm_facts::messages::{self, edit_under};
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::program_output::matched_words;
 
@@ -16,7 +16,7 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
     let names = LazyCell::new(|| public_names(&original, &before));
     let is_public = |word: &str| names.contains(word) || word.parse::<IpAddr>().is_ok();
     // A `body` is an answer of NiFi's API. Checks parse it, so it must stay whole.
-    let keys: Vec<&str> = OF_PROGRAMS
+    let output_keys: Vec<&str> = messages::OF_PROGRAMS
         .into_iter()
         .filter(|key| *key != "body")
         .collect();
@@ -32,7 +32,9 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
         let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else {
             continue;
         };
-        edit_under(&keys, content, &|line| matched_words(line, &is_public));
+        edit_under(&output_keys, content, &|line| {
+            matched_words(line, &is_public)
+        });
         if original.artifacts.get(&entry.artifact) != Some(content) {
             changed.insert(entry.need);
         }

@@ -80,9 +80,10 @@ fn is_in_property(text: &str, start: usize, end: usize) -> bool {
 fn is_in_setting(text: &str, start: usize, end: usize) -> bool {
     let is_variable_char =
         |char: char| char.is_ascii_uppercase() || char.is_ascii_digit() || char == '_';
-    let first = text[..start].trim_end_matches(is_variable_char).len();
-    let last = text.len() - text[end..].trim_start_matches(is_variable_char).len();
-    last - first > end - start && is_setting(&text[first..last])
+    let variable_start = text[..start].trim_end_matches(is_variable_char).len();
+    let variable_end = text.len() - text[end..].trim_start_matches(is_variable_char).len();
+    let is_only_a_part = variable_end - variable_start > end - start;
+    is_only_a_part && is_setting(&text[variable_start..variable_end])
 }
 
 /// Whether an escape sequence ends right before this byte, as in `\nname`.

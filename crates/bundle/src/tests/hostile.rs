@@ -18,15 +18,14 @@ fn packed(files: &[File<'_>]) -> Vec<u8> {
 }
 
 fn refused(files: &[File<'_>]) -> String {
-    let mut machines = 0;
-    each_from(&packed(files)[..], &mut |_| machines += 1).expect_err("it was taken")
+    each_from(&packed(files)[..], &mut |_| {}).expect_err("it was taken")
 }
 
 const ONE: &[u8] = br#"{"schema":"swarm-doctor.bundle/v1","tool":"0.1.0","host":"node1","taken":"2026-11-23T00:00:00Z","took_ms":1,"utc_offset_seconds":0,"unprivileged":false,"entries":[]}"#;
 const SEVERAL: &[u8] = br#"{"schema":"swarm-doctor.merged/v1","tool":"0.1.0"}"#;
 
 #[test]
-fn a_digest_that_is_not_that_of_its_file_is_told() {
+fn a_changed_missing_or_added_file_is_refused() {
     let sums = crate::sums::list_digests([("manifest.json", ONE), ("x", b"1")].into_iter());
     let files = |x: &'static [u8]| {
         [
@@ -119,7 +118,7 @@ fn a_name_that_needs_an_entry_of_its_own_is_refused() {
 
 #[test]
 fn a_bomb_of_many_files_is_refused_early() {
-    // Each is small enough; together they are the same zeros over and over.
+    // Each file is within its size limit. As manifests of machines, the zeros are refused as malformed.
     let zeros = vec![0; 8 << 20];
     let names: Vec<String> = (0..40)
         .map(|n| format!("swarm-doctor/nodes/n{n}/manifest.json"))
@@ -130,8 +129,10 @@ fn a_bomb_of_many_files_is_refused_early() {
         .collect();
     let error = refused(&[&[("swarm-doctor/manifest.json", SEVERAL)], &files[..]].concat());
     assert!(error.contains("malformed"), "{error}");
-    let files: Vec<_> = (0..40).map(|n| format!("swarm-doctor/{n}")).collect();
-    let files: Vec<File<'_>> = files
+
+    // As artifacts of one machine, they exceed the limit for the compression ratio or for the total size.
+    let names: Vec<_> = (0..40).map(|n| format!("swarm-doctor/{n}")).collect();
+    let files: Vec<File<'_>> = names
         .iter()
         .map(|name| (name.as_str(), zeros.as_slice()))
         .collect();
@@ -142,7 +143,7 @@ fn a_bomb_of_many_files_is_refused_early() {
     );
 }
 
-/// A small generator, so that a failure can be made again.
+/// A seeded random number generator, so that a failure can be reproduced.
 struct Chance(u64);
 
 impl Chance {
@@ -154,8 +155,8 @@ impl Chance {
     }
 }
 
-/// Whatever becomes of the bytes, reading ends in a bundle or in a sentence, and never in a panic. Half of the damage is
-/// done to the unpacked archive, which most damage to the packed one never reaches.
+/// Reading damaged bytes gives a bundle or an error message, and never a panic. Every fourth round damages the archive before it
+/// is compressed, because damage to the compressed bytes rarely gets past decompression.
 #[test]
 fn damage_of_any_kind_is_survived() {
     let whole = include_bytes!("../../../../fixtures/no-leader.tar.zst");
@@ -163,8 +164,8 @@ fn damage_of_any_kind_is_survived() {
     let (mut taken, mut turned_down) = (0, 0);
     for seed in 1..=swarm_harness::sweep::rounds(2000) as u64 {
         let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let inside = seed % 4 == 0;
-        let mut bytes = if inside {
+        let damages_unpacked = seed % 4 == 0;
+        let mut bytes = if damages_unpacked {
             unpacked.clone()
         } else {
             whole.to_vec()
@@ -187,7 +188,7 @@ fn damage_of_any_kind_is_survived() {
                 }
             }
         }
-        let bytes = if inside {
+        let bytes = if damages_unpacked {
             zstd::encode_all(&bytes[..], 1).unwrap()
         } else {
             bytes

@@ -29,9 +29,8 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
         harmless, shown, ..
     } = withhold_values(&mut stored, &before);
     let words = shown.remaining(harmless.withheld().clone());
-    swarm_facts::messages::edit_all(&mut stored, &|_| !words.is_empty(), &|text| {
-        words.mask(text)
-    });
+    let needs_masking = |_: &str| !words.is_empty();
+    swarm_facts::messages::edit_all(&mut stored, &needs_masking, &|text| words.mask(text));
     drop_unused_lines(&mut stored);
 
     let mut changed = BTreeSet::new();
@@ -46,7 +45,8 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
 
 /// Returns the words that [`withheld`] would remove from this bundle and its messages.
 pub fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
-    // The task list is by far the largest artifact, and only the error of a task can quote its older values.
+    // The task list is by far the largest artifact. It adds only the values of older tasks, which nothing but the error of a task
+    // can quote, so it is skipped if no task has an error.
     if snapshot
         .tasks
         .items()
@@ -94,9 +94,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
                 swarm_facts::parse::withhold_compose(text, &mut values.harmless)
             });
             // Words that remain visible in the stack file need no masking in messages.
-            values
-                .shown
-                .note(&[], &String::from_utf8_lossy(content), None);
+            values.shown.note_file(&String::from_utf8_lossy(content));
         } else if name.starts_with(MOUNTED_FILES) {
             let mut entries = bundle.manifest.entries.iter();
             let is_env =

@@ -41,7 +41,7 @@ pub(crate) fn note_changes(
         for subject in subjects {
             let entries = &mut stored.manifest.entries;
             entries.push(Entry {
-                // Every run collects this group, and nothing reads its extra entries.
+                // An entry needs a group. Every run collects `Ping`, and nothing reads further entries of that group.
                 need: FactGroup::Ping,
                 artifact: format!("{NOTE_PREFIX}{}/{}", check.meta.id, entries.len()),
                 origin: subject.clone(),

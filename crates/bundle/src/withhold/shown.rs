@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use swarm_facts::json_strings::Editor;
-use swarm_facts::messages::{OF_ENGINE, OF_PROGRAMS};
+use swarm_facts::messages;
 use swarm_redaction::Withheld;
 
 #[derive(Default)]
@@ -16,6 +16,11 @@ pub(super) struct Shown {
 }
 
 impl Shown {
+    /// Records the whole text of a file, as the bundle will show it.
+    pub(super) fn note_file(&mut self, text: &str) {
+        self.strings.insert(text.to_owned());
+    }
+
     /// Records the string at a JSON path. `kept` is its harmless part, if some of it was withheld.
     pub(super) fn note(&mut self, path: &[String], text: &str, kept: Option<&str>) {
         // The value of one Traefik label can refer to a name in the key of another, such as `traefik.http.routers.NAME.rule`.
@@ -26,18 +31,27 @@ impl Shown {
             self.strings.insert(name.to_owned());
         }
 
-        let (noted, text) = match key {
-            key if OF_ENGINE.contains(&key) => return,
-            key if OF_PROGRAMS.contains(&key) => (&mut self.output, text),
-            _ => (&mut self.strings, kept.unwrap_or(text)),
+        // A message of the engine may quote a withheld value and will be masked itself, so its words do not count as shown.
+        let is_engine_message = messages::OF_ENGINE.contains(&key);
+        if is_engine_message {
+            return;
+        }
+
+        let is_program_output = messages::OF_PROGRAMS.contains(&key);
+        let (recorded, text) = if is_program_output {
+            (&mut self.output, text)
+        } else {
+            (&mut self.strings, kept.unwrap_or(text))
         };
-        if !noted.contains(text) {
-            noted.insert(text.to_owned());
+        if !recorded.contains(text) {
+            recorded.insert(text.to_owned());
         }
     }
 
     /// Returns the withheld words that are not shown anyway, and so must be masked in messages and reports.
     pub(super) fn remaining(self, mut withheld: Withheld) -> Withheld {
+        // `Withheld` stores phrases and single words separately, so each needs its own pass. A phrase counts as shown only if one
+        // string has all of it.
         for text in &self.strings {
             withheld.forget_phrases_in(text);
         }
@@ -45,6 +59,7 @@ impl Shown {
         for text in &self.output {
             withheld.forget_sentences_in(text);
         }
+        // Single words can be looked for in all strings at once.
         withheld.forget_words_in(&Vec::from_iter(self.strings).join("\n"));
         withheld
     }

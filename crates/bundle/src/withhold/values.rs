@@ -24,9 +24,10 @@ const NAMED_VALUE_KEYS: [&str; 15] = [
     "storage-opts",
     "variables",
 ];
-/// Lists that begin with a program, and lists of its arguments.
-const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
-const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
+/// Lists that begin with the name of a program.
+const COMMAND_KEYS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
+/// Lists that hold only arguments.
+const ARGUMENT_KEYS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
 const SINGLE_VALUE_KEYS: [&str; 6] = [
     "HttpProxy",
@@ -93,11 +94,11 @@ impl Values {
                 .entry(text.to_owned())
                 .or_insert_with(|| harmless.entry(text))
                 .clone(),
-            _ if COMMANDS.contains(&key) && before.is_empty() => harmless.command(text),
-            _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => {
+            _ if COMMAND_KEYS.contains(&key) && before.is_empty() => harmless.command(text),
+            _ if COMMAND_KEYS.contains(&key) || ARGUMENT_KEYS.contains(&key) => {
                 harmless.argument(before, text)
             }
-            // The setting of an application follows its name.
+            // In the setting of an application, the string before `value` is the setting's name.
             "value" => harmless.value(before.last().map_or("", String::as_str), text),
             "Output" => withhold_health_output(harmless, text),
             _ if self.is_every_string_a_value || SINGLE_VALUE_KEYS.contains(&key) => {

@@ -11,6 +11,7 @@ use swarm_facts::stack::{Kind, Stack};
 use swarm_facts::{FactGroup, Host, Snapshot};
 
 impl Names {
+    /// Learns host names without a leading `*.` or `tasks.`. Addresses are skipped.
     fn learn_sites<'a>(&mut self, hosts: impl Iterator<Item = &'a String>) {
         for host in hosts {
             let is_address = host.parse::<std::net::IpAddr>().is_ok();
@@ -41,7 +42,7 @@ impl Names {
             self.stacks.extend(service.stack().map(ToOwned::to_owned));
             self.learn_service(&service.name);
             self.learn_image(&service.image);
-            // An alias may be a template.
+            // An alias with a brace is a template, not a name.
             self.others.extend(
                 service
                     .aliases()
