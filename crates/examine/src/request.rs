@@ -115,7 +115,8 @@ fn is_engine_named(source: &Source) -> bool {
 pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedError> {
     // An offline run connects to no engine, so a broken docker context must not stop it.
     let endpoint = if asked.is_offline() {
-        Endpoint::resolve(None, Some("default"), &|_| None)?
+        let (host, context) = (None, Some("default"));
+        Endpoint::resolve(host, context, &|_variable| None)?
     } else {
         endpoint(source)?
     };

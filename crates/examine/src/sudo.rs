@@ -1,4 +1,4 @@
-//! Notices that sudo has dropped the user's choice of an engine, so that a gate would examine the runner instead.
+//! Notices that sudo has dropped the user's choice of an engine. A CI job would then examine its own runner instead of the swarm.
 
 use crate::request::{ExtraFacts, names_default_engine, options};
 use std::collections::BTreeMap;
@@ -13,16 +13,18 @@ const MAX_ANCESTORS: usize = 5;
 
 /// Refuses to go on if the shell that called sudo talks to the engine of another host.
 pub async fn ensure_same_engine(source: &Source) -> Result<(), ExpectedError> {
-    let is_named =
+    let is_engine_named =
         source.host.is_some() || source.context.is_some() || !names_default_engine(source);
-    if is_named {
+    if is_engine_named {
         return Ok(());
     }
     let Some(variables) = variables_before_sudo() else {
         return Ok(());
     };
 
-    let address = match Endpoint::resolve(None, None, &|name| variables.get(name).cloned()) {
+    // Find the engine that the variables alone would have chosen.
+    let (host, context) = (None, None);
+    let address = match Endpoint::resolve(host, context, &|name| variables.get(name).cloned()) {
         Ok(endpoint) if !leads_here(&endpoint, source).await? => endpoint.to_string(),
         Err(EndpointError::Ssh(address)) if !names_this_host(&address) => address,
         Ok(_) | Err(_) => return Ok(()),

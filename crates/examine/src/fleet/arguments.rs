@@ -4,7 +4,7 @@ use crate::request::ExtraFacts;
 use std::time::Duration;
 use swarm_options::Source;
 
-/// The current docker context of a node may name the engine of another host.
+/// Makes a node examine its own engine. Its current docker context may name the engine of another host.
 pub(super) const OWN_ENGINE: [&str; 2] = ["--context", "default"];
 
 /// Turns the options of this run into the arguments with which another node collects the same facts.

@@ -13,11 +13,11 @@ use tokio::sync::OnceCell;
 use tracing::{Instrument as _, Span, debug, debug_span};
 
 /// The script that runs on the node for the whole connection.
-const SESSION: &str = include_str!("session.sh");
+const SESSION_SCRIPT: &str = include_str!("session.sh");
 /// The script that runs on the node for each command.
-const SCRIPT: &str = include_str!("remote.sh");
+const COMMAND_SCRIPT: &str = include_str!("remote.sh");
 
-// The lines with which that script makes a `Request`.
+// The lines with which `COMMAND_SCRIPT` makes a `Request`.
 const DIGEST: &[u8] = b"swarm-doctor: digest\n";
 const READY: &[u8] = b"swarm-doctor: ready\n";
 const SEND: &[u8] = b"swarm-doctor: send\n";
@@ -28,7 +28,7 @@ const MAX_GREETING_BYTES: u64 = 64 << 10;
 const MAX_BUNDLE_BYTES: u64 = 128 << 20;
 /// How much of the error output is read, in bytes. The rest is discarded.
 const MAX_ERRORS_BYTES: usize = 8 << 10;
-/// How long the error output is read after a command has failed. It stays open as long as the connection.
+/// How long the error output is read after a command has failed. A limit is needed because the pipe ends only with the connection.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The program that is copied to a node which has no matching swarm-doctor.
 pub(super) const PROGRAM: &str = "/proc/self/exe";
@@ -36,7 +36,7 @@ pub(super) const PROGRAM: &str = "/proc/self/exe";
 /// The digest of [`PROGRAM`]. It is computed when the first node asks for it.
 static PROGRAM_DIGEST: OnceCell<String> = OnceCell::const_new();
 
-/// ssh is killed when this is dropped, and ends by itself when this process is killed.
+/// A running ssh program. It is killed when this value is dropped, and ends by itself when this process is killed.
 pub(super) struct Connection {
     pub(super) account: Account,
     session: Session,
@@ -81,9 +81,9 @@ impl Connection {
             "exec",
             "sh",
             "-c",
-            SESSION,
+            SESSION_SCRIPT,
             "swarm-doctor",
-            SCRIPT,
+            COMMAND_SCRIPT,
             &mark,
         ])?);
         account.apply(&mut command);
@@ -203,6 +203,7 @@ impl Session {
     async fn read_output(&mut self, answered: bool) -> io::Result<CommandOutcome> {
         let mut bytes = Vec::new();
         while self.stdout.read_buf(&mut bytes).await? > 0 {
+            // The session script sends the exit code as a single digit after the mark.
             if let [output @ .., digit @ b'0'..=b'9'] = &bytes[..]
                 && let Some(output) = output.strip_suffix(self.mark.as_bytes())
             {

@@ -32,14 +32,16 @@ impl FirstHost {
         source: &Source,
         asked: ExtraFacts,
         arguments: &[String],
-        keep: bool,
+        keep_program: bool,
     ) -> Result<Self, ExpectedError> {
         let Some(login) = Login::of(source)? else {
             let session = Session::open(options(source, asked)?).await;
             return Ok(Self::Direct(Box::new(session)));
         };
 
-        let bundle = login.bundle(source, arguments.to_vec(), keep).await?;
+        let bundle = login
+            .bundle(source, arguments.to_vec(), keep_program)
+            .await?;
         Ok(Self::Ssh(login, Box::new(bundle)))
     }
 

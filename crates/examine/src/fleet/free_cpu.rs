@@ -7,7 +7,7 @@ use tokio::time::{sleep, timeout};
 
 /// With more runnable threads than this, the engine's answers come too late.
 const MAX_RUNNABLE_PER_PROCESSOR: usize = 6;
-/// The longest pause in milliseconds. It is random, so that nodes on one kernel do not go on together.
+/// The longest pause in milliseconds. Each pause is random, so that nodes that share a kernel do not all resume at once.
 const MAX_PAUSE_MS: u64 = 2000;
 
 /// Returns at once on a host with free CPU time, and after the limit on one that stays busy.

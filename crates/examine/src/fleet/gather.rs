@@ -74,28 +74,34 @@ pub async fn gather(
     let template = choose_ssh_template(fleet, &first);
     let progress = Progress::start(wanted.progress && !tracing::enabled!(tracing::Level::DEBUG));
 
-    let known = first.membership_facts().await;
-    let (mut plan, local) = plan_targets(fleet, &first, &known)?;
+    let membership = first.membership_facts().await;
+    let (mut plan, local) = plan_targets(fleet, &first, &membership)?;
     progress.add_expected(plan.targets().len());
 
     let mut remote = plan.targets().to_vec();
     remote.retain(|target| Some(target) != local.as_ref());
     let transport = Transport::choose(
-        fleet, &template, &first, &known, &remote, timeout, arguments,
+        fleet,
+        &template,
+        &first,
+        &membership,
+        &remote,
+        timeout,
+        arguments,
     )
     .await?;
 
     let mut waiting = VecDeque::from(remote);
     let mut running: FuturesUnordered<LocalBoxFuture<'_, Attempt>> = FuturesUnordered::new();
     if let Some(target) = local.clone() {
-        let stage = progress.start_node(&target.name, 0);
+        let stage = progress.start_node(&target.name, running.len());
         running.push(collect_on_first_host(&first, target, stage, wanted.log_lines).boxed_local());
     }
 
     let mut writer = wanted.save.map(Writer::of_several).transpose()?;
     let mut gathered = Gathered::default();
     let mut failures = Vec::new();
-    let mut knows_all_nodes = known.nodes.get().is_ok() || fleet.hosts.is_some();
+    let mut knows_all_nodes = membership.nodes.get().is_ok() || fleet.hosts.is_some();
     loop {
         while running.len() < fleet.parallel.get()
             && let Some(target) = waiting.pop_front()
@@ -141,8 +147,9 @@ pub async fn gather(
             gathered.reach.push((hostname, Reach::Ssh(login)));
         }
 
+        // A former manager may lead another swarm by now, and the nodes of that swarm are not to be examined.
         if let Ok(nodes) = member.snapshot.nodes.get()
-            && !are_different_swarms(&known, &member.snapshot)
+            && !are_different_swarms(&membership, &member.snapshot)
         {
             knows_all_nodes = true;
             let new_targets = plan.add_nodes(nodes);
@@ -180,32 +187,32 @@ fn choose_ssh_template(fleet: &Fleet, first: &FirstHost) -> SshArguments {
 fn plan_targets(
     fleet: &Fleet,
     first: &FirstHost,
-    known: &Snapshot,
+    membership: &Snapshot,
 ) -> Result<(Plan, Option<Target>), ExpectedError> {
     let mut plan = match &fleet.hosts {
         Some(path) => Plan::from_hosts_file(path, &fleet.nodes)?,
         None => Plan::new(&fleet.nodes),
     };
     let local = if first.shows_host() {
-        plan.add_local_host(known)
+        plan.add_local_host(membership)
     } else {
         None
     };
 
-    if let Ok(nodes) = known.nodes.get() {
+    if let Ok(nodes) = membership.nodes.get() {
         plan.add_nodes(nodes);
     } else {
-        plan.add_peers(&swarm_facts::peers_of(known));
+        plan.add_peers(&swarm_facts::peers_of(membership));
     }
 
     if plan.targets().is_empty() {
-        return Err(ExpectedError::usage(explain_empty_plan(fleet, known)));
+        return Err(ExpectedError::usage(explain_empty_plan(fleet, membership)));
     }
     Ok((plan, local))
 }
 
-fn explain_empty_plan(fleet: &Fleet, known: &Snapshot) -> String {
-    let is_denied = known
+fn explain_empty_plan(fleet: &Fleet, membership: &Snapshot) -> String {
+    let is_denied = membership
         .nodes
         .get()
         .is_err_and(|gap| matches!(gap.why, GapReason::Denied { .. }));
@@ -265,7 +272,7 @@ fn find_identity_mismatch(target: &Target, member: &Member) -> Option<GapReason>
     Some(GapReason::Undecidable { what })
 }
 
-/// A former manager may lead another swarm by now, whose nodes nobody has asked for.
+/// Whether both snapshots have a swarm ID, and the IDs differ.
 fn are_different_swarms(one: &Snapshot, other: &Snapshot) -> bool {
     let ids = [one, other].map(|snapshot| snapshot.hosts.first().and_then(Host::swarm_id));
     matches!(ids, [Some(one), Some(other)] if one != other)

@@ -49,8 +49,9 @@ fn has_ended(owner: &str) -> bool {
         return false;
     };
 
-    // A process on another host cannot be checked. On this host, its pid may have been reused.
+    // A process on another host cannot be checked, so it counts as running.
     let is_on_this_host = boot == boot_and_pid_namespace();
+    // The pid may have been reused, so the start time must match too.
     is_on_this_host
         && pid
             .parse()

@@ -1,7 +1,7 @@
 //! Carries a bundle through the log of a task, as lines of text.
 //!
 //! Each line is `PREFIX NUMBER DIGEST BASE64`, and the last one is `PREFIX end COUNT DIGEST`, so the reader notices any loss.
-//! The engine splits lines over 16 KiB, and these have less than 12.
+//! The engine splits lines over 16 KiB, so these lines stay below 12 KiB.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -39,7 +39,7 @@ pub(super) fn write(bytes: &[u8], out: &mut dyn Write) -> io::Result<()> {
     out.flush()
 }
 
-/// Reassembles the bytes from a log, or says what is wrong with its lines.
+/// Reassembles the bytes from a log. An error says what is wrong with the bundle, in words for [`damaged_bundle`].
 pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let mut count = 0;
@@ -48,12 +48,8 @@ pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
         .filter_map(|line| line.strip_prefix(PREFIX)?.strip_prefix(' '))
     {
         let words: Vec<&str> = line.split(' ').collect();
-        let [number, sum, rest] = words.as_slice() else {
-            return Err("a line of it is cut".into());
-        };
-
-        if *number == "end" {
-            let is_complete = *sum == count.to_string() && *rest == sha256::of(&bytes);
+        if let ["end", line_count, digest] = words.as_slice() {
+            let is_complete = *line_count == count.to_string() && *digest == sha256::of(&bytes);
             return if is_complete {
                 Ok(bytes)
             } else {
@@ -61,13 +57,16 @@ pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
             };
         }
 
+        let [number, digest, encoded] = words.as_slice() else {
+            return Err("a line of it is cut".into());
+        };
         if *number != count.to_string() {
             return Err(format!("line {count} of it is missing"));
         }
         let piece = STANDARD
-            .decode(rest)
+            .decode(encoded)
             .map_err(|error| format!("line {count} of it is damaged: {error}"))?;
-        if short_digest(&piece) != *sum {
+        if short_digest(&piece) != *digest {
             return Err(format!("line {count} of it is damaged"));
         }
 

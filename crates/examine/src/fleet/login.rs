@@ -47,12 +47,14 @@ pub async fn collect(
         return request::collect(source, policy, asked).await;
     };
 
-    let mut arguments = collect_arguments(source, &asked, None);
+    let log_lines = None;
+    let mut arguments = collect_arguments(source, &asked, log_lines);
     let api_only = policy.selection.coverage().api_only;
     if api_only {
         arguments.push("--api-only".to_owned());
     }
-    let mut bundle = login.bundle(source, arguments, false).await?;
+    let keep_program = false;
+    let mut bundle = login.bundle(source, arguments, keep_program).await?;
 
     if asked.stack.is_some() {
         super::remote_stack::add_stack(&mut bundle, &login, asked).await?;
@@ -121,13 +123,13 @@ impl Login {
         &self,
         source: &Source,
         arguments: Vec<String>,
-        keep: bool,
+        keep_program: bool,
     ) -> Result<Bundle, ExpectedError> {
         let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
         let ssh = Ssh::new(
             self.template.clone(),
             timeout,
-            keep,
+            keep_program,
             collect_command(arguments),
         )?;
         let mut bundle = ssh
@@ -147,14 +149,15 @@ impl Login {
         Ok(bundle)
     }
 
-    /// Runs a command of swarm-doctor for the engine of the host. With `keep` a copied program stays there.
+    /// Runs a command of swarm-doctor for the engine of the host. With `keep_program`, a copied program stays there.
     pub async fn run(
         &self,
         command: &[&str],
         timeout: Duration,
-        keep: bool,
+        keep_program: bool,
     ) -> Result<Output, ExpectedError> {
-        self.run_with_input(command, "", timeout, keep).await
+        self.run_with_input(command, "", timeout, keep_program)
+            .await
     }
 
     /// Like [`Self::run`], with one line of standard input, which may hold a secret.
@@ -163,14 +166,14 @@ impl Login {
         command: &[&str],
         input: &str,
         timeout: Duration,
-        keep: bool,
+        keep_program: bool,
     ) -> Result<Output, ExpectedError> {
         let words = command
             .iter()
             .chain(&OWN_ENGINE)
             .map(|word| (*word).to_owned())
             .collect();
-        let mut ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
+        let mut ssh = Ssh::new(self.template.clone(), timeout, keep_program, words)?;
         ssh.input = input.to_owned();
 
         let output = ssh.output(&self.target, &Stage::hidden()).await;

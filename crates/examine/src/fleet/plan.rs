@@ -73,7 +73,7 @@ impl Target {
         pattern.matches(self.name.as_str()) || pattern.matches(&self.addr)
     }
 
-    /// Whether both are one node. Nodes behind one NAT have the same address in the node list.
+    /// Whether both are one node. IDs decide where both are known, because nodes behind one NAT have the same address.
     fn is_same_node(&self, other: &Self) -> bool {
         match (&self.id, &other.id) {
             (Some(one), Some(other)) => one == other,
@@ -207,7 +207,8 @@ impl Plan {
             .find(|other| other.is_same_node(&target))
         {
             other.id = other.id.take().or(target.id);
-            if other.name.as_str() == other.addr {
+            let is_named_by_address = other.name.as_str() == other.addr;
+            if is_named_by_address {
                 other.name = target.name;
             }
             return None;

@@ -1,4 +1,5 @@
-//! The ssh connections of one command. A firewall that limits new connections would otherwise lock the operator out too.
+//! Reuses one ssh connection to each node, and pauses after a failure. Otherwise, a firewall that limits the rate of new connections
+//! would block this host, and with it the operator's own logins.
 
 use super::account::Account;
 use super::connection::Connection;
@@ -10,7 +11,7 @@ use swarm_facts::GapReason;
 
 /// Each open connection takes a process and four of the usual 1,024 file descriptors.
 const MAX_OPEN: usize = 100;
-/// `ufw limit` refuses the sixth connection in 30 s.
+/// The first pause after a failed connection. `ufw limit` refuses the sixth connection in 30 s.
 const FIRST_PAUSE: Duration = Duration::from_secs(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(120);
 /// How long the connections have to end by themselves.
@@ -86,10 +87,10 @@ pub(super) fn failure_clause(why: &GapReason) -> String {
 
 /// The users to try for a new connection.
 pub(super) fn accounts_to_try(destination: &[String]) -> Vec<Account> {
-    let proven = lock_pool()
+    let proven_account = lock_pool()
         .as_ref()
         .and_then(|hosts| hosts.get(destination)?.account);
-    proven.map_or_else(Account::candidates, |account| vec![account])
+    proven_account.map_or_else(Account::candidates, |account| vec![account])
 }
 
 /// Keeps a connection that works for the next command.

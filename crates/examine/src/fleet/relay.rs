@@ -34,7 +34,7 @@ const CAPABILITIES: [&str; 6] = [
     "NET_RAW",
     "DAC_READ_SEARCH",
 ];
-/// For the kernel log. A node that is a container itself may not have it to give.
+/// The capability to read the kernel log. A node that is itself a container may lack it, and then cannot grant it.
 const OPTIONAL_CAPABILITY: &str = "SYSLOG";
 /// The variable with the id of the task.
 pub(super) const TASK: &str = "SWARM_DOCTOR_TASK";
@@ -55,14 +55,14 @@ struct ListedContainer {
 /// Runs the second container, and copies its output. Fails if that container fails.
 pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     let failed = |why: GapReason| ExpectedError::usage(format!("the engine of this node: {why}"));
-    let mut ended = signal(SignalKind::terminate())
+    let mut sigterm = signal(SignalKind::terminate())
         .map_err(|error| ExpectedError::usage(format!("cannot handle SIGTERM: {error}")))?;
     let mut options = options(&relay.collect()?.source, ExtraFacts::default())?;
     options.request_deadline = REQUEST_TIMEOUT;
 
     tokio::select! {
         () = wait_for_free_cpu(relay.node_timeout / 2) => {}
-        _ = ended.recv() => return Ok(ExitCode::Terminated),
+        _ = sigterm.recv() => return Ok(ExitCode::Terminated),
     }
 
     let engine = Engine::connect(&options).await.map_err(failed)?;
@@ -71,7 +71,7 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     let outcome = tokio::select! {
         outcome = container.wait_and_copy_output(relay.node_timeout) => outcome.map_err(failed),
         // The service was removed.
-        _ = ended.recv() => Ok(ExitCode::Terminated),
+        _ = sigterm.recv() => Ok(ExitCode::Terminated),
     };
 
     // If this fails, the next run removes the container.
@@ -100,9 +100,10 @@ async fn is_orphan(engine: &Engine, container: &ListedContainer) -> bool {
     let Some(parent) = container.labels.get(PARENT) else {
         return false;
     };
-    let running = format!("/containers/json?{}", filters(&[("id", &[parent])]));
+    // Without `all=true`, the engine lists only running containers.
+    let path = format!("/containers/json?{}", filters(&[("id", &[parent])]));
     engine
-        .read::<Vec<ListedContainer>>(&running)
+        .read::<Vec<ListedContainer>>(&path)
         .await
         .is_ok_and(|running| running.is_empty())
 }
@@ -130,6 +131,7 @@ impl<'a> Container<'a> {
 
         match Self::start_with(engine, relay, &capabilities).await {
             Err(GapReason::Refused { status: 400, .. }) => {
+                // The engine may have refused the optional capability, so try without it.
                 Self::start_with(engine, relay, &CAPABILITIES).await
             }
             outcome => outcome,
@@ -175,14 +177,14 @@ impl<'a> Container<'a> {
     }
 
     async fn wait_and_copy_output(&self, limit: Duration) -> Result<ExitCode, GapReason> {
-        let ended = self.engine.call(limit, |client| async {
-            let mut ended = client.wait_container(&self.id, None::<WaitContainerOptions>);
-            match ended.try_next().await {
+        let exit = self.engine.call(limit, |client| async {
+            let mut responses = client.wait_container(&self.id, None::<WaitContainerOptions>);
+            match responses.try_next().await {
                 Err(Error::DockerContainerWaitError { .. }) => Ok(ExitCode::Usage),
-                ended => ended.map(|_| ExitCode::Healthy),
+                response => response.map(|_| ExitCode::Healthy),
             }
         });
-        let code = ended.await?;
+        let code = exit.await?;
 
         let log = self.engine.container_log(&self.id, None).await?;
         let mut out = io::stdout().lock();

@@ -15,17 +15,20 @@ pub(super) async fn add_stack(
     asked: ExtraFacts,
 ) -> Result<(), ExpectedError> {
     let command = ["collect", "--file", "-", "--api-only", "--stored-objects"];
-    let answer = login.run(&command, TIMEOUT, false).await?;
+    let keep_program = false;
+    let answer = login.run(&command, TIMEOUT, keep_program).await?;
 
-    // This session only reads files, and never connects to the engine that it names.
+    // The local session only reads the files of the stack. `unix://` is a placeholder for the engine, which it never connects to.
     let local = Source {
         host: Some("unix://".to_owned()),
         ..Source::default()
     };
     let mut options = options(&local, asked)?;
     options.api_only = true;
-    // Without an answer both lists are unknown, and so are the checks that need them.
-    options.stored_objects = Some(serde_json::from_slice(&answer.bytes).unwrap_or_default());
+    // If the other host sent no valid answer, the default marks the swarm's secrets and configs as unknown. The checks that need
+    // them are then unknown too.
+    let stored_objects: StoredObjects = serde_json::from_slice(&answer.bytes).unwrap_or_default();
+    options.stored_objects = Some(stored_objects);
 
     bundle
         .manifest

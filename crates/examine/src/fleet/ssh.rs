@@ -32,32 +32,32 @@ pub(super) struct Ssh {
     template: SshArguments,
     /// Timeout per node.
     timeout: Duration,
-    /// Leave the program on the nodes.
-    keep: bool,
+    /// Whether a copy of this program stays on the nodes afterwards.
+    keep_program: bool,
     /// The command of swarm-doctor, with its arguments.
     arguments: Vec<String>,
     /// The command's standard input.
     pub(super) input: String,
     /// The size of this program in bytes.
-    size: u64,
+    program_size: u64,
 }
 
 impl Ssh {
     pub(super) fn new(
         template: SshArguments,
         timeout: Duration,
-        keep: bool,
+        keep_program: bool,
         arguments: Vec<String>,
     ) -> Result<Self, ExpectedError> {
         let failed = |error| ExpectedError::usage(format!("cannot read {PROGRAM}: {error}"));
-        let size = std::fs::metadata(PROGRAM).map_err(failed)?.len();
+        let program_size = std::fs::metadata(PROGRAM).map_err(failed)?.len();
         Ok(Self {
             template,
             timeout,
-            keep,
+            keep_program,
             arguments,
             input: String::new(),
-            size,
+            program_size,
         })
     }
 
@@ -149,30 +149,32 @@ impl Ssh {
 
     fn explain_failure(&self, ended: &CommandOutcome) -> GapReason {
         let answered = ended.answered;
-        let last = ended
+        let last_error = ended
             .errors
             .lines()
             .rev()
             .map(str::trim)
             .find(|line| !line.is_empty())
             .unwrap_or_default();
-        let last = Printable::line(last).to_string();
+        let last_error = Printable::line(last_error).to_string();
 
         let what = match ended.code {
-            Some(NOT_CONNECTED) => return GapReason::Unreachable { what: last },
+            Some(NOT_CONNECTED) => return GapReason::Unreachable { what: last_error },
             None => "ssh was ended by a signal".to_owned(),
             Some(OTHER_PROCESSOR) if !answered => format!(
-                "its processor is {last}, and this program is for {}; install swarm-doctor {} there",
+                "its processor is {last_error}, and this program is for {}; install swarm-doctor {} there",
                 std::env::consts::ARCH,
                 env!("CARGO_PKG_VERSION")
             ),
             Some(NO_ROOM) => format!(
                 "no directory there has {} MiB of room and allows programs",
-                (self.size >> 20) + 1
+                (self.program_size >> 20) + 1
             ),
             Some(ARRIVED_DAMAGED) => "the copy of swarm-doctor arrived damaged".to_owned(),
-            Some(code) if answered => format!("swarm-doctor ended there with code {code}: {last}"),
-            Some(code) => format!("the login shell ended with code {code}: {last}"),
+            Some(code) if answered => {
+                format!("swarm-doctor ended there with code {code}: {last_error}")
+            }
+            Some(code) => format!("the login shell ended with code {code}: {last_error}"),
         };
         GapReason::Undecidable { what }
     }
@@ -196,10 +198,10 @@ impl Ssh {
     }
 
     fn ssh_arguments(&self, destination: &[String]) -> Vec<String> {
-        let connect = CONNECT_TIMEOUT.min(self.timeout).as_secs().max(1);
+        let connect_seconds = CONNECT_TIMEOUT.min(self.timeout).as_secs().max(1);
         let options = [
             "BatchMode=yes".to_owned(),
-            format!("ConnectTimeout={connect}"),
+            format!("ConnectTimeout={connect_seconds}"),
             // If this process is killed, ssh still ends by itself once the node is silent.
             "ServerAliveInterval=5".to_owned(),
             "ServerAliveCountMax=3".to_owned(),
@@ -213,16 +215,17 @@ impl Ssh {
             argv.extend(["-o".to_owned(), option]);
         }
         argv.extend_from_slice(destination);
+        // The last word names the host, and `--` keeps ssh from taking it for an option.
         argv.insert(argv.len() - 1, "--".to_owned());
         argv
     }
 
     fn script_arguments(&self) -> Vec<String> {
-        let keep = if self.keep { "keep" } else { "remove" };
+        let keep = if self.keep_program { "keep" } else { "remove" };
         let fixed = [
             crate::version::identity(),
             std::env::consts::ARCH.into(),
-            self.size.to_string(),
+            self.program_size.to_string(),
             keep.into(),
         ];
         [&fixed[..], &self.arguments].concat()

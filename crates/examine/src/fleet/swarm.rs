@@ -27,10 +27,10 @@ use tokio::time::sleep;
 
 /// Timeout of one request to the manager.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the list of tasks counts as new.
+/// How long a list of tasks is reused before the manager is asked again.
 const MAX_TASK_LIST_AGE: Duration = Duration::from_millis(150);
 /// How often an incomplete log is read, because its last lines may still be on their way.
-const ATTEMPTS: u32 = 5;
+const MAX_LOG_READS: u32 = 5;
 /// How long other runs leave the service alone after the nodes' timeout.
 const CLEANUP_GRACE: Duration = Duration::from_secs(30);
 /// Where the engine of each node listens.
@@ -42,8 +42,8 @@ pub(super) struct Service {
     options: Options,
     id: String,
     timeout: Duration,
-    /// Why no task starts on some nodes.
-    refused: BTreeMap<NodeId, GapReason>,
+    /// The nodes on which Swarm starts no task, each with the reason.
+    nodes_without_task: BTreeMap<NodeId, GapReason>,
     /// The last list of tasks and when it was read. All nodes share it.
     tasks: Mutex<Option<(Instant, Vec<Task>)>>,
 }
@@ -129,7 +129,7 @@ impl Service {
             .await;
         let id = created.map_err(failed)?.id.unwrap_or_default();
 
-        let refused = job
+        let nodes_without_task = job
             .nodes
             .iter()
             .filter_map(|node| Some((node.id.clone(), why_no_task_starts(node)?)))
@@ -139,7 +139,7 @@ impl Service {
             options,
             id,
             timeout: job.timeout,
-            refused,
+            nodes_without_task,
             tasks: Mutex::default(),
         })
     }
@@ -151,7 +151,7 @@ impl Service {
                 what: "its node id is not known".into(),
             });
         };
-        if let Some(why) = self.refused.get(node) {
+        if let Some(why) = self.nodes_without_task.get(node) {
             return Err(why.clone());
         }
 
@@ -201,7 +201,7 @@ impl Service {
             };
 
             // A task that has failed sends no more lines.
-            if task.status.state != TaskState::Complete || attempt == ATTEMPTS {
+            if task.status.state != TaskState::Complete || attempt == MAX_LOG_READS {
                 return Err(why);
             }
             sleep(MAX_TASK_LIST_AGE * attempt).await;
@@ -228,7 +228,7 @@ impl Service {
         {
             let of_service = filters(&[("service", &[&self.id])]);
             let listed = self.engine.read(&format!("/tasks?{of_service}")).await;
-            // A manager that does not answer now may answer before the deadline.
+            // A failed request counts as an empty list, because the manager may still answer before the deadline.
             *tasks = Some((Instant::now(), listed.unwrap_or_default()));
         }
 
@@ -343,7 +343,7 @@ fn service_spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         image: Some(job.image.to_owned()),
         args: Some(words),
         user: Some("0".to_owned()),
-        // On the host's network, the task cannot find its container by its hostname.
+        // The task finds its own container by its task ID, because on the host's network the hostname does not identify it.
         env: Some(vec![format!("{TASK}={{{{.Task.ID}}}}")]),
         mounts: Some(vec![socket]),
         ..TaskSpecContainerSpec::default()

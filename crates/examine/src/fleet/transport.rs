@@ -25,7 +25,7 @@ impl Transport {
         fleet: &Fleet,
         template: &SshArguments,
         first: &FirstHost,
-        known: &Snapshot,
+        membership: &Snapshot,
         targets: &[Target],
         timeout: Duration,
         arguments: Vec<String>,
@@ -39,7 +39,7 @@ impl Transport {
         if fleet.via != Via::Ssh
             && let Some(image) = &fleet.image
         {
-            match find_manager_for_service(fleet, first, known) {
+            match find_manager_for_service(fleet, first, membership) {
                 Ok((session, nodes)) => {
                     let job = Job {
                         image,
@@ -89,12 +89,12 @@ impl Transport {
 fn find_manager_for_service<'a>(
     fleet: &Fleet,
     first: &'a FirstHost,
-    known: &'a Snapshot,
+    membership: &'a Snapshot,
 ) -> Result<(&'a Session, &'a [Node]), &'static str> {
     let FirstHost::Direct(session) = first else {
         return Err("the engine is reached over ssh");
     };
-    let Ok(nodes) = known.nodes.get() else {
+    let Ok(nodes) = membership.nodes.get() else {
         return Err("no manager with a leader answers here");
     };
     if fleet.hosts.is_some() {
