@@ -6,8 +6,8 @@ use crate::bundle::{ArtifactStatus, Entry};
 use crate::system::log::{Log, LostLines};
 use crate::{Fact, GapReason, Source, Sourced, Timestamp};
 
-/// The collector's entry for "no line of the engine in any file".
-const WITHOUT_ENGINE: &str = "unseen/log";
+/// The path of the manifest entry by which the collector reports that no file has a line of the engine.
+const NO_ENGINE_LINES_ENTRY: &str = "unseen/log";
 
 /// All log files merged in chronological order.
 pub(crate) fn parse_engine_log(log: RawArtifact<'_>) -> Fact<Log> {
@@ -33,7 +33,7 @@ pub(crate) fn parse_engine_log(log: RawArtifact<'_>) -> Fact<Log> {
     // Files that have only kernel lines must not pass for the log of an engine that had nothing to report.
     let has_no_engine_lines = bundle
         .entries(need)
-        .any(|entry| entry.artifact == WITHOUT_ENGINE);
+        .any(|entry| entry.artifact == NO_ENGINE_LINES_ENTRY);
     if logs.is_empty() || has_no_engine_lines {
         // If the manifest has a more specific reason, `content` returns that gap.
         return log.content().try_map(|_| {
@@ -55,7 +55,7 @@ pub(crate) fn parse_engine_log(log: RawArtifact<'_>) -> Fact<Log> {
 
     let mut log = merge(logs);
     log.lost.extend(unread);
-    // The files are a copy from another machine, so the log is known only up to its last line.
+    // With `--root`, the files are a copy from another machine, so the log is known only up to its last line.
     if bundle.manifest.root.is_some() {
         log.ends = log.lines.iter().filter_map(|line| line.at).max();
     }

@@ -7,7 +7,8 @@ use crate::{Fact, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// Engines before 17.05 have no field `Ingress`. There, the name of the network is fixed.
+/// Whether a network is the ingress network. `field` is its `Ingress` field, which engines before 17.05 lack. On those, the ingress
+/// network always has the name `ingress`.
 pub fn is_ingress(field: Option<bool>, name: &str, driver: &str) -> bool {
     field.unwrap_or(name == "ingress" && driver == "overlay")
 }

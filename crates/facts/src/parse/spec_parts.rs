@@ -58,9 +58,11 @@ impl<T: DeserializeOwned> TryFrom<Value> for Digested<T> {
 
 impl<T> Digested<T> {
     pub(super) fn parts_changed_since<P>(&self, previous: &Digested<P>) -> Vec<SpecPart> {
-        (0..PARTS.len())
-            .filter(|index| self.parts[*index] != previous.parts[*index])
-            .map(|index| PARTS[index].0)
+        PARTS
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| self.parts[*index] != previous.parts[*index])
+            .map(|(_, (part, _keys))| *part)
             .collect()
     }
 }

@@ -151,7 +151,8 @@ impl<'de> Visitor<'de> for Reader<'_> {
             if self.place == Place::Top && key == hash("Placement") {
                 self.template.placement = hash((key, value));
             }
-            // The engine names the runtime only in services, so it must not make a task differ from its service.
+            // The engine writes `Runtime` for a service but not for its tasks. It is left out of the digest, or every task would differ
+            // from its service.
             let is_runtime = self.place == Place::Top && key == hash("Runtime");
             if !is_runtime {
                 digest = digest.wrapping_add(hash((key, value)));

@@ -22,7 +22,7 @@ fn parse_token(text: &str) -> Result<Token, Flaw> {
     }
 
     let parts: Vec<&str> = text.split('-').collect();
-    let (wants, fips) = match parts.as_slice() {
+    let (expected_parts, fips) = match parts.as_slice() {
         ["SWMTKN", "1", ..] => (4, false),
         ["SWMTKN", "2", fips @ ("0" | "1"), ..] => (5, *fips == "1"),
         _ => return Err(Flaw::Foreign),
@@ -30,10 +30,10 @@ fn parse_token(text: &str) -> Result<Token, Flaw> {
     let [.., digest, secret] = parts.as_slice() else {
         return Err(Flaw::Foreign);
     };
-    if parts.len() != wants {
+    if parts.len() != expected_parts {
         return Err(Flaw::Parts {
             has: parts.len(),
-            wants,
+            wants: expected_parts,
         });
     }
 
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_by_kind() {
+    fn each_malformed_token_gets_its_own_flaw() {
         assert_eq!(flaw(""), Flaw::Empty);
         assert_eq!(
             flaw("SWMKEY-1-7c37Cc8654o6p38HnroywCi19pllOnGtb+dZ"),

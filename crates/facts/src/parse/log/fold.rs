@@ -37,7 +37,7 @@ pub fn fold(lines: &[u8], into: &mut Vec<u8>) {
 pub struct Folder {
     kinds: Kinds,
     /// The unfinished series of each kind, by the number of the kind.
-    open: Vec<Series>,
+    open_series: Vec<Series>,
     /// The lines that are certain to be written, in no order.
     kept: Vec<StoredLine>,
     /// The kind of the previous line, as long as that line is in an open series.
@@ -55,7 +55,8 @@ struct StoredLine {
 /// Lines of one kind that follow each other closely.
 #[derive(Default)]
 struct Series {
-    /// The first lines, and one more that will carry the count. If that one cannot carry it, all lines go here.
+    /// The first lines, and one more that is later rewritten to state the number of dropped lines. If that line cannot be rewritten,
+    /// the series is not folded and all its lines go here.
     head: Vec<StoredLine>,
     /// The latest lines.
     tail: VecDeque<StoredLine>,
@@ -76,7 +77,7 @@ impl Folder {
 
     /// Appends the remaining lines in their original order.
     pub fn finish(mut self, into: &mut Vec<u8>) {
-        for series in self.open {
+        for series in self.open_series {
             series.close(&mut self.kept);
         }
         self.kept.sort_by_key(|line| line.offset);
@@ -97,12 +98,12 @@ impl Folder {
         };
 
         // Kinds are numbered consecutively, so a new kind has the next index.
-        if kind == self.open.len() {
-            self.open.push(Series::default());
+        if kind == self.open_series.len() {
+            self.open_series.push(Series::default());
         }
         self.previous_kind = Some(kind);
 
-        let series = &mut self.open[kind];
+        let series = &mut self.open_series[kind];
         if series
             .latest()
             .is_some_and(|latest| offset - latest.offset > MAX_GAP_BYTES)
@@ -117,7 +118,7 @@ impl Folder {
         if let Some(kind) = self.previous_kind.take()
             && syslog::repeats_last(&lossy(text))
         {
-            self.kept.extend(self.open[kind].take_latest());
+            self.kept.extend(self.open_series[kind].take_latest());
         }
         self.bytes_stored += text.len();
         self.kept.push(StoredLine {
@@ -173,6 +174,7 @@ impl Series {
         }
         if self.dropped > 0
             && let Some(carrier) = self.head.last_mut()
+            // The count includes the line that carries it.
             && let Some(text) = with_count(&carrier.text, self.dropped + 1)
         {
             carrier.text = text.into_bytes();
@@ -315,20 +317,22 @@ mod tests {
                 .all(|number| short.contains(&line("session failed", *number))),
             "{short}"
         );
-        let of = |start: &str| {
+        let kept_and_counted = |start: &str| {
             let lines = lines(&short)
                 .into_iter()
                 .filter(|line| line.message.starts_with(start));
             lines.fold((0, 0), |(kept, all), line| (kept + 1, all + line.repeated))
         };
+        let (_, session_failures) = kept_and_counted("session");
+        assert_eq!(session_failures, 65);
         assert_eq!(
-            (of("session").1, of("shim")),
-            (65, (2 * ROUTINE_KEPT_AT_EACH_END + 1, 20_000))
+            kept_and_counted("shim"),
+            (2 * ROUTINE_KEPT_AT_EACH_END + 1, 20_000)
         );
     }
 
     #[test]
-    fn what_differs_in_more_than_numbers_stays() {
+    fn lines_that_differ_in_a_short_number_or_a_name_stay() {
         let names = ["alpha", "beta", "gamma"];
         let log = log("h dockerd[42]: ", |number| {
             format!("exit code {number:03} of {}", names[number as usize % 3])

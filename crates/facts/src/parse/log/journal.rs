@@ -45,7 +45,7 @@ pub(super) fn is_record(line: &str) -> bool {
         && (line.contains("\"__REALTIME_TIMESTAMP\"") || line.contains("\"MESSAGE\""))
 }
 
-/// [`super::is_relevant`] for records, without parsing them.
+/// Like [`super::is_relevant`], for a journal record. It only searches the line, and does not parse its JSON.
 pub(super) fn is_relevant(line: &str) -> bool {
     // Containers that log to journald carry the engine's unit and command, and only this key sets them apart.
     // The same text inside a message does not match, because its quotes are escaped there.

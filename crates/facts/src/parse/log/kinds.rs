@@ -146,15 +146,15 @@ static COUNTER_INCREMENTS: [u64; 256] = {
 
 /// Finds the times, identifiers, long numbers and counters of a line.
 fn for_each_varying_part(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
-    let counters = find_gossip_counters(line);
-    for_each_varying_word(&line[..counters.unwrap_or(line.len())], &mut visit);
-    if let Some(start) = counters {
+    let counters_start = find_gossip_counters(line);
+    for_each_varying_word(&line[..counters_start.unwrap_or(line.len())], &mut visit);
+    if let Some(start) = counters_start {
         visit(start..line.len());
     }
 }
 
 /// Where the counters begin in `NetworkDB stats node1(3a5f0c2b7d11) - netID:... leaving:false netPeers:3 entries:212 Queue qLen:0
-/// netMsg/s:4`. The number of peers stands before them.
+/// netMsg/s:4`. The number of peers comes earlier in the line, so it still distinguishes kinds.
 fn find_gossip_counters(line: &[u8]) -> Option<usize> {
     const ENTRIES: &[u8] = b" entries:";
     let start = memmem::find(line, b"NetworkDB stats ")?;

@@ -178,8 +178,8 @@ fn split_key(text: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// The end of an unquoted value: before the next key. Logrus of 17.03 quotes only strings and errors, so a struct contains
-/// spaces.
+/// The end of an unquoted value: before the next key. Logrus of 17.03 quotes only strings and errors, so an unquoted value
+/// such as `{a b c}` may contain spaces.
 fn unquoted_value_end(text: &str) -> usize {
     let mut from = 0;
     while let Some(space) = text[from..].find(' ') {

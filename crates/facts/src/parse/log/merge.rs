@@ -64,7 +64,8 @@ impl Key<'_> {
 #[derive(Default)]
 struct SameText<'a> {
     kept: Vec<Kept<'a>>,
-    /// For each log, how many leading items it already contains. Skipping those keeps a very frequent line from taking quadratic time.
+    /// For each log, how many items at the start of `kept` are already known to be in that log. Skipping them keeps a very frequent
+    /// line from taking quadratic time.
     skippable_by_log: HashMap<usize, usize>,
 }
 

@@ -60,6 +60,7 @@ impl LineFilter {
         self.took_last
     }
 
+    /// Like [`Self::takes`], for a line that is already known to be the engine's. Always returns `true`.
     fn takes_engine_line(&mut self) -> bool {
         self.took_last = true;
         true

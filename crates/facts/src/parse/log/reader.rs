@@ -125,10 +125,11 @@ impl FileReader<'_> {
             Some(Message::TooLong) => {
                 // The text is missing, so only the tag can show that the message mattered.
                 if let Some(Relevance::Line(program)) = relevance(&record.tag(), "") {
+                    let count = Some(1);
                     self.add_lost_lines(
                         origin,
                         Some(program),
-                        Some(1),
+                        count,
                         "a message too long for journalctl without --all",
                     );
                 }

@@ -12,6 +12,7 @@ use swarm_rows::{Row, embedded};
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct HostWords {
+    /// Words that only serve the keyword search, such as `ocker`. They find candidate lines, and do not make a line relevant.
     searched: Row,
     kernel: Vec<Row>,
     unit: Row,
@@ -59,7 +60,7 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
         // Since systemd 254, the process that is about to become dockerd logs as `(dockerd)`.
         _ if tag.starts_with('(') && WORDS.unit.matches(text) => line(Program::Systemd),
         // `logger` without a tag: an engine may be piped into it, and so may other programs.
-        "root" if logrus::is_logrus(unfolded(text).1) => line(Program::Engine),
+        "root" if is_logrus_message(text) => line(Program::Engine),
         "journal" => journald_lost(text),
         _ if tag.starts_with("systemd-journal") => journald_lost(text),
         _ if tag.starts_with("rsyslogd") && WORDS.rsyslog_lost.matches(text) => {
@@ -87,7 +88,9 @@ pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
     )
 }
 
-/// Every relevant line has one of these words, in its tag or its text.
+/// The words of the keyword search. Every relevant syslog line has one of them, in its tag or its text.
+///
+/// The rows `unit` and `journald_lost` are not listed, because each line that they match has a word of `searched`.
 pub(super) fn keywords() -> impl Iterator<Item = &'static str> {
     let rows = [&WORDS.searched]
         .into_iter()
@@ -120,6 +123,12 @@ pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
         .copied()
         .collect();
     kept.concat()
+}
+
+/// Whether a message is in the engine's format, also if rsyslog has wrapped it in `message repeated N times`.
+fn is_logrus_message(text: &str) -> bool {
+    let (_times, message) = unfolded(text);
+    logrus::is_logrus(message)
 }
 
 /// Whether systemd reports a path that it could not mount: `Failed to mount /srv.`, in newer versions
@@ -171,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_the_units_of_engine_and_containerd_and_no_mounts() {
+    fn keeps_docker_units_and_failed_mounts_but_no_other_systemd_lines() {
         for text in WORDS.unit.samples.iter().chain(&WORDS.mount.samples) {
             assert_eq!(
                 relevance("systemd", text),
@@ -261,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn names_every_unit_by_one_of_the_words() {
+    fn the_name_of_every_unit_contains_a_keyword() {
         for unit in WORDS.unit.words() {
             assert!(keywords().any(|word| unit.contains(word)), "{unit}");
         }

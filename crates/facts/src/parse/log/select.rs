@@ -100,7 +100,7 @@ struct EnginePrefix<'a> {
     /// The part of the stamp that changes once an hour at most.
     date: [u8; 10],
     stamp_length: usize,
-    /// From there to the tag: ` node1 `. Empty before the first line of the engine.
+    /// From the end of the stamp to the tag: ` node1 `. Empty before the first line of the engine.
     host: &'a [u8],
     /// From the stamp to the message: ` node1 dockerd[42]: `.
     host_and_tag: &'a [u8],
@@ -130,9 +130,9 @@ impl<'a> EnginePrefix<'a> {
         }
 
         let stamp_length = outer.stamp.len();
-        let sender = text.get(stamp_length..text.len() - outer.text.len())?;
-        let host_and_tag = sender.as_bytes();
-        let host = &host_and_tag[..sender.rfind(outer.tag)?];
+        let header_after_stamp = text.get(stamp_length..text.len() - outer.text.len())?;
+        let host_and_tag = header_after_stamp.as_bytes();
+        let host = &host_and_tag[..header_after_stamp.rfind(outer.tag)?];
         Some(Self {
             date: *line[..stamp_length].first_chunk()?,
             stamp_length,
@@ -150,7 +150,7 @@ impl<'a> EnginePrefix<'a> {
             return Sender::Engine;
         }
 
-        // This may be `last message repeated N times`. The test of the last byte is a shortcut.
+        // The line may be `last message repeated N times`. Testing the last byte first rules out most lines quickly.
         let text = line.trim_ascii_end();
         if matches!(text, [.., b's' | b'e'])
             && (text.ends_with(b" times") || text.ends_with(b" time"))
@@ -158,7 +158,7 @@ impl<'a> EnginePrefix<'a> {
             return Sender::Unknown;
         }
 
-        // If the engine's lines have no host, the supposed tag may be the host of this line.
+        // If the engine's lines name no host, the word after the stamp may be this line's host instead of its tag, so it proves nothing.
         let has_host = self.host.len() > " ".len();
         match rest.strip_prefix(self.host) {
             Some(tag @ [first, ..])
@@ -178,9 +178,9 @@ pub fn line_timestamp(line: &str, reading: &Reading) -> Option<Timestamp> {
         return journal::Record::read(line)?.at();
     }
 
-    let (outer, inner) = match Outer::parse(line) {
+    let (header_stamp, engine_time) = match Outer::parse(line) {
         Some(outer) if outer.repeats().is_some() => return None,
-        // The engine's own time is the better one.
+        // A relevant line may also have the time that the engine wrote, which takes precedence over the header's stamp.
         Some(outer) if relevance(outer.tag, outer.text).is_some() => (
             stamp::Stamp::parse(outer.stamp),
             logrus::Inner::read(outer.text).at,
@@ -189,7 +189,7 @@ pub fn line_timestamp(line: &str, reading: &Reading) -> Option<Timestamp> {
         None if logrus::is_logrus(line) => (None, logrus::Inner::read(line).at),
         None => return None,
     };
-    stamp::Calendar::new(reading.written, reading.offset_seconds).resolve(outer, inner)
+    stamp::Calendar::new(reading.written, reading.offset_seconds).resolve(header_stamp, engine_time)
 }
 
 fn mostly_has_syslog_headers(piece: &[u8]) -> bool {

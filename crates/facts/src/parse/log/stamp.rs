@@ -32,7 +32,7 @@ pub(super) fn split(line: &str) -> Option<(&str, &str)> {
     split_english(line).or_else(|| split_localised(line))
 }
 
-/// The longest name of a month, in bytes: `févr.` and `11月` are shorter.
+/// The most bytes that the name of a month may have. This leaves room for names such as `févr.` and `11月`.
 const LONGEST_MONTH: usize = 12;
 
 /// The stamp of `journalctl` in another language: `Mai 27 11:35:00`, `11月 19 14:08:37`. The month stays unknown: lines of the engine have

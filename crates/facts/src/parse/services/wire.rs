@@ -131,6 +131,7 @@ pub(super) struct SpreadSpec {
     pub(super) spread_descriptor: String,
 }
 
+/// The resource limits and reservations of a task.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Needed {
@@ -188,7 +189,7 @@ pub(super) struct ContainerSpec {
     pub(super) capabilities: Vec<String>,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) healthcheck: HealthCheck,
-    /// The settings that are only compared, by key.
+    /// All other settings, by their keys in the API.
     #[serde(flatten)]
     pub(super) rest: BTreeMap<String, Value>,
 }

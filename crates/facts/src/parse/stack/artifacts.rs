@@ -99,7 +99,8 @@ fn find_invalid_utf8(bytes: &[u8], line_offset: u32) -> Option<ParseError> {
     ))
 }
 
-/// Adds the variables of each service's `env_file`s. The last file wins, so it is added first.
+/// Adds the variables of each service's `env_file`s. The last file wins, and a variable that is already set is never replaced, so
+/// the files are added in reverse.
 fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<MountedFile>]) {
     for service in &mut compose.services {
         for env_file in service.env_files.clone().iter().rev() {

@@ -112,12 +112,12 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
         let Piece::Variable(reference) = piece else {
             continue;
         };
-        // A variable that has a value needs no check, and its value must not get into the text.
+        if has_variable(&kept_references, reference) {
+            continue;
+        }
+        // A variable that is set or has a default needs no check. Restoring it would put its value into the text.
         let has_default = reference.braced && reference.operator.ends_with('-');
-        if has_variable(&kept_references, reference)
-            || is_set(variable_name(reference))
-            || has_default
-        {
+        if is_set(variable_name(reference)) || has_default {
             continue;
         }
 
@@ -132,11 +132,12 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
     let has_unbraced_variable = original_references
         .iter()
         .any(|reference| !reference.braced);
+    let is_hash_mangled = has_hash && (is_secret_mangled || has_unbraced_variable);
     let mut refused_dollar = "";
-    if has_hash && (is_secret_mangled || has_unbraced_variable) {
+    if is_hash_mangled {
         added.push_str(&format!("${{{SINGLE_DOLLAR_HASH}}}"));
     } else if is_refused(&original) {
-        // Docker refuses a `$` at the end, just as it refuses the original.
+        // Docker refuses the original value. A `$` at the end makes it refuse the redacted one too.
         refused_dollar = "$";
     } else if is_secret_mangled {
         added.push_str(&format!("${{{SINGLE_DOLLAR_SECRET}}}"));

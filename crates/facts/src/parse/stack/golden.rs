@@ -49,8 +49,9 @@ fn refusals(text: &str) -> Vec<String> {
     let newer = compose
         .since
         .iter()
-        .filter(|feature| feature.value.0 > minor)
-        .map(|feature| feature.value.1.clone());
+        .map(|feature| &feature.value)
+        .filter(|(needed_minor, _)| *needed_minor > minor)
+        .map(|(_, key)| key.clone());
     let faults = compose.faults.iter().map(|fault| fault.what.clone());
     newer
         .chain(faults)

@@ -36,7 +36,7 @@ fn merge_by_key(base: &mut Yaml, overriding: Yaml, combine: &dyn Fn(&str, &mut Y
 
     let positions: BTreeMap<String, usize> = entries
         .iter()
-        .map(|entry| entry.0.clone())
+        .map(|(key, ..)| key.clone())
         .zip(0..)
         .collect();
     for (key, line, value) in added {

@@ -35,9 +35,10 @@ use std::collections::BTreeMap;
 use yaml::{Notes, Style, Yaml, YamlValue, error_on_line, parse_with_notes};
 
 /// The keys at the top whose values may hold variables.
-const WITH_VARIABLES: [&str; 5] = ["services", "networks", "volumes", "secrets", "configs"];
+const SECTIONS_WITH_VARIABLES: [&str; 5] =
+    ["services", "networks", "volumes", "secrets", "configs"];
 /// The version that docker 23 and later assume if a file has none, or "3".
-const LATEST: &str = "3.13";
+const LATEST_VERSION: &str = "3.13";
 /// The kinds of resources at the top.
 const KINDS: [(&str, Kind); 4] = [
     ("networks", Kind::Network),
@@ -167,7 +168,7 @@ fn interpolate_file(
         return Ok(());
     };
     for (name, _, value) in sections {
-        if WITH_VARIABLES.contains(&name.as_str()) {
+        if SECTIONS_WITH_VARIABLES.contains(&name.as_str()) {
             interpolate_value(value, variables, used)?;
         } else if name.starts_with("x-") {
             // Docker refuses an invalid `$` and a missing required variable here too. Other variables matter only if an alias uses them.
@@ -218,14 +219,14 @@ fn find_version_mismatch(first: &Yaml, later: &Yaml) -> Option<Refused> {
 
     let line = later.get("version").unwrap_or(later).line;
     let message = format!(
-        "all files need the same version, but the first has {expected} and this one {found} (none means {LATEST})"
+        "all files need the same version, but the first has {expected} and this one {found} (none means {LATEST_VERSION})"
     );
     Some(Refused::new(line, &["version"], message))
 }
 
 fn effective_version(root: &Yaml) -> &str {
     match root.text_of("version") {
-        None | Some("3") => LATEST,
+        None | Some("3") => LATEST_VERSION,
         Some(version) => version,
     }
 }
@@ -278,7 +279,7 @@ fn check_merged(root: &Yaml, yaml_faults: Vec<Refused>, validation: &mut Validat
             .extend(refused_resources::find_subnets_with_host_bits(network.yaml));
     }
 
-    // These faults are less specific, so another fault on the same line replaces them.
+    // Faults of names and of the YAML itself are less specific, so they are added only on lines that have no other fault.
     let name_faults = declared.iter().filter_map(refused_resources::check_names);
     for fault in name_faults.chain(yaml_faults) {
         if faults.iter().all(|other| other.line != fault.line) {

@@ -35,8 +35,8 @@ pub fn redact_in_shell<'a>(text: &'a str, is_set: &dyn Fn(&str) -> bool) -> Cow<
 fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
     let value = |levels: &[Level], value: &str| redact_value(levels.last(), value, is_set);
     let comment = |comment: &str| redact_text(comment).into_owned();
-    let joined = cut::without_secrets(text);
-    match rewrite_values(&joined, value, comment) {
+    let without_cut_secrets = cut::without_secrets(text);
+    match rewrite_values(&without_cut_secrets, value, comment) {
         Some(clean) if clean == text => Cow::Borrowed(text),
         Some(clean) => Cow::Owned(clean.into_owned()),
         None => redact_by_line(text),
@@ -126,7 +126,7 @@ fn redact_url(value: &str) -> Option<String> {
         return None;
     }
 
-    // `redact_text` treats the URL as a secret only under a telling name, so wrap it in an assignment and unwrap the result.
+    // `redact_text` treats the URL as a secret only under a name such as `SECRET`, so wrap it in an assignment and unwrap the result.
     let entry = redact_text(&format!("'SECRET={value}'")).into_owned();
     Some(
         entry
@@ -154,11 +154,11 @@ fn redact_by_line(text: &str) -> Cow<'_, str> {
     let mut rest = clean.as_str();
     while let Some((before, after)) = rest.split_once(MARK) {
         quoted.push_str(before);
-        let bare = quoted.ends_with([' ', '[', '\t']) && !quoted.ends_with("\" ");
+        let is_unquoted = quoted.ends_with([' ', '[', '\t']) && !quoted.ends_with("\" ");
         let begins_value = quoted
             .trim_end_matches([' ', '\t'])
             .ends_with([':', '-', '[', ',', '\n']);
-        quoted.push_str(if bare && begins_value {
+        quoted.push_str(if is_unquoted && begins_value {
             "\"***\""
         } else {
             MARK

@@ -172,9 +172,9 @@ impl ServiceChecker<'_> {
                 _ => file_target(item).located_text(),
             });
 
-            let mut seen = BTreeSet::new();
+            let mut seen_targets = BTreeSet::new();
             for WithLine { line, value } in targets {
-                if !value.is_empty() && !seen.insert(value.clone()) {
+                if !value.is_empty() && !seen_targets.insert(value.clone()) {
                     self.refuse(
                         line,
                         &[key],
@@ -398,6 +398,7 @@ fn find_short_mount_problem(text: &str) -> Option<String> {
     // A single letter is a drive of Windows, and its colon separates nothing.
     let is_drive = |part: &str| matches!(part.as_bytes(), [letter] if letter.is_ascii_alphabetic());
     let mut parts = text.split(':');
+    // No colon follows the last part, so it is never a drive.
     let last = parts.next_back();
     let parts: Vec<&str> = parts.filter(|part| !is_drive(part)).chain(last).collect();
     let ends_with_drive = text

@@ -8,15 +8,15 @@ use swarm_redaction::redact as redact_text;
 /// How many earlier items of a list are remembered.
 const MAX_ITEMS: usize = 16;
 
-/// Passes each value and each comment to a callback, which may replace it. `value` also gets the enclosing lists and mappings.
+/// Passes each value and each comment to a callback, which may replace it. `edit_value` also gets the enclosing lists and mappings.
 ///
 /// Returns `None` if the text is not valid YAML, or if the result would have another structure.
 pub(super) fn rewrite_values(
     text: &str,
-    value: impl FnMut(&[Level], &str) -> Option<String>,
-    comment: fn(&str) -> String,
+    edit_value: impl FnMut(&[Level], &str) -> Option<String>,
+    edit_comment: fn(&str) -> String,
 ) -> Option<Cow<'_, str>> {
-    let clean = apply_replacements(text, &find_replacements(text, value, comment)?);
+    let clean = apply_replacements(text, &find_replacements(text, edit_value, edit_comment)?);
     if clean == text {
         return Some(Cow::Borrowed(text));
     }
@@ -74,7 +74,7 @@ impl Level {
 fn find_replacements(
     text: &str,
     mut edit_value: impl FnMut(&[Level], &str) -> Option<String>,
-    comment: fn(&str) -> String,
+    edit_comment: fn(&str) -> String,
 ) -> Option<Vec<Replacement>> {
     let byte_offset = super::yaml::byte_offsets(text);
     let mut levels: Vec<Level> = Vec::new();
@@ -92,7 +92,13 @@ fn find_replacements(
                     style,
                 );
                 let end = byte_offset(span.end.index());
-                replace_comments(text, previous_scalar_end, start, comment, &mut replacements);
+                replace_comments(
+                    text,
+                    previous_scalar_end,
+                    start,
+                    edit_comment,
+                    &mut replacements,
+                );
                 previous_scalar_end = end;
 
                 let replacement = if levels.last().is_some_and(Level::expects_key) {
@@ -129,7 +135,7 @@ fn find_replacements(
         text,
         previous_scalar_end,
         text.len(),
-        comment,
+        edit_comment,
         &mut replacements,
     );
     Some(replacements)
@@ -202,10 +208,10 @@ fn replace_comments(
     let mut index = start;
     for line in between.split_inclusive('\n') {
         let starts_line = index == 0 || text[..index].ends_with('\n');
-        let comment = line
+        let comment_start = line
             .find('#')
             .filter(|&hash| line[..hash].ends_with([' ', '\t']) || (hash == 0 && starts_line));
-        if let Some(hash) = comment {
+        if let Some(hash) = comment_start {
             let comment = line[hash..].trim_end();
             replacements.push(Replacement {
                 start: index + hash,

@@ -574,12 +574,12 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         return Some(format!("must be {wanted}, and is {found}"));
     };
 
-    let plain = *style == Style::Plain;
-    let number = plain && is_number(text);
-    let boolean = plain && is_bool(text);
-    let is_text = !number && !boolean && !value.is_null();
+    let is_plain = *style == Style::Plain;
+    let is_plain_number = is_plain && is_number(text);
+    let is_plain_bool = is_plain && is_bool(text);
+    let is_text = !is_plain_number && !is_plain_bool && !value.is_null();
     // Docker converts the value of a variable to the wanted type.
-    let replaced = *style == Style::Replaced;
+    let is_from_variable = *style == Style::Replaced;
 
     let fits = match shape {
         Duration if is_text && !is_duration(text) => {
@@ -597,13 +597,17 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         }
         Text | Duration | Size | OneOf(_) => is_text,
         Integer => {
-            (plain && is_integer(text))
-                || (replaced && text.parse::<i64>().is_ok())
+            (is_plain && is_integer(text))
+                || (is_from_variable && text.parse::<i64>().is_ok())
                 || is_redacted(text)
         }
-        Number => number || (replaced && text.parse::<f64>().is_ok()) || is_redacted(text),
-        TextOrNumber => is_text || number,
-        Bool => boolean || (replaced && converts_to_bool(text)) || is_redacted(text),
+        Number => {
+            is_plain_number
+                || (is_from_variable && text.parse::<f64>().is_ok())
+                || is_redacted(text)
+        }
+        TextOrNumber => is_text || is_plain_number,
+        Bool => is_plain_bool || (is_from_variable && converts_to_bool(text)) || is_redacted(text),
         _ => true,
     };
 

@@ -164,10 +164,12 @@ pub(super) fn parse_duration(text: &str) -> Option<u64> {
     let mut seconds = 0.0;
     let mut rest = text;
     while !rest.is_empty() {
-        let unit = rest.trim_start_matches(|char: char| char.is_ascii_digit() || char == '.');
-        let number: f64 = rest[..rest.len() - unit.len()].parse().ok()?;
-        let unit_length = unit.len() - unit.trim_start_matches(char::is_alphabetic).len();
-        let factor = match &unit[..unit_length] {
+        let after_number =
+            rest.trim_start_matches(|char: char| char.is_ascii_digit() || char == '.');
+        let number: f64 = rest[..rest.len() - after_number.len()].parse().ok()?;
+        let unit_length =
+            after_number.len() - after_number.trim_start_matches(char::is_alphabetic).len();
+        let factor = match &after_number[..unit_length] {
             "h" => 3600.0,
             "m" => 60.0,
             "s" => 1.0,
@@ -176,7 +178,7 @@ pub(super) fn parse_duration(text: &str) -> Option<u64> {
             _ => 0.0,
         };
         seconds += number * factor;
-        rest = &unit[unit_length..];
+        rest = &after_number[unit_length..];
     }
     Some(seconds as u64)
 }

@@ -40,7 +40,7 @@ fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<
     // `None` unless the value is an item of a list.
     let earlier_items = levels.last().and_then(Level::recent_items);
 
-    // Skip the keys that only name a section and a service or resource. An extension has no such second key.
+    // Skip the first two keys, such as `services` and `web`. Below an `x-` key, the options begin one level earlier.
     let is_extension = keys.first().is_some_and(|key| key.starts_with("x-"));
     let option_keys = keys.iter().skip(if is_extension { 1 } else { 2 });
     let is_free_form = option_keys.clone().any(|key| has_word(FREE_FORM_KEYS, key));

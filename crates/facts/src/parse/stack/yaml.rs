@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
 const MAX_VALUES: usize = 100_000;
-/// The most bytes of text, counted likewise.
+/// The most bytes of text that a file may hold once its aliases are followed.
 const MAX_BYTES: usize = 16 << 20;
 /// The deepest nesting of lists and mappings.
 const MAX_DEPTH: usize = 64;
@@ -19,13 +19,13 @@ const MAX_CORRECTIONS: usize = 256;
 /// The parser numbers anchors from 1, and gives this number to a value without one.
 const NO_ANCHOR: usize = 0;
 /// The parser's errors for a line between brackets that is not indented enough.
-const TOO_FAR_LEFT: [&str; 2] = [
+const INDENTATION_ERRORS: [&str; 2] = [
     "invalid indentation",
     "invalid indentation in flow construct",
 ];
 
 /// The parser's error for a tab after a colon, which docker accepts.
-const TAB_AFTER_COLON: &str = "':' must be followed by a valid YAML whitespace";
+const TAB_AFTER_COLON_ERROR: &str = "':' must be followed by a valid YAML whitespace";
 
 /// A value and the line it begins on.
 #[derive(Clone, Debug, PartialEq)]
@@ -224,9 +224,9 @@ pub(super) fn normalise_whitespace(text: &str) -> Cow<'_, str> {
             .map(str::len)
             .sum();
 
-        if TOO_FAR_LEFT.contains(&error.info()) {
+        if INDENTATION_ERRORS.contains(&error.info()) {
             text.to_mut().insert_str(start, "    ");
-        } else if error.info() == TAB_AFTER_COLON
+        } else if error.info() == TAB_AFTER_COLON_ERROR
             && let Some(offset) = text[start..].find(":\t")
         {
             let colon = start + offset;
