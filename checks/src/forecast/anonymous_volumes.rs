@@ -38,12 +38,13 @@ pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
         return None;
     }
 
-    // If swarm keeps creating tasks for a slot, its volumes are lost anyway. So only slots that it has given up count.
+    // A slot for which swarm keeps creating tasks loses its volumes even without the plan.
+    // So only the slots that swarm has given up count.
     let slots = wanted_slots(service, outlook.ctx);
-    let given_up = slots
+    let given_up_slots = slots
         .iter()
         .filter(|slot| slot.running().is_none() && slot.current().is_none());
-    let task = given_up
+    let task = given_up_slots
         .filter_map(|slot| slot.ended().next())
         .chain(not_replaced(service, outlook.ctx))
         .find(|task| task.container.is_some() && !never_started(task))?;
@@ -146,25 +147,25 @@ fn move_to_named_volumes(
     let mut options = Vec::new();
 
     for volume in volumes {
-        let named = format!(
+        let volume_name = format!(
             "{}{}",
             container.service,
             volume
                 .target
                 .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-")
         );
-        let folder = format!(
+        let new_folder = format!(
             "$(docker volume inspect -f '{{{{.Mountpoint}}}}' \"$(docker volume create {})\")",
-            shell_quote(&named)
+            shell_quote(&volume_name)
         );
         let old_folder = format!(
             "$(docker volume inspect -f '{{{{.Mountpoint}}}}' {})",
             shell_quote(&volume.source)
         );
-        commands.push(format!("cp -aT \"{old_folder}\" \"{folder}\""));
+        commands.push(format!("cp -aT \"{old_folder}\" \"{new_folder}\""));
         options.push(format!(
             "--mount-add {}",
-            shell_quote(&format!("source={named},target={}", volume.target))
+            shell_quote(&format!("source={volume_name},target={}", volume.target))
         ));
     }
 

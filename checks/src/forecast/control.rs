@@ -61,7 +61,6 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     pending_settings::add_losses(outlook, forecast);
 }
 
-/// A swarm with one manager is always without it during a restart, so that does not count as a loss.
 fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &site.name;
     let nodes = match outlook.ctx.snapshot.nodes.get() {
@@ -71,6 +70,7 @@ fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<
 
     let votes = Votes::among(&nodes.value);
     let is_voter = Votes::can_vote(site.node?);
+    // A swarm with one manager has no quorum during any restart of that manager, so this does not count as a loss.
     let is_only_manager = votes.all == 1;
     let has_vote_to_spare = votes.reachable > votes.needed();
     if !is_voter || is_only_manager || has_vote_to_spare {
@@ -96,7 +96,8 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<L
     let is_alone = remembered.is_ok_and(|managers| managers.len() <= 1);
     let abandons_other_managers = outlook
         .has_impact(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
-    if !site.is_manager() || !got_no_answer || is_alone || abandons_other_managers {
+    let may_be_needed_for_quorum = site.is_manager() && got_no_answer && !is_alone;
+    if !may_be_needed_for_quorum || abandons_other_managers {
         return None;
     }
 
@@ -150,11 +151,9 @@ fn lock_after_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
         (has_autolock && site.is_manager()) || outlook.has_impact_on(site, &Impact::Lock);
     let info = site.host.and_then(|host| host.info.peek());
     let is_locked_already = info.is_some_and(|info| info.swarm.state == LocalState::Locked);
-    if !starts_locked
-        || is_locked_already
-        || outlook.has_impact_on(site, &Impact::Unlock)
-        || outlook.has_impact_on(site, &Impact::Leave)
-    {
+    let plan_unlocks_or_leaves =
+        outlook.has_impact_on(site, &Impact::Unlock) || outlook.has_impact_on(site, &Impact::Leave);
+    if !starts_locked || is_locked_already || plan_unlocks_or_leaves {
         return None;
     }
 

@@ -117,12 +117,12 @@ fn was_eligible(node: &Node, service: &Service, outlook: &Outlook<'_>) -> bool {
 
 /// Finds the first way in which a new task of the service may start without its local data.
 fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
-    let used = LocalData::used_by(service)?;
+    let used_data = LocalData::used_by(service)?;
 
     dropped_mount(service, outlook)
         .or_else(|| copies_on_two_nodes(service, outlook))
         .or_else(|| data_on_forgotten_node(service, outlook))
-        .or_else(|| start_away_from_data(service, used, outlook))
+        .or_else(|| start_away_from_data(service, used_data, outlook))
 }
 
 fn is_among(node: &Node, nodes: &[&Node]) -> bool {
@@ -132,7 +132,7 @@ fn is_among(node: &Node, nodes: &[&Node]) -> bool {
 /// Compares the nodes that hold the data with the nodes that the scheduler can choose after the plan.
 fn start_away_from_data(
     service: &Service,
-    used: LocalData<'_>,
+    used_data: LocalData<'_>,
     outlook: &Outlook<'_>,
 ) -> Option<Loss> {
     let name = &service.name;
@@ -152,7 +152,7 @@ fn start_away_from_data(
 
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
     let data = if must_move {
-        used
+        used_data
     } else {
         LocalData::kept_by(service)?
     };
@@ -176,8 +176,9 @@ fn start_away_from_data(
         format!("{reason}, and a new task {verb} start elsewhere without that data"),
     );
 
-    // A pin is no help for a job, which any update runs again, nor for several replicas, which it would all tie to one node.
-    if must_move || holders.len() > 1 || after.replicas != Some(1) || service.job {
+    // Adding a pin is an update, which would run a job again. With several replicas, a pin would tie all of them to one node.
+    let pin_helps = !must_move && holders.len() == 1 && after.replicas == Some(1) && !service.job;
+    if !pin_helps {
         return Some(loss);
     }
     Some(with_pin(loss, holders[0], reason, outlook))
@@ -266,7 +267,8 @@ fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss>
     Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }
 
-/// An update has moved the service, and its crashes have pushed the last task that worked out of swarm's history.
+/// Covers a service that an update has moved to another node, where it keeps crashing. The failed tasks have pushed
+/// the last working one out of swarm's history, so the node with the data is no longer known.
 fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let was_moved = service.changed_parts.contains(&SpecPart::Placement);
@@ -274,11 +276,8 @@ fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Lo
         .ctx
         .tasks_of(service)
         .any(|task| task.container.is_some() && task.template != service.template);
-    if !was_moved
-        || !is_unpinned(service, outlook)
-        || lists_earlier_task
-        || runs_steadily(service, outlook)
-    {
+    let is_old_node_forgotten = was_moved && !lists_earlier_task;
+    if !is_old_node_forgotten || !is_unpinned(service, outlook) || runs_steadily(service, outlook) {
         return None;
     }
 
@@ -289,7 +288,8 @@ fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Lo
     Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }
 
-/// The nodes with the service's data. Moving the manager brings back the workers that the outage cut off, so theirs counts.
+/// The nodes with the service's data. Moving the manager brings back the workers that the outage cut off,
+/// so for such a plan these are the nodes that held the data before the outage.
 fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a Node> {
     if outlook.has_impact(|impact| *impact == Impact::Move) {
         let earlier = holders_before_outage(service, outlook.ctx);

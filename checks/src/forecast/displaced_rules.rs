@@ -40,7 +40,8 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
 /// The rules of a chain that dockerd deletes, or puts its own rules in front of.
 fn displaced_rules(chain: &Chain) -> &[Rule] {
     match chain.name.as_str() {
-        // DOCKER-USER is left alone. The other two hold the engine's own rules, which would be mistaken for guards.
+        // dockerd leaves DOCKER-USER alone. DOCKER-INTERNAL and the isolation chains hold the engine's own drop rules,
+        // which would be mistaken for guards.
         name if name == "DOCKER-USER"
             || name == "DOCKER-INTERNAL"
             || name.starts_with("DOCKER-ISOLATION") =>
@@ -50,10 +51,10 @@ fn displaced_rules(chain: &Chain) -> &[Rule] {
         name if name.starts_with("DOCKER") => &chain.rules,
         "FORWARD" => {
             // The jump to DOCKER-USER accepts nothing, so a rule right after it is in effect too.
-            let first_of_engine = chain.rules.iter().position(|rule| {
+            let first_engine_jump = chain.rules.iter().position(|rule| {
                 jump_target(rule).is_some_and(|to| to.starts_with("DOCKER") && to != "DOCKER-USER")
             });
-            &chain.rules[..first_of_engine.unwrap_or(chain.rules.len())]
+            &chain.rules[..first_engine_jump.unwrap_or(chain.rules.len())]
         }
         _ => &[],
     }

@@ -16,9 +16,9 @@ impl<'a> Images<'a> {
             .filter(|task| task.container.is_some() || lacks_image(task))
         {
             let Some(node) = &task.node else { continue };
-            let known = newest.entry((task.image.as_str(), node)).or_insert(task);
-            if task.created > known.created {
-                *known = task;
+            let newest_so_far = newest.entry((task.image.as_str(), node)).or_insert(task);
+            if task.created > newest_so_far.created {
+                *newest_so_far = task;
             }
         }
         Self(newest)

@@ -12,25 +12,25 @@ pub(super) fn ambiguous_name(
     outlook: &Outlook<'_>,
 ) -> Option<Loss> {
     let ctx = outlook.ctx;
-    let old: Vec<String> = before
+    let old_networks: Vec<String> = before
         .networks
         .iter()
         .map(|id| network_name(id, ctx))
         .collect();
-    let mut new: Vec<String> = after
+    let mut added_networks: Vec<String> = after
         .networks
         .iter()
         .map(|id| network_name(id, ctx))
         .collect();
-    new.retain(|network| !old.contains(network));
-    if new.is_empty() {
+    added_networks.retain(|network| !old_networks.contains(network));
+    if added_networks.is_empty() {
         return None;
     }
 
-    let mut known = names_on(&old, before, outlook);
-    known.push((&before.name, &before.name));
-    for (name, newcomer) in names_on(&new, before, outlook) {
-        let Some((_, meant)) = known
+    let mut names_in_use = names_on(&old_networks, before, outlook);
+    names_in_use.push((&before.name, &before.name));
+    for (name, newcomer) in names_on(&added_networks, before, outlook) {
+        let Some((_, meant)) = names_in_use
             .iter()
             .find(|(known_name, server)| *known_name == name && *server != newcomer)
         else {
@@ -40,7 +40,7 @@ pub(super) fn ambiguous_name(
         let summary = format!(
             "with {} on {}, the name {name} would mean both {meant} and {newcomer}",
             before.name,
-            join_names(&new)
+            join_names(&added_networks)
         );
         return Some(Loss::new(LossKind::Address, &before.name, summary));
     }

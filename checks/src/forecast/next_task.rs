@@ -72,20 +72,14 @@ fn add_container_changes(
 
     let name = &container.service;
     let subject = format!("a new task of {name} on {}", host.name);
-    let answer = match change {
-        Ok(Some(change)) => Ok(Some(Loss::new(
-            LossKind::Start,
-            name,
-            format!("{subject} {change}"),
-        ))),
-        Ok(None) => Ok(None),
-        Err(unread) => Err(unread),
-    };
+    let to_loss = |change: String| Loss::new(LossKind::Start, name, format!("{subject} {change}"));
+    let answer = change.map(|change| change.map(to_loss));
     let summary_if_unknown = format!("{subject} may get a newer version of a mounted file");
     forecast.add_or_doubt(answer, LossKind::Start, name, &summary_if_unknown);
 }
 
-/// Swarm replaces a task of the old version with one of the new version, which has not worked so far.
+/// During a paused or failing update, swarm replaces a stopped task of the old version with one of the new version,
+/// which has not worked so far.
 fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &fate.service.name;
     let present = outlook.present_service(name)?;
@@ -111,7 +105,8 @@ fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     Some(Loss::new(LossKind::Start, name, summary))
 }
 
-/// A running task keeps a folder that was renamed or deleted, and only its own node shows that.
+/// A running task keeps its bound folder even if that was renamed or deleted, but a new task could not start.
+/// Only the task's own node shows whether the folder still exists.
 fn bind_source_on_unexamined_node(
     task: &Task,
     fate: &Fate<'_>,

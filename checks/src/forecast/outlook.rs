@@ -221,9 +221,11 @@ impl<'a> Outlook<'a> {
     pub(super) fn stop_reason(&self, task: &Task, service: &Service) -> Option<StopReason> {
         let id = task.node.as_ref()?;
         let node_before = self.ctx.node(id).ok()??;
-        let after = self.node_after(id)?;
-        let still_fits =
-            satisfies_constraints(&self.service_after(service).placement.constraints, after);
+        let node_after = self.node_after(id)?;
+        let still_fits = satisfies_constraints(
+            &self.service_after(service).placement.constraints,
+            node_after,
+        );
 
         // Any update resumes one that was paused, and so replaces the tasks of older versions.
         let is_outdated = task.unplaced_template != service.unplaced_template;
@@ -235,8 +237,8 @@ impl<'a> Outlook<'a> {
 
         let was_kept = keeps_tasks(node_before)
             && satisfies_constraints(&service.placement.constraints, node_before);
-        let is_kept = keeps_tasks(after) && still_fits;
-        if after != node_before && was_kept && !is_kept {
+        let is_kept = keeps_tasks(node_after) && still_fits;
+        if node_after != node_before && was_kept && !is_kept {
             return Some(StopReason::Eviction);
         }
 

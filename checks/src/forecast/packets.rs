@@ -175,7 +175,7 @@ struct Comparison<'a> {
     /// The ports that the changed rules match before DNAT.
     original_ports: BTreeSet<u16>,
     swarm_ports: BTreeSet<u16>,
-    nodes: BTreeSet<IpAddr>,
+    node_addrs: BTreeSet<IpAddr>,
 }
 
 impl<'a> Comparison<'a> {
@@ -184,8 +184,9 @@ impl<'a> Comparison<'a> {
         let mut after = before.value.clone();
         let mut ports = BTreeSet::new();
         let mut original_ports = BTreeSet::new();
-        let mut nodes: BTreeSet<IpAddr> = outlook.nodes.iter().flat_map(Node::addresses).collect();
-        nodes.extend(host.probes.listed()?.iter().map(|probe| probe.peer.addr));
+        let mut node_addrs: BTreeSet<IpAddr> =
+            outlook.nodes.iter().flat_map(Node::addresses).collect();
+        node_addrs.extend(host.probes.listed()?.iter().map(|probe| probe.peer.addr));
 
         for impact in outlook.impacts_on(site) {
             let Impact::EditFirewall(edit) = impact else {
@@ -194,15 +195,15 @@ impl<'a> Comparison<'a> {
             let (table, rule) = edit
                 .apply(before, &mut after)
                 .ok_or_else(|| before.undecidable("where the rule goes"))?;
-            let named = values_in_rule(table, rule, &Field::DestinationPort);
-            ports.extend(if named.is_empty() {
+            let named_ports = values_in_rule(table, rule, &Field::DestinationPort);
+            ports.extend(if named_ports.is_empty() {
                 SAMPLE_PORTS.to_vec()
             } else {
-                named
+                named_ports
             });
             original_ports.extend(original_port_in(rule));
             // A remedy names a single sender only if that is a node.
-            nodes.extend(values_in_rule::<IpAddr>(table, rule, &Field::Source));
+            node_addrs.extend(values_in_rule::<IpAddr>(table, rule, &Field::Source));
         }
 
         Ok(Self {
@@ -211,7 +212,7 @@ impl<'a> Comparison<'a> {
             ports,
             original_ports,
             swarm_ports: swarm_ports(host, outlook)?,
-            nodes,
+            node_addrs,
         })
     }
 
@@ -275,10 +276,10 @@ impl<'a> Comparison<'a> {
             return Some(format!("strangers from {ports}"));
         }
 
-        // The nodes' private subnet may use the ports of the swarm, unless the rules tell its hosts apart.
-        let named = hosts_named(self.before, &Field::Source, local);
-        let known_hosts = &named | &self.nodes;
+        let named_hosts = hosts_named(self.before, &Field::Source, local);
+        let known_hosts = &named_hosts | &self.node_addrs;
         let neighbour = stranger_in(local, &known_hosts)?;
+        // Opening the swarm's ports to the nodes' private subnet is intended, unless the rules admit only single hosts of it.
         let is_subnet_trusted = |packet: &Packet| {
             !is_public(local.addr) && !admits_single_hosts(self.before, packet, local)
         };
@@ -292,8 +293,8 @@ impl<'a> Comparison<'a> {
             ));
         }
 
-        // A host that the rules name may be banned. It is not, if they treat it like any neighbour.
-        for &addr in named.difference(&self.nodes) {
+        // A host that the rules name may be banned. It may get the swarm's ports only if the rules treat it like any neighbour.
+        for &addr in named_hosts.difference(&self.node_addrs) {
             if addr != local.addr
                 && let Some(ports) = self.opened_ports_except_swarm(&packet_from(addr), |packet| {
                     self.is_treated_like(packet, neighbour)

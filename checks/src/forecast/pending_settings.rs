@@ -7,7 +7,7 @@ use swarm_facts::{Gap, Host};
 use swarm_model::phrase::join_names;
 
 /// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check.
-const HARMLESS: [&str; 14] = [
+const HARMLESS_OPTIONS: [&str; 14] = [
     "builder",
     "debug",
     "experimental",
@@ -25,13 +25,14 @@ const HARMLESS: [&str; 14] = [
 ];
 
 /// Options whose removal hides all containers and the swarm state, each with its default.
-const WITH_DEFAULT: [(&str, &str); 2] = [("data-root", "/var/lib/docker"), ("userns-remap", "")];
+const STATE_OPTION_DEFAULTS: [(&str, &str); 2] =
+    [("data-root", "/var/lib/docker"), ("userns-remap", "")];
 
 /// Options with which dockerd looks for its containers and images in another place.
-const HIDING_STATE: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
+const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
 
 /// Options that a reload applies, and that can keep every container from starting.
-const RISKY_AT_RELOAD: [&str; 2] = ["authorization-plugins", "default-runtime"];
+const RISKY_RELOAD_OPTIONS: [&str; 2] = ["authorization-plugins", "default-runtime"];
 
 pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
@@ -121,7 +122,7 @@ fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     };
     let written = written_options(host)?;
 
-    // Labels from a flag are not in the file, so the two cannot be compared then.
+    // If dockerd also has a `--label` flag, the labels in the file cannot be compared with those of the running engine.
     if let Some(labels) = written.get("labels")
         && process.flag("label").is_none()
         && is_active_or_harmless("labels", labels, Some(&host.info.get()?.value)) == Some(false)
@@ -135,7 +136,7 @@ fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     if engine.accepted(file) {
         return Ok(None);
     }
-    let Some(key) = RISKY_AT_RELOAD
+    let Some(key) = RISKY_RELOAD_OPTIONS
         .iter()
         .find(|key| written.contains_key(**key))
     else {
@@ -156,13 +157,14 @@ fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, U
     for (key, value) in &planned {
         let mut removed = written
             .iter()
-            .filter(|(old, _)| !planned.contains_key(*old));
-        let is_renamed = !written.contains_key(key) && removed.any(|(_, old)| old == value);
+            .filter(|(old_key, _)| !planned.contains_key(*old_key));
+        let is_renamed =
+            !written.contains_key(key) && removed.any(|(_, old_value)| old_value == value);
 
-        let is_default = WITH_DEFAULT
+        let is_default = STATE_OPTION_DEFAULTS
             .iter()
             .any(|(option, default)| option == key && value == default);
-        let may_hide_state = !is_default && HIDING_STATE.contains(&key.as_str());
+        let may_hide_state = !is_default && STATE_HIDING_OPTIONS.contains(&key.as_str());
         // If the engine does not show the option, assume harm only if the option could hide the containers and images.
         let is_safe =
             is_active_or_harmless(key, value, host.info.peek()).unwrap_or(!may_hide_state);
@@ -196,7 +198,7 @@ fn options_untouched_by_plan(
     outlook: &Outlook<'_>,
 ) -> Map<String, Value> {
     let mut options = written.clone();
-    for (key, default) in WITH_DEFAULT {
+    for (key, default) in STATE_OPTION_DEFAULTS {
         if process.flag(key).is_none() {
             options.entry(key).or_insert(default.into());
         }
@@ -213,7 +215,7 @@ fn options_untouched_by_plan(
 
 /// Whether the running engine has this value already, or it does no harm. `None` if the engine does not show it.
 fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
-    if HARMLESS.contains(&key)
+    if HARMLESS_OPTIONS.contains(&key)
         || (key == "log-driver" && matches!(value.as_str()?, "json-file" | "local" | "journald"))
     {
         return Some(true);

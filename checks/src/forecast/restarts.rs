@@ -7,19 +7,19 @@ use swarm_model::tasks::task_slots::Slot;
 
 /// Whether the slot of a task has no restart attempt left.
 ///
-/// The API does not show the count. It follows from the older tasks of the slot, of which swarm keeps one for each attempt.
+/// The API does not show the count. The count follows from the older tasks of the slot, of which swarm keeps one for each attempt.
 pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) -> bool {
     if service.restart_attempts == 0 {
         return false;
     }
 
     // The first restart after any change of the service, such as scaling it, begins a new count.
-    let changed = service
+    let changed_at = service
         .update
         .as_ref()
         .map_or(service.updated, |update| update.started);
-    let count_began = if changed < current.created {
-        changed
+    let count_began = if changed_at < current.created {
+        changed_at
     } else {
         None
     };

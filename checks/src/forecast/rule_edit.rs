@@ -9,7 +9,7 @@ use swarm_facts::host::Address;
 use swarm_model::FirewallChange;
 
 /// The bits of conntrack for established and related connections.
-const KNOWN_CONNECTIONS: u32 = 2 | 4;
+const ESTABLISHED_OR_RELATED: u32 = 2 | 4;
 
 /// One change of one chain.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -116,7 +116,8 @@ impl RuleEdit {
                 };
                 insert_in_zone(zone.clone(), ending, rule)
             }
-            // Deleting a rule opens no more than accepting its packets would, so these two are simulated as an accept.
+            // Deleting a rule opens no more than accepting its packets would, so the deletions in ufw and firewalld
+            // are simulated as a new rule that accepts them.
             FirewallChange::UfwDelete { port, out, .. } => {
                 insert_in_ufw(ufw_hook(*out), Position::START, &rule_for_port(port))
             }
@@ -282,7 +283,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
             "udp" => Xt::Protocol(17),
             "esp" => Xt::Protocol(50),
             "RELATED,ESTABLISHED" | "ESTABLISHED,RELATED" | "established,related" => {
-                Xt::State(KNOWN_CONNECTIONS)
+                Xt::State(ESTABLISHED_OR_RELATED)
             }
             "!" => {
                 is_negated = true;

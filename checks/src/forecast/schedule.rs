@@ -56,11 +56,11 @@ type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service of which the plan stops a task.
 pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
-    let mut leaving: Vec<_> = outlook
+    let mut unplaced: Vec<_> = outlook
         .affected_services()
         .filter_map(|service| stop_tasks(service, outlook))
         .collect();
-    if leaving.is_empty() {
+    if unplaced.is_empty() {
         return Vec::new();
     }
 
@@ -69,8 +69,8 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
         service.replicas.is_none() || outlook.stop_reason(task, service).is_none()
     });
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
-    for (fate, count) in &mut leaving {
-        place_tasks(fate, *count, &mut candidates, &images);
+    for (fate, replacements) in &mut unplaced {
+        place_tasks(fate, *replacements, &mut candidates, &images);
         if fate
             .stopped
             .iter()
@@ -79,7 +79,7 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
             fate.stranded.fill(Obstacle::Paused);
         }
     }
-    leaving.into_iter().map(|(fate, _)| fate).collect()
+    unplaced.into_iter().map(|(fate, _)| fate).collect()
 }
 
 /// Sorts the tasks of a service into those that stay and those that stop. Also returns how many need a new node.
@@ -111,23 +111,26 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
         fate.stopped.push(task);
 
         let obstacle = restart_obstacle(present, &slot, task, reason);
-        match (service.replicas, obstacle) {
-            // A global service has no replica count.
-            (None, _) => match (
-                node_of_global_task(task, service, reason, outlook),
-                obstacle,
-            ) {
-                (Ok(node), None) => fate.moved.push(node),
-                (Err(obstacle), _) | (Ok(_), Some(obstacle)) => fate.stranded.push(obstacle),
-            },
-            (Some(_), Some(obstacle)) => fate.stranded.push(obstacle),
-            (Some(wanted), None) if (replacements as u64) < wanted => replacements += 1,
-            // The service wants no more replicas.
-            (Some(_), None) => {}
+        // A global service has no replica count.
+        let Some(wanted_replicas) = service.replicas else {
+            match node_of_global_task(task, service, reason, outlook) {
+                Ok(node) => match obstacle {
+                    Some(obstacle) => fate.stranded.push(obstacle),
+                    None => fate.moved.push(node),
+                },
+                Err(node_obstacle) => fate.stranded.push(node_obstacle),
+            }
+            continue;
+        };
+        if let Some(obstacle) = obstacle {
+            fate.stranded.push(obstacle);
+        } else if (replacements as u64) < wanted_replicas {
+            replacements += 1;
         }
     }
 
-    // A global service is meant to lose the task of a node that it may no longer use.
+    // A global service is meant to lose its task on a node that it may no longer use.
+    // That counts as a loss only if the service is left without any task.
     if fate.elsewhere + fate.moved.len() > 0 {
         fate.stranded
             .retain(|obstacle| *obstacle != Obstacle::Global);
@@ -269,13 +272,14 @@ fn place_tasks<'a>(
     ));
 
     let has_image = |node: &Node| images.is_available(&service.image, &node.id);
-    // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
+    // A node without the image rejects the task. After five rejections the scheduler prefers another node,
+    // but each rejection uses a restart attempt.
     let has_unlimited_attempts = service.restart_attempts == 0;
-    let is_taken_over = has_unlimited_attempts
+    let other_node_takes_over = has_unlimited_attempts
         && queue
             .values()
             .any(|other| has_image(other.node) && other.obstacle(service).is_none());
-    if !is_taken_over {
+    if !other_node_takes_over {
         fate.may_lack_image = fate.moved.iter().copied().find(|node| !has_image(node));
     }
 }

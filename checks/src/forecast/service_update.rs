@@ -44,13 +44,14 @@ impl ServiceUpdate {
         match &self.edit {
             SpecEdit::Whole(spec) => {
                 // Parse the specification as if the engine had listed it as the only service.
-                let list = json!([{"ID": service.id, "Spec": spec}])
+                let service_list = json!([{"ID": service.id, "Spec": spec}])
                     .to_string()
                     .into_bytes();
+                let (node_list, task_list) = (Vec::new(), Vec::new());
                 let parsed = Snapshot::from_lists(
                     NodeName::default(),
                     Timestamp::UNIX_EPOCH,
-                    [Vec::new(), list, Vec::new()],
+                    [node_list, service_list, task_list],
                 );
                 let updated = parsed.services.into_value()?.pop()?;
                 Some(Service {

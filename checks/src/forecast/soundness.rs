@@ -16,10 +16,10 @@ use swarm_model::{
 };
 
 /// What dockerd needs in order to start.
-const TO_START: [Condition; 4] = [Unit, ConfigSyntax, ConfigOptions, SwarmOptions];
+const NEEDED_TO_START: [Condition; 4] = [Unit, ConfigSyntax, ConfigOptions, SwarmOptions];
 
 /// What dockerd needs in order to return to its swarm.
-const TO_REJOIN: [Condition; 2] = [StateFiles, Address];
+const NEEDED_TO_REJOIN: [Condition; 2] = [StateFiles, Address];
 
 /// The facts that say how a swarm is set up, and not how it behaves.
 const SETTINGS: [FactGroup; 6] = [
@@ -76,7 +76,7 @@ fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecas
 
         let (kind, lead) = if !stops_running_engine {
             (LossKind::NewError, format!("{name} would have a new error"))
-        } else if breaks_any(&finding.role, &TO_START) {
+        } else if breaks_any(&finding.role, &NEEDED_TO_START) {
             (
                 LossKind::EngineStaysDown,
                 format!("dockerd would not start again on {name}"),
@@ -134,7 +134,7 @@ fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
         ..swarm_settings(outlook)
     };
     let is_read_at_start =
-        |role: &Role| breaks_any(role, &TO_START) || breaks_any(role, &TO_REJOIN);
+        |role: &Role| breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN);
 
     let mut found = run_checks(&snapshot, |meta| is_read_at_start(&meta.role));
     found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.role));

@@ -23,19 +23,23 @@ impl<'a> Site<'a> {
 }
 
 impl Forecast {
-    /// Adds the losses in `answer`. If facts were missing, adds an unknown loss, for which `doubt` says what may happen.
+    /// Adds the losses in `answer`. If facts were missing, adds an unknown loss, with `summary_if_unknown` and the reason.
     pub(super) fn add_or_doubt(
         &mut self,
         answer: Result<impl IntoIterator<Item = Loss>, Unread>,
         kind: LossKind,
         object: impl ToString,
-        doubt: &str,
+        summary_if_unknown: &str,
     ) {
         let why = match answer {
             Ok(losses) => return self.add_all(losses),
             Err(Unread::NotExamined) => "the node was not examined".to_owned(),
             Err(Unread::Fact(gap)) => gap.why.to_string(),
         };
-        self.add(Loss::unknown(kind, object, format!("{doubt} ({why})")));
+        self.add(Loss::unknown(
+            kind,
+            object,
+            format!("{summary_if_unknown} ({why})"),
+        ));
     }
 }

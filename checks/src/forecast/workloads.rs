@@ -113,7 +113,7 @@ fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
         | Impact::Promote(_)
         | Impact::RemoveNode(_)
         | Impact::Move => true,
-        // A worker has no lists, and its containers stand in for them.
+        // A worker cannot list the swarm's nodes, services and tasks, so the forecast uses its containers instead.
         Impact::RestartEngine => snapshot.nodes.peek().is_some(),
         _ => false,
     };
@@ -180,10 +180,10 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
 fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
     let name = &fate.service.name;
     if let Some(obstacle) = fate.stranded.first() {
-        let left = fate.elsewhere + fate.moved.len();
+        let remaining_tasks = fate.elsewhere + fate.moved.len();
         let summary = format!(
-            "{name} would run {left} of {} tasks because {}",
-            left + fate.stranded.len(),
+            "{name} would run {remaining_tasks} of {} tasks because {}",
+            remaining_tasks + fate.stranded.len(),
             obstacle.reason(fate.service)
         );
         forecast.add(Loss::new(LossKind::Task, name, summary));
