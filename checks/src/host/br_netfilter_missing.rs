@@ -31,7 +31,7 @@ check! {
 
 const KEY: &str = "net.bridge.bridge-nf-call-iptables";
 /// The end of the engine's error when the module is not loaded.
-const REFUSED: &str = "ensure that br_netfilter kernel module is loaded";
+const MODULE_MISSING_ERROR: &str = "ensure that br_netfilter kernel module is loaded";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let modules = host.modules.get();
@@ -50,7 +50,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if !is_loaded
         && let Some(line) = since_start(log)
             .iter()
-            .rfind(|line| contains(line, REFUSED))
+            .rfind(|line| contains(line, MODULE_MISSING_ERROR))
     {
         // The module may have been loaded since, so there is no verdict if the modules cannot be read.
         host.modules.if_collected()?;
@@ -65,6 +65,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
+    // The check passes only if the modules and the engine's info were read.
     modules?;
     let info = info?;
     let sysctls = host.sysctls.get()?;

@@ -48,13 +48,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         clock.max_error_us / 1000
     );
 
-    let packages = PackageManager::new(os);
-    let unit = if packages == PackageManager::Apt {
+    let package_manager = PackageManager::new(os);
+    let unit = if package_manager == PackageManager::Apt {
         "chrony"
     } else {
         "chronyd"
     };
-    let remedy = match (&clock.service, install_command(packages, &["chrony"])) {
+    let remedy = match (
+        &clock.service,
+        install_command(package_manager, &["chrony"]),
+    ) {
         (Some(service), _) if service == "chronyd" => remedy!("host/check-chrony", host),
         (Some(service), _) => remedy!("host/check-time-service", host, service),
         (None, Some(shell_install)) => remedy!("host/install-chrony", host, shell_install, unit),

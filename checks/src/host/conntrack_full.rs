@@ -108,12 +108,13 @@ fn find_logged_drop(
         return Ok(None);
     };
 
-    let now = match (entry_count(host), table_limit(host)) {
+    let current_usage = match (entry_count(host), table_limit(host)) {
         (Some(count), Some(limit)) => format!(" (now {})", describe_usage(count, limit)),
         _ if host.sysctls.get().is_ok() => " (now size unknown)".to_owned(),
         _ => String::new(),
     };
-    let summary = format!("the kernel dropped packets because the conntrack table was full{now}");
+    let summary =
+        format!("the kernel dropped packets because the conntrack table was full{current_usage}");
     Ok(Some((summary, Evidence::log(log, line))))
 }
 

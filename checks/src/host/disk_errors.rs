@@ -128,6 +128,7 @@ fn parse_device(line: &Line) -> Option<&str> {
     (!name.is_empty()).then_some(name)
 }
 
+/// The subject and verb of the summary, such as "dockerd:812 and 2 other processes were".
 fn describe_blocked(first: &Line, count: usize) -> String {
     let process = first
         .message

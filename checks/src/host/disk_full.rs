@@ -167,9 +167,9 @@ pub(crate) fn free_space(host: &Host, ctx: &CheckContext<'_>) -> Option<Evidence
     })
 }
 
-/// Pruning frees nothing in a volume or outside the data root, except in the image store of containerd. Its folders are named after
-/// its plugins, and deleting files there damages images.
+/// Pruning frees space in the data root and in the image store of containerd, but not in volumes.
 fn can_be_pruned(bulk: &Bulk) -> bool {
+    // The folders of the store are named after containerd's plugins. Deleting files there by hand damages images.
     let is_in_store = bulk.path.contains("/io.containerd.");
     (bulk.is_inside || is_in_store) && !bulk.path.contains("/volumes/")
 }
@@ -249,7 +249,7 @@ fn report_from_log(
         line.at
             .is_none_or(|at| now.duration_since(at) <= freshness::RECENT)
     };
-    // The error with which dockerd exits is judged by `engine/unreachable`; it has another level.
+    // The error with which dockerd exits has another log level, and `engine/unreachable` judges it.
     let by_engine = |line: &&Line| line.program == Program::Engine && line.level == Level::Error;
     let lines = log.lines.iter().filter(by_engine).filter(is_recent);
     let failed: Vec<_> = lines
@@ -366,12 +366,12 @@ fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)
         ));
     }
 
-    let low = match thresholds.disk_free_percent {
+    let is_almost_full = match thresholds.disk_free_percent {
         Some(percent) => disk.available_bytes < disk.size_bytes / 100 * u64::from(percent),
         // The default is less than 2% and less than 1 GiB.
         None => disk.available_bytes < disk.size_bytes / 50 && disk.available_bytes < 1 << 30,
     };
-    if low {
+    if is_almost_full {
         return Some((
             Severity::Warning,
             format!(

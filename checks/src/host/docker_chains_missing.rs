@@ -56,25 +56,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let firewall = host.firewall.get()?;
 
-    let mut phrases = describe_missing_jumps(host, firewall);
-    if phrases.is_empty()
+    let mut missing_rules = describe_missing_jumps(host, firewall);
+    if missing_rules.is_empty()
         && let Some(Address { addr, prefix }) =
             subnet_without_nat(&host.networks.get()?.value, firewall)
     {
-        phrases.push(format!(
+        missing_rules.push(format!(
             "no rule in nat POSTROUTING does NAT for {GATEWAY} ({addr}/{prefix})"
         ));
     }
-    if phrases.is_empty() || rule_backend(host)? != RuleBackend::Iptables {
+    if missing_rules.is_empty() || rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
 
     let node = host.name.clone();
     let summary = format!(
         "dockerd's firewall rules are missing on {node}: {}",
-        phrases.join(", ")
+        missing_rules.join(", ")
     );
-    let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("; ")));
+    let finding = out.report(
+        host,
+        summary,
+        Evidence::value(firewall, missing_rules.join("; ")),
+    );
     // A later engine may have other names for its chains.
     if is_newer_than_tested(&node, ctx.snapshot) {
         finding.severity(swarm_model::Severity::Warning);
@@ -91,21 +95,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn describe_missing_jumps(host: &Host, rules: &Ruleset) -> Vec<String> {
-    // The chains of the filter table came with 17.06 and 18.06.
+    // The chains of the filter table came with 17.06 and 18.06, so an older engine needs only the jump in the nat table.
     let expected = if predates(host, EngineVersion(18, 6, 0)) {
         &JUMPS[2..]
     } else {
         &JUMPS[..]
     };
 
-    let mut phrases = Vec::new();
+    let mut missing_rules = Vec::new();
     for (table, from, to) in expected {
         if !jumps(rules, table, from, to) {
-            phrases.push(match to.iter().find(|to| has_chain(rules, table, to)) {
+            missing_rules.push(match to.iter().find(|to| has_chain(rules, table, to)) {
                 Some(to) => format!("no rule in {table} {from} jumps to {to}"),
                 None => format!("{table} has no chain {}", to.join(" or ")),
             });
         }
     }
-    phrases
+    missing_rules
 }

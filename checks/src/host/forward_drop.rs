@@ -106,8 +106,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    let tasks = report_single_tasks(host, &forwarding, firewall, out);
-    report_published_ports(host, ctx, &forwarding, firewall, out).and(tasks)
+    let tasks_result = report_single_tasks(host, &forwarding, firewall, out);
+    report_published_ports(host, ctx, &forwarding, firewall, out).and(tasks_result)
 }
 
 fn report_outgoing_block(
@@ -128,7 +128,7 @@ fn report_outgoing_block(
     let remedy = obstacle.let_out(packet.flow);
 
     // A new rule for outgoing traffic leaves the published ports closed, so they get their own finding.
-    let ports = match obstacle.chain() {
+    let ports_result = match obstacle.chain() {
         Some(_) => report_published_ports(host, ctx, forwarding, firewall, out),
         None => Ok(()),
     };
@@ -144,7 +144,7 @@ fn report_outgoing_block(
     } else {
         finding.remedy(remedy);
     }
-    ports
+    ports_result
 }
 
 fn describe_traffic(packet: &Packet) -> String {
@@ -358,10 +358,12 @@ fn report_block(
     let rule = render_rule(&location);
     let node = &host.name;
     let listed = joined(ports.iter().map(Published::describe));
-    let verb = match (diverts, rejects) {
-        (true, _) => "diverts",
-        (_, true) => "rejects",
-        _ => "drops",
+    let verb = if diverts {
+        "diverts"
+    } else if rejects {
+        "rejects"
+    } else {
+        "drops"
     };
     let summary = if lacks_engine_rule {
         format!("dockerd's firewall rule for the published port {listed} is missing on {node}")

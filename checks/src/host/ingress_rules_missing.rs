@@ -67,11 +67,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let attached = networks
+    let is_on_ingress = networks
         .iter()
         .any(|network| network.ingress && !network.endpoints.is_empty());
     let ports = mesh_ports(host, ctx.known_services())?;
-    if !attached || ports.is_empty() || !has_ipvs(host)? {
+    if !is_on_ingress || ports.is_empty() || !has_ipvs(host)? {
         return Ok(());
     }
 
@@ -128,8 +128,8 @@ fn report(
         .collect();
     let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
     let summary = format!(
-        "{} not work on {} because {}",
-        summary_start(&names),
+        "{} on {} because {}",
+        describe_broken_ports(&names),
         host.name,
         cause.reason()
     );
@@ -171,7 +171,7 @@ fn report(
         Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
             finding.severity(Severity::Warning);
         }
-        // The engine may be about to publish them.
+        // The engine may be about to publish these ports.
         Cause::Rules(_) if affected.iter().all(|port| port.is_unpublished(host)) => {
             finding.confidence(Confidence::Medium);
         }
@@ -207,14 +207,16 @@ fn find_port_holder<'a>(
     })
 }
 
-/// The beginning of a summary, up to "not work".
-fn summary_start(ports: &[String]) -> String {
+/// A clause such as "published port 80 does not work".
+fn describe_broken_ports(ports: &[String]) -> String {
     match ports {
-        [port] => format!("published port {port} does"),
-        _ if ports.len() <= MAX_NAMED => format!("published ports {} do", join_names(ports)),
+        [port] => format!("published port {port} does not work"),
+        _ if ports.len() <= MAX_NAMED => {
+            format!("published ports {} do not work", join_names(ports))
+        }
         _ => {
             format!(
-                "published ports {}{} do",
+                "published ports {}{} do not work",
                 joined(&ports[..MAX_NAMED]),
                 and_more(ports.len() - MAX_NAMED)
             )

@@ -30,7 +30,7 @@ check! {
     for each Host: run
 }
 
-const REJECTED: &str = "tasks on encrypted networks are rejected";
+const TASKS_REJECTED: &str = "tasks on encrypted networks are rejected";
 
 /// What a log line says is missing.
 struct Failure {
@@ -67,8 +67,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ..
     } = failure;
 
-    // The error is over if no encrypted network is left. But a network whose task was rejected is never listed.
-    if networks.is_ok() && encrypted.is_empty() && !rejects_tasks {
+    // The error is over if the node has no encrypted network left. That cannot be concluded if tasks are rejected,
+    // because the node never lists the network of a rejected task.
+    let is_over = networks.is_ok() && encrypted.is_empty() && !rejects_tasks;
+    if is_over {
         return Ok(());
     }
 
@@ -96,7 +98,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn summarize(line: &Line, failure: &Failure, encrypted_networks: &[&str]) -> String {
     // Newer engines refuse the network when they cannot install the rule (moby#45686).
     let effect = if contains(line, "sandbox join failed") {
-        REJECTED
+        TASKS_REJECTED
     } else {
         failure.effect
     };
@@ -117,7 +119,7 @@ fn parse_failure(line: &Line) -> Option<Failure> {
     } else if line_shows(line, Kind::IpsecMissing) {
         Some(Failure {
             module: "xfrm_user",
-            effect: REJECTED,
+            effect: TASKS_REJECTED,
             rejects_tasks: true,
         })
     } else if contains(line, "could not install mangle rule") {

@@ -34,7 +34,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let process = host.engine.get()?;
+    let engine = host.engine.get()?;
     let file = host.daemon_json.get()?;
     if rule_backend(host)? != RuleBackend::Disabled {
         return Ok(());
@@ -44,7 +44,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let flag = process
+    let flag = engine
         .running()
         .and_then(|process| process.flag("iptables"));
     let node = || host.name.clone();
@@ -53,7 +53,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         host.name
     );
     let evidence = match flag {
-        Some(value) => Evidence::value(process, format!("--iptables={value}")),
+        Some(value) => Evidence::value(engine, format!("--iptables={value}")),
         None => Evidence::value(file, "\"iptables\": false"),
     };
 

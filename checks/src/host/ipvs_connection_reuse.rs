@@ -27,11 +27,11 @@ check! {
 }
 
 /// The first kernel that does not drop the packet.
-const FIXED: (u32, u32) = (5, 9);
+const FIRST_FIXED_KERNEL: (u32, u32) = (5, 9);
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let os = host.os.get()?;
-    if parse_kernel_version(&os.kernel).is_none_or(|version| version >= FIXED) {
+    if parse_kernel_version(&os.kernel).is_none_or(|version| version >= FIRST_FIXED_KERNEL) {
         return Ok(());
     }
 

@@ -32,7 +32,7 @@ check! {
 }
 
 /// The modules that a swarm node loads on first use. IPsec modules are needed for encrypted networks only.
-const ON_DEMAND: [&str; 6] = [
+const ON_DEMAND_MODULES: [&str; 6] = [
     "br_netfilter",
     "ip_vs",
     "ip_vs_rr",
@@ -55,7 +55,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let modules = host.modules.get()?;
-    let missing: Vec<_> = ON_DEMAND
+    let missing: Vec<_> = ON_DEMAND_MODULES
         .into_iter()
         .filter(|name| is_missing(name, modules))
         .collect();

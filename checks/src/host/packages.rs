@@ -25,13 +25,13 @@ pub(super) struct KernelModules {
     /// `None` if no package can help.
     pub(super) command: Option<String>,
     /// The package brings another kernel, which runs after a reboot.
-    pub(super) reboot: bool,
+    pub(super) needs_reboot: bool,
 }
 
 /// No package adds the module, so the user has to boot another kernel.
 const NO_PACKAGE: KernelModules = KernelModules {
     command: None,
-    reboot: true,
+    needs_reboot: true,
 };
 
 /// The package with the remaining modules for the running kernel. Debian has all of its modules in one package, and only
@@ -45,20 +45,20 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
         return NO_PACKAGE;
     }
 
-    let packages = PackageManager::new(os);
+    let manager = PackageManager::new(os);
     let is_ubuntu = std::iter::once(&os.id)
         .chain(&os.id_like)
         .any(|family| family == "ubuntu");
     let for_running_kernel = |names: &[&str]| KernelModules {
-        command: install_command(packages, names),
-        reboot: false,
+        command: install_command(manager, names),
+        needs_reboot: false,
     };
     let other_kernel = |name: &str| KernelModules {
-        command: install_command(packages, &[name]),
-        reboot: true,
+        command: install_command(manager, &[name]),
+        needs_reboot: true,
     };
 
-    match packages {
+    match manager {
         PackageManager::Apt if is_ubuntu && has_no_extra_modules(release) => {
             for_running_kernel(&[&format!("linux-modules-{release}")])
         }
@@ -80,7 +80,7 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
             &format!("kernel-modules-extra-{release}"),
         ]),
         PackageManager::Zypper if release.ends_with("-default") => other_kernel("kernel-default"),
-        // The kernel of release 7 has all its modules in one package.
+        // The kernel of CentOS 7, which uses yum, has all its modules in one package.
         PackageManager::Yum | PackageManager::Zypper | PackageManager::Unknown => NO_PACKAGE,
     }
 }
@@ -111,13 +111,13 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     }
 
     let package = os.map_or(NO_PACKAGE, |os| kernel_modules(os));
-    let install = if package.reboot {
+    let install = if package.needs_reboot {
         step!("host/install-kernel-with-module", host, module)
     } else {
         step!("host/install-remaining-modules", host)
     };
     let mut steps = vec![install.running(package.command)];
-    if !package.reboot {
+    if !package.needs_reboot {
         steps.push(Step::LoadModule {
             node: host.name.clone().into(),
             module: module.into(),

@@ -166,10 +166,11 @@ fn describe(effect: &Effect) -> String {
 }
 
 fn remedy(host: &Host, refused: &Refused) -> Remedy {
-    let in_a_container = !matches!(refused.effect, Effect::Port(_));
+    let is_rule_in_container = !matches!(refused.effect, Effect::Port(_));
     match (refused.reason, refused.module) {
-        // The namespace of a container has no chains of its own that could be missing.
-        (Kind::NoExtension | Kind::NoChain, Some(module)) if in_a_container => {
+        // The namespace of a container has no chains of its own that could be missing, so "No chain/target/match"
+        // means that the module of the target is missing.
+        (Kind::NoExtension | Kind::NoChain, Some(module)) if is_rule_in_container => {
             remedy!("host/load-module-and-restart", host, module)
                 .then(missing_module_steps(host, module))
                 .then([Step::restart_engine(host)])
@@ -186,8 +187,8 @@ mod tests {
     use super::*;
     use swarm_facts::parse::log::{Reading, read};
 
-    /// The effect and the reason by the line of an engine.
-    fn of(message: &str) -> Option<(Effect, Kind)> {
+    /// Parses a message of the engine, and returns the effect and the reason of the refusal.
+    fn refusal_in(message: &str) -> Option<(Effect, Kind)> {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
         let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={message:?}\n");
         let log = read(
@@ -208,15 +209,18 @@ mod tests {
         let port = "Failed to add ingress: setting up rule failed, [-t nat -I DOCKER-INGRESS -p tcp --dport 8080 -j DNAT \
                     --to-destination 172.18.0.2:8080]:  (iptables failed: iptables --wait -t nat -I DOCKER-INGRESS -p tcp --dport \
                     8080 -j DNAT --to-destination 172.18.0.2:8080: iptables: No chain/target/match by that name.\n (exit status 1))";
-        assert_eq!(of(port), Some((Effect::Port("8080".into()), Kind::NoChain)));
+        assert_eq!(
+            refusal_in(port),
+            Some((Effect::Port("8080".into()), Kind::NoChain))
+        );
         let mark = "set up rule failed, [-t mangle -A OUTPUT -d 10.0.1.2/32 -j MARK --set-mark 259]:  (iptables failed: iptables \
                     --wait -t mangle -A OUTPUT -d 10.0.1.2/32 -j MARK --set-mark 259: iptables v1.8.4 (legacy): unknown option \
                     \"--set-mark\"\n (exit status 2))";
-        assert_eq!(of(mark), Some((Effect::Vip, Kind::NoExtension)));
+        assert_eq!(refusal_in(mark), Some((Effect::Vip, Kind::NoExtension)));
         let resolver = "Resolver Start failed for container 805e6cdd9e3d, \"setting up DNAT/SNAT rules failed: (iptables failed: \
                         iptables --wait -t nat -I DOCKER_OUTPUT -d 127.0.0.11 -p udp --dport 53 -j DNAT --to-destination \
                         127.0.0.11:37001: iptables: No chain/target/match by that name.\\n (exit status 1))\"";
-        assert_eq!(of(resolver), Some((Effect::Names, Kind::NoChain)));
+        assert_eq!(refusal_in(resolver), Some((Effect::Names, Kind::NoChain)));
     }
 
     #[test]
@@ -224,15 +228,15 @@ mod tests {
         let ipvs = "Failed to add firewall mark rule in sbox ingress (ingress): setting up rule failed, [-t nat -A POSTROUTING -m ipvs \
                     --ipvs -d 10.0.0.0/24 -j SNAT --to-source 10.0.0.3]:  (iptables failed: Warning: Extension ipvs revision 0 not \
                     supported, missing kernel module?\n (exit status 4))";
-        assert_eq!(of(ipvs), None);
+        assert_eq!(refusal_in(ipvs), None);
         assert_eq!(
-            of(
+            refusal_in(
                 "set up rule failed, [-t mangle -D OUTPUT -d 10.0.1.2/32 -j MARK --set-mark 259]: (exit status 1)"
             ),
             None
         );
         assert_eq!(
-            of(
+            refusal_in(
                 "Failed to add firewall mark rule in sbox ingress (ingress): reexec failed: exit status 8"
             ),
             None

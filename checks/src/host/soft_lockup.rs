@@ -32,7 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
         .filter(|line| shows(Kind::CpuStuck, &line.message))
         .collect();
-    let [last, others @ ..] = lines.as_slice() else {
+    let [newest, older @ ..] = lines.as_slice() else {
         return Ok(());
     };
     if log.shows_less(lines.len(), 2) {
@@ -51,9 +51,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     );
 
     let finding = out
-        .report(host, summary, Evidence::log(log, last))
+        .report(host, summary, Evidence::log(log, newest))
         .counts_lines("");
-    finding.with_all(others.iter().take(2).map(|line| Evidence::log(log, line)));
+    finding.with_all(older.iter().take(2).map(|line| Evidence::log(log, line)));
     finding
         .confidence(Confidence::Medium)
         .remedy(remedy!("host/end-soft-lockups", host));

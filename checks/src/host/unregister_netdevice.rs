@@ -32,11 +32,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
         .filter(|line| line.message.contains("unregister_netdevice: waiting for "))
         .collect();
-    // The newest line comes first.
-    let (Some(last), Some(first)) = (lines.first(), lines.last()) else {
+    let (Some(newest), Some(oldest)) = (lines.first(), lines.last()) else {
         return Ok(());
     };
-    let Some((until, since)) = last.at.zip(first.at) else {
+    let Some((until, since)) = newest.at.zip(oldest.at) else {
         return Ok(());
     };
 
@@ -47,7 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let node = &host.name;
-    let interface = last
+    let interface = newest
         .message
         .split("waiting for ")
         .nth(1)
@@ -57,9 +56,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         interface.unwrap_or("of a container"),
         duration.as_mins()
     );
-    out.report(host, summary, Evidence::log(log, last))
+    out.report(host, summary, Evidence::log(log, newest))
         .counts_lines("no container starts or stops")
-        .with(Evidence::log(log, first))
+        .with(Evidence::log(log, oldest))
         .remedy(remedy!("host/update-kernel-reboot", host));
     Ok(())
 }

@@ -58,7 +58,7 @@ fn report_desktop_members(
     }
 
     for node in nodes.iter() {
-        // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
+        // The VM of Docker Desktop always has this hostname, and the computer that runs it has no swarm port open.
         let is_desktop = node.name.as_str() == "docker-desktop" && !has_open_port(node, probes);
         // A node that was examined itself is covered by `report_own_environment`.
         if is_desktop && !was_examined(node, ctx) {
@@ -111,8 +111,8 @@ fn report_podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         "Podman {} answers on {} instead of dockerd, and has no swarm mode",
         version.engine, host.name
     );
-    let first = Evidence::value(version, format!("Components: {}", version.program));
-    out.report(host, summary, first)
+    let evidence = Evidence::value(version, format!("Components: {}", version.program));
+    out.report(host, summary, evidence)
         .severity(Severity::Error)
         .remedy(remedy!("host/replace-podman", host));
     Ok(())

@@ -4,12 +4,12 @@
 //! is run through the rules. A rule that cannot be evaluated is blamed only if probes or overlay echoes (pings inside VXLAN)
 //! were really lost. Each owner of rules (ufw, firewalld ...) gets one finding for each [`Effect`].
 
-use super::policy::{admits_single_hosts, banned_hosts};
+use super::policy::{admits_single_hosts, banned_hosts, has_conditions};
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render_rule};
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
+use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, evaluate};
 use swarm_facts::host::{Address, NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
@@ -48,7 +48,7 @@ struct Blocked<'a> {
     flows: BTreeMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
     rejects: bool,
     /// Lost echoes or probes, which confirm a rule that cannot be evaluated.
-    lost: Vec<Evidence>,
+    lost_packets: Vec<Evidence>,
 }
 
 impl<'a> Blocked<'a> {
@@ -56,10 +56,10 @@ impl<'a> Blocked<'a> {
     fn add(&mut self, flow: &'a RequiredFlow, hit: Hit<'a>, sender: Option<Sender>) {
         self.rejects |= hit.rejects;
         // All flows of a peer share the same lost probes.
-        if let Some(lost) = hit.lost
-            && !self.lost.contains(&lost)
+        if let Some(lost) = hit.lost_packets
+            && !self.lost_packets.contains(&lost)
         {
-            self.lost.push(lost);
+            self.lost_packets.push(lost);
         }
         self.flows
             .entry((flow.kind, flow.port))
@@ -92,7 +92,7 @@ struct Hit<'a> {
     location: Location<'a>,
     effect: Effect,
     rejects: bool,
-    lost: Option<Evidence>,
+    lost_packets: Option<Evidence>,
 }
 
 /// Whether the rules list or ban single hosts. The remedy then admits the missing node and not its subnet.
@@ -182,13 +182,13 @@ fn find_hit<'a>(
             location,
             effect: Effect::Block,
             rejects: rejected.is_some(),
-            lost: None,
+            lost_packets: None,
         },
         Outcome::Redirected { location, .. } => Hit {
             location,
             effect: Effect::Redirect,
             rejects: false,
-            lost: None,
+            lost_packets: None,
         },
         Outcome::Undetermined {
             location,
@@ -253,7 +253,7 @@ fn confirm_by_lost_packets<'a>(
         location,
         effect,
         rejects: false,
-        lost: Some(lost),
+        lost_packets: Some(lost),
     })
 }
 
@@ -261,16 +261,16 @@ fn confirm_by_lost_packets<'a>(
 fn find_lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option<Evidence> {
     let overlays = host.overlays.get().ok()?;
     let nodes = echoes_by_node(overlays);
-    let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
-    let echo = of_peer
+    let peer_echoes = nodes.iter().find(|node| node.node == flow.peer.addr)?;
+    let echo = peer_echoes
         .over(UNENCRYPTED)
         .find(|echo| flow.port == Port::udp(echo.plane.port) && echo.is_lossy(ctx.thresholds))?;
 
-    let everywhere = nodes.iter().all(|node| {
+    let is_lossy_everywhere = nodes.iter().all(|node| {
         node.over(UNENCRYPTED)
             .any(|echo| echo.is_lossy(ctx.thresholds))
     });
-    everywhere.then(|| Evidence::value(overlays, echo.describe()))
+    is_lossy_everywhere.then(|| Evidence::value(overlays, echo.describe()))
 }
 
 /// Whether an echo over VXLAN was answered. Only that proves that the rules let some packets pass.
@@ -359,7 +359,7 @@ fn report<'out>(
     finding.with_all(more.iter().map(|rule| quote_rule(rule, firewall)));
     if matches!(effect, Effect::BlockPart | Effect::ProbablyBlock) {
         finding
-            .with_all(blocked.lost.iter().cloned())
+            .with_all(blocked.lost_packets.iter().cloned())
             .confidence(Confidence::Medium);
     }
     add_affected_links(finding, host, *effect, blocked, ctx);
@@ -420,11 +420,11 @@ fn add_affected_links(
         .map(|peer| ctx.name_of_peer(peer))
         .collect();
 
-    // Only a blocked data port predicts an outage that can be measured: an overlay echo passes the rules of both nodes,
-    // while no probe from here passes this node's rules for the other ports.
-    let is_data =
+    // Only a blocked data port predicts an outage that can be measured. An overlay echo goes through the rules of both nodes,
+    // but no probe from this node goes through its own rules for the other ports.
+    let is_data_port =
         |port: &Port| port.protocol == Protocol::Udp && port.number == host.data_path_port();
-    if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data(port)) {
+    if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data_port(port)) {
         finding
             .outages
             .extend(peers.iter().map(|peer| Outage::Link {
@@ -443,14 +443,14 @@ fn add_affected_links(
 }
 
 /// If a default policy closes the ports here, suggests opening them on the other nodes too. The hosts of a swarm are usually
-/// set up alike, and this firewall hides theirs.
+/// set up alike, and as long as this firewall blocks the ports, a block on another node does not show.
 fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
     let is_unconditional = |location: &Location<'_>| {
         location
             .rule
-            .is_none_or(|(_, rule)| conditions(location.table, rule).0.is_empty())
+            .is_none_or(|(_, rule)| !has_conditions(location.table, rule))
     };
-    let is_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
+    let is_closed_by_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
         || blocked
             .rules
             .iter()
@@ -464,7 +464,7 @@ fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -
     let ports: Vec<_> = inbound
         .filter(|port| port.number == GOSSIP_PORT || port.protocol == Protocol::Udp)
         .collect();
-    if !is_default || ports.is_empty() {
+    if !is_closed_by_default || ports.is_empty() {
         return None;
     }
 

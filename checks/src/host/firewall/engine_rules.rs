@@ -16,13 +16,13 @@ pub(in crate::host) enum RuleBackend {
 
 /// Reads the backend from dockerd's flags and from daemon.json.
 pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
-    let process = host.engine.get()?;
-    let file = host.daemon_options()?;
+    let engine = host.engine.get()?;
+    let file_options = host.daemon_options()?;
     let option = |name: &str| {
-        if let Some(flag) = process.running().and_then(|process| process.flag(name)) {
+        if let Some(flag) = engine.running().and_then(|process| process.flag(name)) {
             return Some(flag.to_owned());
         }
-        let value = file?.get(name)?;
+        let value = file_options?.get(name)?;
         Some(
             value
                 .as_str()

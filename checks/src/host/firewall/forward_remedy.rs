@@ -29,9 +29,9 @@ pub(in crate::host) struct Obstacle<'a> {
 }
 
 impl Obstacle<'_> {
-    /// Lets containers connect to the outside. If `blocked` is the reply, their own packets already pass.
-    pub(in crate::host) fn let_out(&self, blocked: Flow) -> Remedy {
-        let only_replies = blocked == Flow::Answer;
+    /// Lets containers connect to the outside. If only the replies are blocked, only those get a rule.
+    pub(in crate::host) fn let_out(&self, blocked_flow: Flow) -> Remedy {
+        let only_replies = blocked_flow == Flow::Answer;
         let Some(chain) = self.chain() else {
             return self.remedy_through_owner(ADDRESS_PLACEHOLDER);
         };
@@ -104,7 +104,7 @@ impl Obstacle<'_> {
         }
 
         let rule = |port| split_arguments(&self.accept_rule(&chain, port));
-        // The tasks of one service share a rule. With nft, so do all that use the same port inside.
+        // The tasks of one service share a rule. With nft, so do all containers that listen on the same port.
         let distinct = BTreeMap::from_iter(
             opened
                 .iter()
@@ -136,7 +136,7 @@ impl Obstacle<'_> {
     pub(in crate::host) fn accept_on_bridge(&self, side: Direction) -> Remedy {
         let table = shell_quote(&self.location.table.name);
         let chain = shell_quote(&self.location.chain.name);
-        let port = if side == Direction::In {
+        let interface_match = if side == Direction::In {
             "iifname"
         } else {
             "oifname"
@@ -144,7 +144,7 @@ impl Obstacle<'_> {
         let text = "accept the frames of containers now, and in the file that the table is loaded from at boot (nft or ebtables)";
         self.manual_remedy(
             text,
-            format!("nft insert rule bridge {table} {chain} {port} 'veth*' accept"),
+            format!("nft insert rule bridge {table} {chain} {interface_match} 'veth*' accept"),
         )
     }
 

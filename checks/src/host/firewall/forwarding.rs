@@ -13,7 +13,7 @@ const HTTPS: u16 = 443;
 pub(crate) struct Forwarding {
     bridge: Link,
     container: IpAddr,
-    link: Link,
+    uplink: Link,
     outside: IpAddr,
 }
 
@@ -57,9 +57,9 @@ impl Forwarding {
                 name: bridge.name.clone(),
                 index: bridge.index,
             },
-            // The first address belongs to the ingress sandbox.
+            // The first address after the gateway belongs to the ingress sandbox.
             container: next_address(gateway).into(),
-            link: Link {
+            uplink: Link {
                 name: interface.name.clone(),
                 index: interface.index,
             },
@@ -72,7 +72,7 @@ impl Forwarding {
         Self {
             bridge: self.bridge.clone(),
             container,
-            link: self.link.clone(),
+            uplink: self.uplink.clone(),
             outside: self.outside,
         }
     }
@@ -109,7 +109,7 @@ impl Forwarding {
         let outgoing = |flow| Packet {
             flow,
             link: Some(self.bridge.clone()),
-            onward: Some(self.link.clone()),
+            onward: Some(self.uplink.clone()),
             ..Packet::first(
                 Direction::Forward,
                 Protocol::Tcp,
@@ -131,7 +131,7 @@ impl Forwarding {
     /// The first packet to a published port, on its way to the ingress sandbox.
     pub(crate) fn inward(&self, protocol: Protocol, port: u16) -> Packet {
         Packet {
-            link: Some(self.link.clone()),
+            link: Some(self.uplink.clone()),
             onward: Some(self.bridge.clone()),
             redirected: true,
             ..Packet::first(

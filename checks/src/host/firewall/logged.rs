@@ -39,8 +39,9 @@ impl Packet {
                 .split(' ')
                 .find_map(|field| field.strip_prefix(name)?.strip_prefix('='))
         };
-        // Without an input interface it left this node; with an output interface it was forwarded.
-        if fields.starts_with(' ') || !field("OUT")?.is_empty() {
+        // A packet without an input interface was sent by this node, and one with an output interface was forwarded.
+        let lacks_input_interface = fields.starts_with(' ');
+        if lacks_input_interface || !field("OUT")?.is_empty() {
             return None;
         }
 
@@ -97,10 +98,9 @@ fn count_blocked_packets<'a>(
             continue;
         };
         // Scanners on the Internet try every port, and blocking them is right.
-        if !(packet.is_from_same_subnet
-            || is_private(packet.from)
-            || is_node(packet.from, log, ctx))
-        {
+        let may_be_from_node =
+            packet.is_from_same_subnet || is_private(packet.from) || is_node(packet.from, log, ctx);
+        if !may_be_from_node {
             continue;
         }
 
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn reads_the_packets_that_were_blocked() {
-        let of = |prefix: &str, rest: &str| {
+        let parse = |prefix: &str, rest: &str| {
             Packet::parse(&format!(
                 "{prefix}IN=ens3 OUT= MAC=fa:16 SRC=192.0.2.11 DST=192.0.2.10 LEN=134 TTL=64 {rest}"
             ))
@@ -213,11 +213,11 @@ mod tests {
             "FINAL_REJECT: ",
             "IPTables-Dropped: ",
         ] {
-            assert_eq!(of(prefix, vxlan).as_ref(), Some(&packet), "{prefix}");
+            assert_eq!(parse(prefix, vxlan).as_ref(), Some(&packet), "{prefix}");
         }
-        assert_eq!(of("[UFW ALLOW] ", vxlan), None);
+        assert_eq!(parse("[UFW ALLOW] ", vxlan), None);
         assert_eq!(
-            of(
+            parse(
                 "[UFW BLOCK] ",
                 "PROTO=TCP SPT=41000 DPT=443 WINDOW=1024 SYN"
             ),

@@ -34,7 +34,7 @@ pub(in crate::host) struct MeshPath<'a> {
     /// The tables that can redirect. `host/forward-drop` reports what other tables drop before routing.
     nat: Ruleset,
     forwarding: Forwarding,
-    balancer: Option<IpAddr>,
+    balancer_addr: Option<IpAddr>,
 }
 
 impl<'a> MeshPath<'a> {
@@ -60,7 +60,7 @@ impl<'a> MeshPath<'a> {
             firewall,
             nat,
             forwarding,
-            balancer: balancer_address(host)?,
+            balancer_addr: balancer_address(host)?,
         }))
     }
 
@@ -85,7 +85,7 @@ impl<'a> MeshPath<'a> {
     /// Follows the packet in three steps: is it redirected, is the target the load balancer, and is it then forwarded?
     fn follow_packet(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
         let mut forwarded = self.forwarding.inward(port.protocol, port.published);
-        forwarded.destination = self.balancer.unwrap_or(forwarded.destination);
+        forwarded.destination = self.balancer_addr.unwrap_or(forwarded.destination);
         let interfaces = self.host.interfaces.listed()?;
         let Some(arrival) = Forwarding::arrival(&forwarded, port.published, interfaces) else {
             return Ok(None);
@@ -93,7 +93,7 @@ impl<'a> MeshPath<'a> {
 
         let location = match evaluate_before_routing(&self.nat, &arrival) {
             Outcome::Redirected { location, .. } => location,
-            // `host/forward-drop` names that rule.
+            // `host/forward-drop` reports a rule that blocks the packet before routing.
             Outcome::Blocked { .. } => return Ok(None),
             Outcome::Undetermined { depends_on, .. } => {
                 let reason = format!("whether port {port} is redirected depends on {depends_on}");
@@ -113,7 +113,7 @@ impl<'a> MeshPath<'a> {
         };
 
         if let Some(addr) = location.rule.and_then(|(_, rule)| rule.new_destination())
-            && self.balancer.is_some_and(|balancer| balancer != addr)
+            && self.balancer_addr.is_some_and(|balancer| balancer != addr)
         {
             return Ok(Some(Obstacle::Diverted(location, addr)));
         }

@@ -47,7 +47,7 @@ fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
         .iter()
         .flat_map(|table| &table.sets)
         .flat_map(|set| &set.elements);
-    let of_nft = elements.filter_map(|element| {
+    let nft_members = elements.filter_map(|element| {
         let key = element.key.as_ref()?.0.as_slice();
         <[u8; 4]>::try_from(key)
             .map(IpAddr::from)
@@ -55,12 +55,12 @@ fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
             .ok()
     });
 
-    let parts = ruleset
+    let ipset_parts = ruleset
         .ipsets
         .iter()
         .flat_map(|set| &set.members)
         .flat_map(|member| &member.reach);
-    of_nft.chain(parts.filter_map(|part| match part {
+    nft_members.chain(ipset_parts.filter_map(|part| match part {
         Reach::Addrs(first, _) => Some(*first),
         _ => None,
     }))
@@ -172,7 +172,7 @@ pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
         .any(|rule| jumps_to(table, rule, &blocking.chain.name) && has_conditions(table, rule))
 }
 
-fn has_conditions(table: &Table, rule: &Rule) -> bool {
+pub(super) fn has_conditions(table: &Table, rule: &Rule) -> bool {
     let (matches, _) = conditions(table, rule);
     !matches.is_empty()
 }

@@ -24,15 +24,15 @@ pub(in crate::host) struct Published<'a> {
     pub(in crate::host) port: u16,
     pub(in crate::host) protocol: Protocol,
     /// The address and port of the task, if the port bypasses the routing mesh.
-    task: Option<SocketAddr>,
+    task_addr: Option<SocketAddr>,
     /// The address of the load balancer, if the port is in the routing mesh and the address is known.
-    balancer: Option<IpAddr>,
+    balancer_addr: Option<IpAddr>,
 }
 
 impl Published<'_> {
     /// The port that forwarding rules see.
     pub(in crate::host) fn forwarded(&self) -> u16 {
-        self.task.map_or(self.port, |task| task.port())
+        self.task_addr.map_or(self.port, |addr| addr.port())
     }
 
     /// The port with its service, as a summary names it.
@@ -56,9 +56,9 @@ impl Published<'_> {
             .map_err(|gap| gap.why.to_string())?;
         let mut outside = forwarding.inward(self.protocol, self.forwarded());
         outside.destination = self
-            .task
-            .map(|task| task.ip())
-            .or(self.balancer)
+            .task_addr
+            .map(|addr| addr.ip())
+            .or(self.balancer_addr)
             .unwrap_or(outside.destination);
         let Some(mut block) = self.follow(&outside, interfaces, rules)? else {
             return Ok(None);
@@ -69,7 +69,7 @@ impl Published<'_> {
                 .iter()
                 .all(|packet| matches!(self.follow(packet, interfaces, rules), Ok(Some(_))))
         };
-        let is_host_mode = self.task.is_some();
+        let is_host_mode = self.task_addr.is_some();
         block.stops_all_clients = block.lacks_engine_rule
             || (is_host_mode && !filters_by_client(&block.location) && stops_all_neighbours());
         Ok(Some(block))
@@ -82,7 +82,7 @@ impl Published<'_> {
         interfaces: &[Interface],
         rules: &'a Ruleset,
     ) -> Result<Option<Block<'a>>, String> {
-        let is_host_mode = self.task.is_some();
+        let is_host_mode = self.task_addr.is_some();
 
         let mut is_redirected = false;
         if let Some(arrival) = Forwarding::arrival(forwarded, self.port, interfaces) {
@@ -91,7 +91,7 @@ impl Published<'_> {
                     location, rejected, ..
                 } => return Ok(Some(Block::new(location, rejected))),
                 Outcome::Redirected { location, .. }
-                    if is_host_mode && !is_of_engine(&location) =>
+                    if is_host_mode && !is_engine_rule(&location) =>
                 {
                     return Ok(Some(Block {
                         diverts: true,
@@ -113,18 +113,18 @@ impl Published<'_> {
                 // The policy of another table says nothing about the engine's rules.
                 let is_at_own_policy = location.rule.is_none() && location.chain.name == "FORWARD";
                 let passed_port_rules = is_at_own_policy || location.path.contains(&"DOCKER");
-                match self.task {
-                    // The chain DOCKER should accept each host-mode port, so a redirected packet that gets past it lacks that rule.
-                    Some(_) if passed_port_rules => {
-                        let block = Block {
-                            lacks_engine_rule: true,
-                            ..Block::new(location, rejected)
-                        };
-                        Ok(is_redirected.then_some(block))
-                    }
+                if is_host_mode && passed_port_rules {
+                    // The chain DOCKER should accept each host-mode port. If a redirected packet gets past it, that rule is missing.
+                    let block = Block {
+                        lacks_engine_rule: true,
+                        ..Block::new(location, rejected)
+                    };
+                    Ok(is_redirected.then_some(block))
+                } else if !is_host_mode && is_left_to_engine(&location) {
                     // `host/ingress-rules-missing` judges the engine's rules for the routing mesh.
-                    None if is_left_to_engine(&location) => Ok(None),
-                    _ => Ok(Some(Block::new(location, rejected))),
+                    Ok(None)
+                } else {
+                    Ok(Some(Block::new(location, rejected)))
                 }
             }
             Outcome::Undetermined {
@@ -219,9 +219,9 @@ fn has_dnat_rule(rules: &Ruleset, port: u16) -> bool {
         .iter()
         .filter(|table| table.name == "nat" && table.family == Family::Ip);
     tables.any(|table| {
-        let of_engine = table.chains.iter().filter(|chain| chain.name == "DOCKER");
-        let mut written = of_engine.flat_map(|chain| &chain.rules);
-        written.any(|rule| {
+        let engine_chains = table.chains.iter().filter(|chain| chain.name == "DOCKER");
+        let mut engine_rules = engine_chains.flat_map(|chain| &chain.rules);
+        engine_rules.any(|rule| {
             super::policy::values_in_rule::<u16>(table, rule, &Field::DestinationPort)
                 .contains(&port)
         })
@@ -229,7 +229,7 @@ fn has_dnat_rule(rules: &Ruleset, port: u16) -> bool {
 }
 
 /// The engine has chains of its own in iptables, and a table of its own in nftables.
-fn is_of_engine(location: &Location<'_>) -> bool {
+fn is_engine_rule(location: &Location<'_>) -> bool {
     location.chain.name.starts_with("DOCKER") || location.table.name.starts_with("docker")
 }
 
@@ -251,7 +251,7 @@ pub(super) fn filters_by_client(location: &Location<'_>) -> bool {
             Expr::Load {
                 what: Load::Network { offset, .. },
                 ..
-            } => *offset == SOURCE_ADDRESS,
+            } => *offset == SOURCE_ADDRESS_OFFSET,
             Expr::Match { ask, .. } => matches!(
                 ask,
                 Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }
@@ -261,22 +261,22 @@ pub(super) fn filters_by_client(location: &Location<'_>) -> bool {
 }
 
 /// The offset of the source address in an IPv4 header.
-const SOURCE_ADDRESS: u32 = 12;
+const SOURCE_ADDRESS_OFFSET: u32 = 12;
 
 /// The published ports. Of those in host mode, only the TCP ports are known.
 pub(in crate::host) fn published_ports<'a>(
     host: &'a Host,
     ctx: &'a CheckContext<'_>,
 ) -> Result<BTreeSet<Published<'a>>, Gap> {
-    let balancer = balancer_address(host)?;
+    let balancer_addr = balancer_address(host)?;
     let ports = mesh_ports(host, ctx.snapshot.services.items())?
         .into_iter()
         .map(|port| Published {
             service: port.service,
             port: port.published,
             protocol: port.protocol,
-            task: None,
-            balancer,
+            task_addr: None,
+            balancer_addr,
         });
     let mut ports: BTreeSet<_> = ports.collect();
 
@@ -294,8 +294,8 @@ pub(in crate::host) fn published_ports<'a>(
             service: &container.service_name,
             port: port.published,
             protocol: Protocol::Tcp,
-            task: Some(SocketAddr::new(addr, port.target)),
-            balancer: None,
+            task_addr: Some(SocketAddr::new(addr, port.target)),
+            balancer_addr: None,
         }));
     }
 
@@ -307,8 +307,8 @@ pub(in crate::host) fn published_ports<'a>(
             service: &standalone.name,
             port: *port,
             protocol: Protocol::Tcp,
-            task: Some(SocketAddr::new(addr, *inside)),
-            balancer: None,
+            task_addr: Some(SocketAddr::new(addr, *inside)),
+            balancer_addr: None,
         }));
     }
     Ok(ports)

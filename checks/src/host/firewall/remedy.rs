@@ -270,27 +270,27 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
     let location = &blocker.location;
     // ufw appends a new rule after the denying one, and ignores it if both match the same packets. So the new rule must go
     // first, and an identical denying rule must be deleted.
-    let deny = if location.chain.name.contains("user") {
+    let deny_rule = if location.chain.name.contains("user") {
         location.rule
     } else {
         None
     };
-    let (matches, actions) = deny
+    let (matches, actions) = deny_rule
         .map(|(_, rule)| conditions(location.table, rule))
         .unwrap_or_default();
-    let denied = |field| value_of_field(&matches, &field);
+    let denied_value = |field| value_of_field(&matches, &field);
     let verb = if actions.iter().any(|action| action == "drop") {
         "deny"
     } else {
         "reject"
     };
-    let has_deny_rule = deny.is_some();
+    let has_deny_rule = deny_rule.is_some();
 
     let mut changes = Vec::new();
     for &(port, sender) in &blocker.inbound {
         let packets = sender.ufw_match(port.flow());
-        if denied(Field::Source) == Some(sender.to_string().as_str())
-            && denied(Field::DestinationPort).is_some()
+        if denied_value(Field::Source) == Some(sender.to_string().as_str())
+            && denied_value(Field::DestinationPort).is_some()
         {
             changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
         }

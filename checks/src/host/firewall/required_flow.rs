@@ -142,17 +142,17 @@ pub(in crate::host) fn required_flows(
 
     let overlays = host.overlays.items();
     // With a separate data-path address, only the overlays know the data-path addresses of the peers.
-    let data_path = state
+    let separate_data_addr = state
         .and_then(|state| saved_ip(&state.data_path_addr))
         .filter(|addr| Some(*addr) != local.addr);
-    let data_path_peers: BTreeSet<Peer> = match data_path {
+    let data_path_peers: BTreeSet<Peer> = match separate_data_addr {
         Some(_) => data_planes(overlays)
             .flat_map(|(_, plane)| plane_peers(plane))
             .collect::<BTreeSet<_>>(),
         None => peers.into_iter().collect::<BTreeSet<_>>(),
     };
     let local = LocalEnd {
-        addr: data_path.or(local.addr),
+        addr: separate_data_addr.or(local.addr),
         ..local
     };
     for peer in &data_path_peers {
@@ -202,6 +202,8 @@ fn overlay_flows(
         flow.packet.vni = vni;
     }
 
+    // ESP is judged only if an encrypted overlay has lost an echo. When both nodes send ESP, conntrack treats the arriving
+    // packets as replies, so a firewall that accepts only replies may still let them pass.
     if data_planes(overlays)
         .any(|(overlay, plane)| overlay.encrypted && has_unanswered_echo(plane, peer.addr))
     {
@@ -216,8 +218,7 @@ fn data_planes(overlays: &[Overlay]) -> impl Iterator<Item = (&Overlay, &DataPla
         .filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?)))
 }
 
-/// Whether a node on an overlay did not answer over it. When both nodes send ESP, conntrack takes what arrives for a
-/// reply, so a firewall that accepts only replies does not necessarily block it.
+/// Whether a node did not answer an echo over this overlay.
 fn has_unanswered_echo(plane: &DataPlane, node: IpAddr) -> bool {
     plane
         .peers
@@ -259,14 +260,14 @@ pub(in crate::host) fn joining_flows(
         routes,
         neighbours: &[],
     };
-    let next = if local_addr.octets()[3] < 254 {
+    let next_addr_bits = if local_addr.octets()[3] < 254 {
         local_addr.to_bits() + 1
     } else {
         local_addr.to_bits() - 1
     };
     let name = Some("a node that joins".into());
     let peer = Peer {
-        addr: std::net::Ipv4Addr::from_bits(next).into(),
+        addr: std::net::Ipv4Addr::from_bits(next_addr_bits).into(),
         name,
         node_id: None,
         manager_port: None,

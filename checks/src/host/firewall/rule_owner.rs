@@ -60,11 +60,11 @@ impl RuleOwner {
             return owner;
         }
 
-        let of_firewalld = match host.firewalld.peek() {
+        let firewalld_owner = match host.firewalld.peek() {
             Some(firewalld) => Self::claimed_by(firewalld, location),
             None => Self::looks_like_firewalld(location),
         };
-        of_firewalld.unwrap_or(owner)
+        firewalld_owner.unwrap_or(owner)
     }
 
     /// A running firewalld owns the chains that it has named after its zones, and the last rule, which rejects the rest.
@@ -85,13 +85,13 @@ impl RuleOwner {
                 .iter()
                 .any(|zone| is_named_after(&chain.name, zone))
         });
-        let is_last_resort = location.rule.is_some_and(|(number, rule)| {
-            location.path.len() == 1
-                && number == location.chain.rules.len()
-                && conditions(location.table, rule).0.is_empty()
+        let is_final_catch_all = location.rule.is_some_and(|(number, rule)| {
+            let (matches, _) = conditions(location.table, rule);
+            let is_in_base_chain = location.path.len() == 1;
+            is_in_base_chain && number == location.chain.rules.len() && matches.is_empty()
         });
 
-        (zone.is_some() || (has_zone_chains && is_last_resort)).then(|| Self::Firewalld {
+        (zone.is_some() || (has_zone_chains && is_final_catch_all)).then(|| Self::Firewalld {
             zone: zone.cloned(),
             panic: false,
         })
@@ -256,12 +256,11 @@ pub(crate) fn removal_command(location: &Location<'_>, ruleset: &Ruleset) -> Str
     }
 }
 
-/// The zone of the first of these chains. Chains of firewalld policies have similar names. Since firewalld 2 the input of
-/// a zone passes `filter_IN_public_to_HOST`.
-fn find_zone(path: &[&str], start: &str) -> Option<String> {
-    let zones = path.iter().filter_map(|chain| chain.strip_prefix(start));
-    let zone = zones
-        .into_iter()
-        .find(|zone| !zone.starts_with("policy_"))?;
+/// Finds the first chain on the path that is named after a zone, such as `filter_IN_public`, and returns that zone.
+fn find_zone(path: &[&str], prefix: &str) -> Option<String> {
+    let mut zones = path.iter().filter_map(|chain| chain.strip_prefix(prefix));
+    // The chains of firewalld's policies have the same prefix.
+    let zone = zones.find(|zone| !zone.starts_with("policy_"))?;
+    // Since firewalld 2, the input of a zone goes through a chain such as `filter_IN_public_to_HOST`.
     Some(zone.strip_suffix("_to_HOST").unwrap_or(zone).to_owned())
 }

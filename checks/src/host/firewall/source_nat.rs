@@ -47,7 +47,7 @@ fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
                 .values
                 .iter()
                 .any(|value| may_cover(value, subnet)),
-            // The rule for connections that come back from the node itself.
+            // A rule that matches only packets into the bridge is for connections from the node itself, so it does not count.
             Field::OutInterface => condition.values.iter().any(|name| name != GATEWAY),
             _ => true,
         })

@@ -6,15 +6,15 @@ use swarm_facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
 
 /// Policies and rules for IPv4 that drop, reject or translate, and after them the operator's own rules that accept.
 pub fn notable_rules(rules: &Ruleset) -> Vec<String> {
-    let mut stopping = Vec::new();
-    let mut accepting = Vec::new();
+    let mut stopping_rules = Vec::new();
+    let mut accepting_rules = Vec::new();
     for table in rules
         .tables
         .iter()
         .filter(|table| table.family != Family::Ip6 && !table.dormant)
     {
         for chain in &table.chains {
-            let render_rule = |rule| {
+            let render = |rule| {
                 render_rule(&Location {
                     table,
                     chain,
@@ -23,22 +23,22 @@ pub fn notable_rules(rules: &Ruleset) -> Vec<String> {
                 })
             };
             if chain.base.as_ref().is_some_and(|base| base.drops) {
-                stopping.push(render_rule(None));
+                stopping_rules.push(render(None));
             }
 
-            let is_of_engine = is_engine_chain(&chain.name);
+            let is_in_engine_chain = is_engine_chain(&chain.name);
             for (number, rule) in (1..).zip(&chain.rules) {
                 match rule.exprs.last() {
-                    Some(Expr::Verdict { .. }) if is_of_engine => {}
+                    Some(Expr::Verdict { .. }) if is_in_engine_chain => {}
                     Some(Expr::Verdict {
                         verdict: Verdict::Accept,
-                    }) => accepting.push(render_rule(Some((number, rule)))),
+                    }) => accepting_rules.push(render(Some((number, rule)))),
                     // Jumps and returns decide nothing by themselves.
                     Some(Expr::Verdict { verdict }) if *verdict != Verdict::Drop => {}
-                    _ => stopping.push(render_rule(Some((number, rule)))),
+                    _ => stopping_rules.push(render(Some((number, rule)))),
                 }
             }
         }
     }
-    [stopping, accepting].concat()
+    [stopping_rules, accepting_rules].concat()
 }
