@@ -465,12 +465,14 @@ fn report_shared_identity(
     ));
 }
 
-/// With a single task, both DNS answers lead to that task as long as its VIP works. So this is at most a warning.
+/// The severity of a hostname that equals the service name, and so resolves to both the VIP and the task.
+/// With a single task, both addresses lead to that task as long as the VIP works, so this is at most a warning.
 fn severity_of_service_name(member: &Member<'_>) -> Option<Severity> {
     if member.program.name != "zookeeper" {
         return Some(Severity::Info);
     }
-    // The image documents such hostnames today. Ensembles of 3.4 failed to form with them (31z4/zookeeper-docker#35).
+    // The documentation of the ZooKeeper image uses the service name as the hostname. But ensembles of 3.4
+    // failed to form with such hostnames (31z4/zookeeper-docker#35).
     let version = version(&member.service.image.as_ref()?.value)?;
     (version < (3, 5)).then_some(Severity::Warning)
 }
@@ -493,8 +495,9 @@ fn check_hostname(member: &Member<'_>, out: &mut Findings<'_>) {
         let summary = format!("all tasks of {name} have the hostname {}", hostname.value);
         out.report(subject_of(service), summary, evidence)
     } else if binds_service_name && let Some(severity) = severity_of_service_name(member) {
-        let answer = "peers resolve it to the VIP or to the task at random";
-        let summary = format!("the hostname of {name} is also its service name, so {answer}");
+        let summary = format!(
+            "the hostname of {name} is also its service name, so peers resolve it to the VIP or to the task at random"
+        );
         out.report(subject_of(service), summary, evidence)
             .severity(severity)
             .confidence(Confidence::Medium)

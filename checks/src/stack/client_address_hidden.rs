@@ -40,7 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let found = readable_mounted_files(stack, service)
             .find_map(|file| Some((file, find_outside_allow_rule(&file.text.0)?)));
-        let Some((file, (number, range))) = found else {
+        let Some((file, (line_number, range))) = found else {
             continue;
         };
 
@@ -51,8 +51,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let evidence = Evidence::line(
             file,
-            number,
-            file.text.line(number).unwrap_or_default().trim(),
+            line_number,
+            file.text.line(line_number).unwrap_or_default().trim(),
         );
         let finding = out.report(subject_of(service), summary, evidence);
         finding

@@ -42,7 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} runs {replicas} independent servers ({image}), so each connection may reach a different database"
         );
-        let number = if service.replicas.line == 0 {
+        let line_number = if service.replicas.line == 0 {
             service.name.line
         } else {
             service.replicas.line
@@ -50,7 +50,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         )
         .remedy(edit!("stack/one-task", &stack_file_names(stack), name));
     }

@@ -49,7 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         host.networks.get()?;
         let name = resource.name.as_ref().unwrap_or(&resource.key.value);
         let missing = match resource.kind {
-            // A node creates a missing volume, empty.
+            // A missing volume does not stop the deployment, because the node creates an empty one.
             Kind::Volume => None,
             Kind::Network => check_network(name, host)?,
             Kind::Secret | Kind::Config => check_secret_or_config(resource, name, stack, out)?,
@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn report_undefined(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
-    for (kind, name, number) in undefined_resources(compose) {
+    for (kind, name, line_number) in undefined_resources(compose) {
         let summary = format!(
             "a service uses {} {name}, which the file does not define",
             kind.as_str()
@@ -97,14 +97,18 @@ fn report_undefined(stack: &Sourced<Stack>, compose: &Compose, out: &mut Finding
                 )
             }
         };
-        out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
-            .remedy(edit!(
-                "stack/define-object",
-                &stack_file_names(stack),
-                kind = kind.as_str(),
-                name,
-                edit = text
-            ));
+        out.report(
+            Subject::Cluster,
+            summary,
+            quote_stack_line(stack, line_number),
+        )
+        .remedy(edit!(
+            "stack/define-object",
+            &stack_file_names(stack),
+            kind = kind.as_str(),
+            name,
+            edit = text
+        ));
     }
 }
 
@@ -192,7 +196,8 @@ fn is_defined(kind: Kind, name: &str, compose: &Compose) -> bool {
         return name == "default" || keys.any(|key| key == name);
     }
 
-    // Docker accepts a variable only in the key of a network. `stack/malformed` reports any other, so it counts as a match here.
+    // Docker accepts a variable only in the key of a network. `stack/malformed` reports a variable in any other key,
+    // so here such a key matches every name that starts with the text before the `$`.
     keys.any(|key| match key.split_once('$') {
         Some((prefix, _)) => name.starts_with(prefix),
         None => key == name,

@@ -28,7 +28,7 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &parsed_compose(stack)?.services {
-        let Some((program, works)) = find_missing_program(service) else {
+        let Some((program, working_check)) = find_missing_program(service) else {
             continue;
         };
         let Some(test) = &service.health_test else {
@@ -47,7 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "stack/correct-health-check",
             &file_and_line(stack, test.line),
             name,
-            works
+            works = working_check
         ));
     }
     Ok(())
@@ -61,7 +61,8 @@ fn find_missing_program(service: &StackService) -> Option<(&'static str, &'stati
         .trim_start_matches("docker.io/")
         .trim_start_matches("library/")
         .trim_start_matches("quay.io/");
-    let major = version(image).map_or(u32::MAX, |version| version.0);
+    // An image without a version in its tag counts as the newest one.
+    let major = version(image).map_or(u32::MAX, |(major, _)| major);
     let known = PROGRAMS
         .lacking
         .iter()

@@ -40,14 +40,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             mib(heap),
             mib(limit)
         );
-        let number = service
+        let line_number = service
             .env
             .get(variable)
             .map_or(service.name.line, |value| value.line);
         out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         )
         .with(quote_stack_line(stack, service.limits.line))
         .remedy(edit!(

@@ -81,7 +81,7 @@ fn check_movable_service(
         .mounts
         .iter()
         .find_map(|mount| Some((mount.line, external_name(&mount.value, compose)?)));
-    if let Some((number, volume)) = external {
+    if let Some((line_number, volume)) = external {
         let summary = format!(
             "{name} may run on {} nodes, and a node without the external volume {volume} creates an empty local one",
             eligible.len()
@@ -89,7 +89,7 @@ fn check_movable_service(
         out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         )
         .with(candidates.clone())
         .confidence(Confidence::Medium)

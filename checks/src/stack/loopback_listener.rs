@@ -28,7 +28,7 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &parsed_compose(stack)?.services {
-        let Some((number, wanted)) = find_exposure(service) else {
+        let Some((line_number, exposure)) = find_exposure(service) else {
             continue;
         };
         let variables = service.env.keys().map(String::as_str);
@@ -41,12 +41,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             Some(option) => format!("{} is configured to listen on {option}", server.program),
             None => format!("{} listens on 127.0.0.1 by default", server.program),
         };
-        let summary =
-            format!("{name} {wanted} but is unreachable from outside its container because {why}");
+        let summary = format!(
+            "{name} {exposure} but is unreachable from outside its container because {why}"
+        );
         let finding = out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         );
         if !server.certain {
             finding.confidence(Confidence::Medium);

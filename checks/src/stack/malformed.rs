@@ -37,7 +37,7 @@ check! {
 }
 
 /// From this major version on, docker reads file versions up to 3.13. Earlier ones read up to 3.9.
-const READS_NEWER_FILES: u32 = 23;
+const FIRST_MAJOR_WITH_NEWER_FILES: u32 = 23;
 /// Secrets and configs of this size and above are refused, in bytes (swarmkit `api/validation/secrets.go`,
 /// `manager/controlapi/config.go`).
 const MAX_SECRET_BYTES: u64 = 500 * 1024;
@@ -51,7 +51,7 @@ const OLDEST_MAJOR: u32 = 20;
 /// Stands for the current docker, whose major version is above every limit in this file.
 const NEWEST_MAJOR: u32 = u32::MAX;
 /// From this major version on, docker refuses a key that appears twice in one mapping.
-const REFUSES_REPEATED: u32 = 28;
+const FIRST_MAJOR_REFUSING_REPEATED_KEYS: u32 = 28;
 
 /// A reason for which docker refuses the file.
 struct Problem {
@@ -221,7 +221,7 @@ pub fn refusals(text: &str) -> Vec<String> {
 
 fn refused_by_version(compose: &Compose, major: u32) -> Vec<Problem> {
     let mut problems = check_file_version(compose, major);
-    if major >= REFUSES_REPEATED {
+    if major >= FIRST_MAJOR_REFUSING_REPEATED_KEYS {
         for key in &compose.repeated {
             problems.push(Problem::new(
                 key.line,
@@ -298,14 +298,14 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<MissingFile<'a>
         }
     }
 
-    let mut seen = BTreeSet::new();
+    let mut distinct_paths = BTreeSet::new();
     // `paths` says whether each path exists. A path that was not looked up does not count as missing.
     files.retain(|named| known.paths.get(&stack.path(&named.file.value)) == Some(&false));
-    files.retain(|named| seen.insert(&named.file.value));
+    files.retain(|named| distinct_paths.insert(&named.file.value));
     files
 }
 
-/// One info for the files that an offline check cannot expect to find.
+/// Reports the files that an offline check cannot expect to find, in one finding with the severity info.
 fn report_files_outside_checkout(
     stack: &Sourced<Stack>,
     files: &[MissingFile<'_>],
@@ -390,7 +390,7 @@ fn find_invalid_name(env_file: &str) -> Option<(u32, &str)> {
 
 /// The services, networks, secrets and configs whose name is too long with the stack's prefix.
 fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    // An unknown stack name has at least one letter.
+    // If the stack's name is unknown, assume the shortest possible one.
     let with_prefix = |key: &str| format!("{}_{key}", stack.name.as_deref().unwrap_or("x"));
     let created = compose
         .resources
@@ -432,12 +432,12 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     problems
 }
 
-fn check_length(kind: &str, key: &WithLine<String>, name: &str, most: usize) -> Option<Problem> {
-    if name.len() <= most {
+fn check_length(kind: &str, key: &WithLine<String>, name: &str, limit: usize) -> Option<Problem> {
+    if name.len() <= limit {
         return None;
     }
     let what = format!(
-        "{kind} {} has a name of {} characters with the stack prefix; the limit is {most}",
+        "{kind} {} has a name of {} characters with the stack prefix; the limit is {limit}",
         key.value,
         name.len()
     );
@@ -464,14 +464,14 @@ fn check_size(resource: &StackResource, stack: &Stack) -> Option<Problem> {
     let file = resource.file.as_ref()?;
     let size = *known.sizes.get(&stack.path(&file.value))?;
 
-    let most = if resource.kind == Kind::Secret {
+    let limit = if resource.kind == Kind::Secret {
         MAX_SECRET_BYTES
     } else {
         MAX_CONFIG_BYTES
     };
     let why = match size {
         0 => "is empty".to_owned(),
-        _ if size >= most => format!("has {size} bytes; the limit is below {most}"),
+        _ if size >= limit => format!("has {size} bytes; the limit is below {limit}"),
         _ => return None,
     };
     let what = format!("the {} file {} {why}", resource.kind.as_str(), file.value);
@@ -491,7 +491,7 @@ fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
         .find(|service| refused.is_below(&["services", &service.name.value, "image"]));
     let is_build =
         |ignored: &WithLine<Ignored>| matches!(&ignored.value, Ignored::Key(key) if key == "build");
-    // A section that is indented too far looks like such a service, and has keys that no service has.
+    // A section that is indented too far also looks like a service without an image, but its unknown keys cause further faults.
     // The first two parts of a fault's path are `services` and the name of the service.
     let has_other_faults = compose
         .faults
@@ -577,8 +577,8 @@ fn parse_major_version(version: &str) -> u32 {
 }
 
 fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let is_old_docker = major < READS_NEWER_FILES;
-    let newest = if is_old_docker { 9 } else { 13 };
+    let is_old_docker = major < FIRST_MAJOR_WITH_NEWER_FILES;
+    let newest_minor = if is_old_docker { 9 } else { 13 };
 
     let Some(version) = &compose.version else {
         if !is_old_docker {
@@ -604,14 +604,14 @@ fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
 
     let minor = match text.split_once('.') {
         // Newer docker reads "3" as the newest version.
-        None if text == "3" => Some(if is_old_docker { 0 } else { newest }),
-        Some(("3", minor)) => minor.parse().ok().filter(|minor| *minor <= newest),
+        None if text == "3" => Some(if is_old_docker { 0 } else { newest_minor }),
+        Some(("3", minor)) => minor.parse().ok().filter(|minor| *minor <= newest_minor),
         _ => None,
     };
     let Some(minor) = minor else {
         return vec![Problem::new(
             line,
-            format!("version {text:?} is not supported; a stack has \"3\" to \"3.{newest}\""),
+            format!("version {text:?} is not supported; a stack has \"3\" to \"3.{newest_minor}\""),
         )];
     };
 

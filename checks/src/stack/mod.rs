@@ -187,7 +187,8 @@ fn is_offline(stack: &Stack) -> bool {
     surroundings(stack).is_ok_and(|known| known.offline)
 }
 
-/// For a mistake that docker deploys, and that the program may survive. Offline it is a warning, so that a CI gate passes.
+/// The severity of a mistake that docker deploys, and that the program may survive.
+/// Offline it is only a warning, so that a CI gate passes.
 fn severity_if_deployable(stack: &Stack) -> Severity {
     if is_offline(stack) {
         Severity::Warning
@@ -198,7 +199,7 @@ fn severity_if_deployable(stack: &Stack) -> Severity {
 
 /// What the host knows about the variables, paths and resources that the stack names.
 fn surroundings(stack: &Stack) -> Result<&Surroundings, Gap> {
-    stack.surroundings.get().map(|seen| &seen.value)
+    stack.surroundings.get().map(|sourced| &sourced.value)
 }
 
 /// The variables that are empty in the stack, because this shell does not have them and the file has no default.

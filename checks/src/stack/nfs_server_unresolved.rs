@@ -35,42 +35,57 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
-        let Some((server, number)) = volume.server() else {
+        let Some((server, line_number)) = volume.server() else {
             continue;
         };
+        // `***` stands for a masked secret.
         let is_host_name =
             !server.is_empty() && !server.contains("***") && server.parse::<IpAddr>().is_err();
         if !is_host_name {
             continue;
         }
 
-        let bare = server.trim_start_matches("tasks.");
+        let service_name = server.trim_start_matches("tasks.");
         let service = compose
             .services
             .iter()
-            .find(|service| service.name.value == bare);
+            .find(|service| service.name.value == service_name);
         let name = &volume.key.value;
-        let remedy = || edit!("stack/nfs-address", &file_and_line(stack, number), name);
+        let remedy = || {
+            edit!(
+                "stack/nfs-address",
+                &file_and_line(stack, line_number),
+                name
+            )
+        };
 
         if let Some(service) = service {
             let summary = format!(
                 "volume {name} mounts from {server}, a service name, which nodes cannot resolve"
             );
-            out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
-                .with(quote_stack_line(stack, service.name.line))
-                .remedy(remedy());
+            out.report(
+                Subject::Cluster,
+                summary,
+                quote_stack_line(stack, line_number),
+            )
+            .with(quote_stack_line(stack, service.name.line))
+            .remedy(remedy());
         } else if known.servers.get(server) == Some(&false) {
             let summary = format!(
                 "volume {name} mounts from {server}, a name that this host does not resolve"
             );
-            out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
-                .with(Evidence::absent(
-                    stack.surroundings.get()?,
-                    format!("no address of {server}"),
-                ))
-                .confidence(Confidence::Medium)
-                .severity(Severity::Warning)
-                .remedy(remedy());
+            out.report(
+                Subject::Cluster,
+                summary,
+                quote_stack_line(stack, line_number),
+            )
+            .with(Evidence::absent(
+                stack.surroundings.get()?,
+                format!("no address of {server}"),
+            ))
+            .confidence(Confidence::Medium)
+            .severity(Severity::Warning)
+            .remedy(remedy());
         }
     }
     Ok(())

@@ -124,7 +124,7 @@ fn is_ignored_by(option: &Ignored, major: Option<u32>) -> bool {
     }
 }
 
-/// Whether the program gets the same without the option, on most hosts.
+/// Whether ignoring the option makes no difference to the program on most hosts.
 fn is_harmless(option: &Ignored) -> bool {
     const KEYS: [&str; 7] = [
         "build",
@@ -139,8 +139,8 @@ fn is_harmless(option: &Ignored) -> bool {
 }
 
 fn without_duplicates<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T> {
-    let mut seen = std::collections::BTreeSet::new();
-    items.filter(|text| seen.insert(text.clone())).collect()
+    let mut distinct = std::collections::BTreeSet::new();
+    items.filter(|item| distinct.insert(item.clone())).collect()
 }
 
 fn list_options(options: &[&WithLine<Ignored>]) -> String {

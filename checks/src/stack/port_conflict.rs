@@ -207,7 +207,7 @@ fn report(
 ) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let name = &service.name.value;
-    let number = conflict.port.line;
+    let line_number = conflict.port.line;
     let ports = describe_ports(conflict);
 
     let finding = match conflict.holder {
@@ -215,14 +215,14 @@ fn report(
             let summary = format!(
                 "{ports} is published twice, by {other} on {} and by {name} on {}",
                 describe_line(stack, other_line),
-                describe_line(stack, number)
+                describe_line(stack, line_number)
             );
             out.report(
                 subject_of(service),
                 summary,
                 quote_stack_line(stack, other_line),
             )
-            .with(quote_stack_line(stack, number))
+            .with(quote_stack_line(stack, line_number))
         }
         Holder::Swarm => {
             let summary = format!(
@@ -231,7 +231,7 @@ fn report(
             out.report(
                 subject_of(service),
                 summary,
-                quote_stack_line(stack, number),
+                quote_stack_line(stack, line_number),
             )
         }
         Holder::Service(other) => {
@@ -243,7 +243,7 @@ fn report(
             out.report(
                 subject_of(service),
                 summary,
-                quote_stack_line(stack, number),
+                quote_stack_line(stack, line_number),
             )
             .with(evidence)
         }
@@ -271,7 +271,7 @@ fn report(
             out.report(
                 subject_of(service),
                 summary,
-                quote_stack_line(stack, number),
+                quote_stack_line(stack, line_number),
             )
             .with(evidence)
             .severity(severity_for_program(conflict, owner))
@@ -284,7 +284,7 @@ fn report(
     };
     finding.remedy(edit!(
         "stack/other-port",
-        &file_and_line(stack, number),
+        &file_and_line(stack, line_number),
         title,
         name
     ));
@@ -307,7 +307,8 @@ fn describe_ports(conflict: &Conflict<'_>) -> String {
     }
 }
 
-/// The routing mesh only hides the program, which is a warning unless every node loses its remote login.
+/// A host port that a program holds is an error. A port of the routing mesh only hides the program from outside,
+/// which is a warning, unless it is the SSH port and so every node loses its remote login.
 fn severity_for_program(conflict: &Conflict<'_>, owner: &Owner) -> Severity {
     let is_sshd = matches!(owner, Owner::Process { name, .. } if name.starts_with("sshd"));
     let hides_ssh = is_sshd || (conflict.first..=conflict.last).contains(&22);

@@ -47,7 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// Reports a port that is published only for TCP, although the program listens for UDP.
 fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let image = base_name(image_of(service));
-    let Some((_, udp)) = PROGRAMS
+    let Some((_, udp_port)) = PROGRAMS
         .udp_ports
         .iter()
         .find(|(part, _)| image.contains(*part))
@@ -58,7 +58,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
     let published_ports: Vec<_> = service
         .ports
         .iter()
-        .filter(|port| port.value.target == *udp)
+        .filter(|port| port.value.target == *udp_port)
         .collect();
     if published_ports
         .iter()
@@ -71,13 +71,14 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
     };
 
     let name = &service.name.value;
-    let published = port.value.published.unwrap_or(*udp);
-    let dns_hint = if *udp == DNS_PORT {
+    let published = port.value.published.unwrap_or(*udp_port);
+    let dns_hint = if *udp_port == DNS_PORT {
         "; a DNS server needs both protocols"
     } else {
         ""
     };
-    let summary = format!("{name} publishes {published}/tcp, but its program listens on {udp}/udp");
+    let summary =
+        format!("{name} publishes {published}/tcp, but its program listens on {udp_port}/udp");
     out.report(
         subject_of(service),
         summary,
@@ -88,7 +89,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
         &file_and_line(stack, port.line),
         name,
         published,
-        udp,
+        udp = udp_port,
         both = dns_hint
     ));
 }

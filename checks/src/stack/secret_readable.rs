@@ -25,8 +25,8 @@ check! {
     for each Cluster: run
 }
 
-/// Options with the path of such a key.
-const OPTIONS: &[&str] = &["--keyFile", "ssl_key_file"];
+/// Options that name a key file which only its owner may read.
+const KEY_PATH_OPTIONS: &[&str] = &["--keyFile", "ssl_key_file"];
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
@@ -61,7 +61,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn find_readable_key(service: &StackService) -> Option<(&'static str, &WithLine<String>)> {
     let command = service.command.join(" ");
     let readable = &service.open_secrets;
-    for option in OPTIONS {
+    for option in KEY_PATH_OPTIONS {
         if let Some(file) = secret_after_option(&command, option)
             && let Some(secret) = readable.iter().find(|secret| secret.value == file)
         {

@@ -30,7 +30,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(order) = &service.start_first else {
             continue;
         };
-        let Some((number, what)) = find_exclusive_resource(service) else {
+        let Some((line_number, resource)) = find_exclusive_resource(service) else {
             continue;
         };
 
@@ -42,7 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             )
         } else {
             format!(
-                "an update of {name} starts the new task before the old one stops (order: start-first), but both need {what}"
+                "an update of {name} starts the new task before the old one stops (order: start-first), but both need {resource}"
             )
         };
         out.report(
@@ -50,7 +50,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             summary,
             quote_stack_line(stack, order.line),
         )
-        .with(quote_stack_line(stack, number))
+        .with(quote_stack_line(stack, line_number))
         .remedy(edit!(
             "stack/stop-first",
             &file_and_line(stack, order.line),

@@ -35,7 +35,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let mut values = env.chain(service.hostname.iter().map(|value| ("hostname", value)));
         let found = values
             .find_map(|(key, value)| Some((key, value.line, find_unknown_word(&value.value)?)));
-        let Some((key, number, (action, word))) = found else {
+        let Some((key, line_number, (action, word))) = found else {
             continue;
         };
 
@@ -45,7 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let remedy = edit!(
             "stack/correct-template",
-            &file_and_line(stack, number),
+            &file_and_line(stack, line_number),
             key,
             name,
             edit = advise_correction(action, word)
@@ -53,7 +53,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         )
         .remedy(remedy);
     }
@@ -83,7 +83,8 @@ fn find_unknown_word(template: &str) -> Option<(&str, &str)> {
         let inner = action.trim_start_matches('-').trim_start();
         let end = inner.find(|char: char| !char.is_alphanumeric() && !"._".contains(char));
         let word = &inner[..end.unwrap_or(inner.len())];
-        // After these, the fields may refer to something else, or a string may contain braces. So the rest cannot be checked.
+        // The rest cannot be checked after a keyword such as `with`, which may change what the fields refer to,
+        // nor after a string (which gives an empty word), because it may contain braces.
         if matches!(word, "" | "with" | "range" | "if" | "define" | "block") {
             return None;
         }

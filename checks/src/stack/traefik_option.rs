@@ -41,11 +41,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let name = &service.name.value;
         let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
-        let number = find_line_of_option(option, service, stack).unwrap_or(service.name.line);
+        let line_number = find_line_of_option(option, service, stack).unwrap_or(service.name.line);
         let finding = out.report(
             subject_of(service),
             summary,
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line_number),
         );
         if !wrong.certain {
             finding.confidence(Confidence::Medium);

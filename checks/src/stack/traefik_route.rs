@@ -36,11 +36,11 @@ check! {
 /// The Traefik instances in the file and in the swarm.
 struct Providers {
     /// The instances that read the labels of services.
-    swarm: Vec<Proxy>,
+    swarm_proxies: Vec<Proxy>,
     /// Whether some instance uses the Docker provider, which reads the labels of containers.
     reads_containers: bool,
     /// An error if the networks of a deployed instance are not known by name.
-    network_names_known: CheckResult,
+    network_names_result: CheckResult,
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -48,9 +48,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let compose = parsed_compose(stack)?;
 
     let mut providers = Providers {
-        swarm: Vec::new(),
+        swarm_proxies: Vec::new(),
         reads_containers: false,
-        network_names_known: Ok(()),
+        network_names_result: Ok(()),
     };
     for service in &compose.services {
         providers.add_planned(service, compose, stack);
@@ -63,13 +63,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for service in &compose.services {
         let has_tasks = service.global || service.replicas.value > 0;
         if has_tasks && let Some(flaw) = providers.find_flaw(service, compose, stack) {
-            report(service, &flaw, &providers.swarm, stack, out);
+            report(service, &flaw, &providers.swarm_proxies, stack, out);
         }
     }
 
     // The check is incomplete if a deployed Traefik, or the names of its networks, could not be seen.
     ctx.snapshot.services.get()?;
-    providers.network_names_known
+    providers.network_names_result
 }
 
 impl Providers {
@@ -81,7 +81,7 @@ impl Providers {
 
         if provider.swarm {
             let ports_use_mesh = service.ports.iter().map(|port| port.value.ingress);
-            self.swarm.push(Proxy::new(
+            self.swarm_proxies.push(Proxy::new(
                 provider,
                 network_names_in_swarm(service, compose, stack),
                 ports_use_mesh,
@@ -101,11 +101,11 @@ impl Providers {
             return;
         };
 
-        self.network_names_known = names_are_known(ctx);
+        self.network_names_result = names_are_known(ctx);
         if provider.swarm {
             let networks = service.networks.iter().map(|id| network_name(id, ctx));
             let ports_use_mesh = service.ports.iter().map(|port| port.ingress);
-            self.swarm
+            self.swarm_proxies
                 .push(Proxy::new(provider, networks.collect(), ports_use_mesh));
         } else {
             self.reads_containers = true;
@@ -117,26 +117,26 @@ impl Providers {
         let labels = as_pairs(&service.labels);
         let flaw = self
             .find_label_flaw(service)
-            .or_else(|| proxy_flaw(labels.clone(), &self.swarm));
-        if flaw.is_some() || self.network_names_known.is_err() {
+            .or_else(|| proxy_flaw(labels.clone(), &self.swarm_proxies));
+        if flaw.is_some() || self.network_names_result.is_err() {
             return flaw;
         }
 
         let networks = network_names_in_swarm(service, compose, stack);
-        network_flaw(labels, &networks, &self.swarm)
+        network_flaw(labels, &networks, &self.swarm_proxies)
     }
 
     fn find_label_flaw(&self, service: &StackService) -> Option<Flaw> {
         let labels = as_pairs(&service.labels);
         let container_labels = as_pairs(&service.container_labels);
-        let reads_only_containers = self.reads_containers && self.swarm.is_empty();
-        let unread_labels = if reads_only_containers {
+        let reads_only_containers = self.reads_containers && self.swarm_proxies.is_empty();
+        let unread_labels_flaw = if reads_only_containers {
             flaw_without_swarm(labels.clone(), container_labels.clone())
         } else {
             None
         };
 
-        match unread_labels.or_else(|| label_flaw(labels, container_labels))? {
+        match unread_labels_flaw.or_else(|| label_flaw(labels, container_labels))? {
             // Labels on containers are right for the Docker provider.
             Flaw::OnContainers(_) if self.reads_containers => None,
             flaw => Some(flaw),

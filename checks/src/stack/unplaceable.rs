@@ -147,12 +147,12 @@ fn find_unmet_constraint(
         }
     }
 
-    let first = service
+    let first_line = service
         .constraints
         .first()
         .map_or(service.name.line, |text| text.line);
     if matching.is_empty() {
-        return Some((first, "no node satisfies all its constraints".into()));
+        return Some((first_line, "no node satisfies all its constraints".into()));
     }
     if available.is_empty() {
         let node_states = joined(
@@ -161,7 +161,7 @@ fn find_unmet_constraint(
                 .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))),
         );
         return Some((
-            first,
+            first_line,
             format!("the matching nodes accept no tasks ({node_states})"),
         ));
     }

@@ -149,7 +149,7 @@ fn check_trailing_spaces(stack: &Sourced<Stack>, service: &StackService, out: &m
     ));
 }
 
-/// Values of an `env_file` with a comment or a reference.
+/// Values of an `env_file` with a comment or a `${NAME}`, which docker passes on literally.
 fn check_literal_values(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.literal.first() else {
         return;
@@ -397,7 +397,7 @@ fn check_template_in_command(
         "{{{{{template}}}}} stays literal text in the command of {name}: swarm expands templates only in the environment, the \
          hostname and mounts"
     );
-    let number = find_line_of_template(template, service, stack).unwrap_or(service.name.line);
+    let line_number = find_line_of_template(template, service, stack).unwrap_or(service.name.line);
     let template = format!("{{{{{template}}}}}");
     let remedy = edit!(
         "stack/pass-in-variable",
@@ -408,7 +408,7 @@ fn check_template_in_command(
     out.report(
         subject_of(service),
         summary,
-        quote_stack_line(stack, number),
+        quote_stack_line(stack, line_number),
     )
     .remedy(remedy);
 }
@@ -450,7 +450,7 @@ fn check_slot_of_global_service(
         let Some(member) = name_in_first_slot(&templated.value) else {
             continue;
         };
-        let Some((list, setting)) = values
+        let Some((list_name, setting)) = values
             .clone()
             .find(|(_, value)| lists_host(&value.value, &member))
         else {
@@ -459,7 +459,7 @@ fn check_slot_of_global_service(
 
         let name = &service.name.value;
         let summary = format!(
-            "{list} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
+            "{list_name} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
         );
         out.report(
             subject_of(service),

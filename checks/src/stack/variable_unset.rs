@@ -37,7 +37,7 @@ check! {
 }
 
 /// Words in the names of variables for which an empty value usually means "off".
-const OPTIONAL: [&str; 4] = ["MAIL", "PROXY", "SMTP", "SUFFIX"];
+const OPTIONAL_FEATURE_WORDS: [&str; 4] = ["MAIL", "PROXY", "SMTP", "SUFFIX"];
 /// How many variables a summary names.
 const MAX_LISTED: usize = 4;
 
@@ -79,7 +79,7 @@ fn report_empty_values(
 ) -> CheckResult {
     // Docker refuses some lines without their value, such as an image with nothing after the colon.
     let lines: BTreeSet<u32> = unset.iter().map(|variable| variable.line).collect();
-    let refused = compose
+    let refusal = compose
         .faults
         .iter()
         .find(|fault| lines.contains(&fault.line));
@@ -88,15 +88,15 @@ fn report_empty_values(
     let volume_mounts = volume_lines(compose);
     unset.retain(|variable| !(variable.is_prefix && volume_mounts.contains(&variable.line)));
 
-    let passed_on = pass_through_lines(compose);
+    let pass_through = pass_through_lines(compose);
     let (optional, needed): (Vec<&Variable>, Vec<_>) = unset.into_iter().partition(|variable| {
-        let causes_refusal = refused.is_some_and(|fault| fault.line == variable.line);
-        may_be_empty(variable, &passed_on)
+        let causes_refusal = refusal.is_some_and(|fault| fault.line == variable.line);
+        may_be_empty(variable, &pass_through)
             && !known.in_dotenv.contains(&variable.name)
             && !causes_refusal
     });
 
-    match refused {
+    match refusal {
         Some(fault) => {
             let effect = format!(
                 "docker refuses {}: {}",
@@ -124,7 +124,9 @@ fn report_empty_values(
 
 fn may_be_empty(variable: &Variable, pass_through_lines: &BTreeSet<u32>) -> bool {
     let words: Vec<&str> = variable.name.split('_').collect();
-    let is_optional_feature = words.iter().any(|word| OPTIONAL.contains(word));
+    let is_optional_feature = words
+        .iter()
+        .any(|word| OPTIONAL_FEATURE_WORDS.contains(word));
     let is_passed_through =
         pass_through_lines.contains(&variable.line) && !words.contains(&"PASSWORD");
     is_optional_feature || is_passed_through
@@ -166,6 +168,7 @@ fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
         .collect()
 }
 
+/// Reports the variables in one finding, whose summary is "NAMES are not set, so `effect`".
 fn report(
     stack: &Sourced<Stack>,
     unset: &[&Variable],

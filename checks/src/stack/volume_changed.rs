@@ -46,7 +46,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some((service, mount)) = find_mount(&name, &running) else {
             continue;
         };
-        let Some((key, number)) = find_changed_option(volume, mount) else {
+        let Some((key, line_number)) = find_changed_option(volume, mount) else {
             continue;
         };
 
@@ -59,17 +59,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "volume {name} keeps its old options on the nodes that have it: {key} is {old}, not {new}"
         );
         let next = format!("{}_v2", volume.key.value);
-        out.report(Subject::Cluster, summary, quote_stack_line(stack, number))
-            .with(Evidence::value(
-                services,
-                format!("{} mounts {name} with {key}: {old}", service.name),
-            ))
-            .remedy(edit!(
-                "stack/rename-volume",
-                &file_and_line(stack, volume.key.line),
-                key = volume.key.value,
-                next
-            ));
+        out.report(
+            Subject::Cluster,
+            summary,
+            quote_stack_line(stack, line_number),
+        )
+        .with(Evidence::value(
+            services,
+            format!("{} mounts {name} with {key}: {old}", service.name),
+        ))
+        .remedy(edit!(
+            "stack/rename-volume",
+            &file_and_line(stack, volume.key.line),
+            key = volume.key.value,
+            next
+        ));
     }
     Ok(())
 }

@@ -30,9 +30,9 @@ check! {
 }
 
 /// The options that the local driver takes.
-const OPTIONS: [&str; 4] = ["type", "o", "device", "size"];
+const LOCAL_DRIVER_OPTIONS: [&str; 4] = ["type", "o", "device", "size"];
 /// The first version that resolves the name in the device of a CIFS share.
-const RESOLVES_DEVICE: EngineVersion = EngineVersion(25, 0, 0);
+const FIRST_VERSION_RESOLVING_DEVICE: EngineVersion = EngineVersion(25, 0, 0);
 
 /// Why a volume cannot be mounted, and what to write instead.
 struct Obstacle {
@@ -75,7 +75,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         let Some(Obstacle {
-            line: number,
+            line,
             problem,
             fix,
             certain,
@@ -88,7 +88,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let finding = out.report(
             Subject::Cluster,
             format!("volume {name} cannot be mounted because {problem}"),
-            quote_stack_line(stack, number),
+            quote_stack_line(stack, line),
         );
         if !certain {
             finding
@@ -97,7 +97,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         finding.remedy(edit!(
             "stack/volume-options",
-            &file_and_line(stack, number),
+            &file_and_line(stack, line),
             name,
             fix
         ));
@@ -107,7 +107,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn find_obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Obstacle> {
     for (name, option) in &volume.driver_opts {
-        if !OPTIONS.contains(&name.as_str()) {
+        if !LOCAL_DRIVER_OPTIONS.contains(&name.as_str()) {
             return Some(Obstacle::certain(
                 option.line,
                 format!("the local driver has no option {name}"),
@@ -163,16 +163,16 @@ fn check_nfs(
         ));
     }
 
-    let number = options.unwrap_or(device).line;
+    let line = options.unwrap_or(device).line;
     let options = options.map_or("", |options| &options.value);
     match parse_addr_option(options) {
         None if !is_redacted(options) => Some(Obstacle::certain(
-            number,
+            line,
             "the kernel takes the address of an NFS server only from addr= in o, which is missing",
             "write addr=SERVER into o",
         )),
         Some(server) if kind == "nfs4" && is_host_name(server) => Some(Obstacle::certain(
-            number,
+            line,
             format!(
                 "the engine resolves the name in addr={server} for the type nfs, but not for nfs4"
             ),
@@ -188,7 +188,7 @@ fn check_cifs(
     version: Option<EngineVersion>,
 ) -> Option<Obstacle> {
     let has_address = options.is_some_and(|options| parse_addr_option(&options.value).is_some());
-    let resolves_device = version.is_some_and(|version| version >= RESOLVES_DEVICE);
+    let resolves_device = version.is_some_and(|version| version >= FIRST_VERSION_RESOLVING_DEVICE);
     if has_address || resolves_device {
         return None;
     }

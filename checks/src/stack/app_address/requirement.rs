@@ -86,6 +86,7 @@ pub(super) fn check_requirement(
 }
 
 /// A program that picks its own address may pick the wrong one if it has several networks.
+/// `how` says how it picks the address, and follows "because it" in the summary.
 fn check_single_network(
     member: &Member<'_>,
     setting: &Setting,
@@ -96,16 +97,16 @@ fn check_single_network(
 ) {
     let service = member.service;
     let name = member.name();
-    let networks = service.networks().count();
+    let network_count = service.networks().count();
     let published = service.ports.iter().find(|port| port.value.ingress);
     let (line_number, why) = match published {
         Some(port) => (
             port.line,
             "a published port adds the ingress network".to_owned(),
         ),
-        None if networks > 1 => (
+        None if network_count > 1 => (
             service.name.line,
-            format!("it is attached to {networks} networks"),
+            format!("it is attached to {network_count} networks"),
         ),
         None => return,
     };
@@ -282,7 +283,7 @@ fn check_own_entry(
         ));
 }
 
-/// A lookup of the VIP finds one address, and not each peer.
+/// A program that discovers its peers by looking up its own service name gets only the VIP, instead of each peer's address.
 fn check_peer_discovery(
     member: &Member<'_>,
     setting: &Setting,
@@ -451,19 +452,19 @@ fn check_cluster_id(
     setting: &Setting,
     out: &mut Findings<'_>,
 ) {
-    let without: Vec<&str> = members
+    let members_without_id: Vec<&str> = members
         .iter()
         .filter(|other| lacks_cluster_id(other))
         .map(Member::name)
         .collect();
     // Report the cluster once, at its first member.
-    if without.first() != Some(&member.name()) {
+    if members_without_id.first() != Some(&member.name()) {
         return;
     }
 
     let summary = format!(
         "the controllers {} share no cluster ID ({setting}), so they cannot elect a leader",
-        without.join(", ")
+        members_without_id.join(", ")
     );
     out.report(
         subject_of(member.service),
@@ -473,7 +474,7 @@ fn check_cluster_id(
     .remedy(edit!(
         "stack/cluster-id",
         &stack_file_names(member.stack),
-        without = without.join(", "),
+        without = members_without_id.join(", "),
         setting = setting.name
     ));
 }
