@@ -37,7 +37,7 @@ pub struct OpenReceipt {
 }
 
 impl InterruptedFixes {
-    /// One finding for each receipt of this host.
+    /// One finding for each receipt of this host that has an operation to roll back.
     pub fn findings(&self, host: &NodeName) -> Findings<'static> {
         let mut out = Findings::new(&META);
         for receipt in &self.receipts {
@@ -58,7 +58,7 @@ impl InterruptedFixes {
             let what = if *is_undo { "the undo of" } else { "the fix" };
             let summary = format!("{what} {id} was interrupted and may be only half done");
 
-            // A receipt without such an operation has left nothing behind.
+            // A receipt with no operation to roll back has left nothing behind, so it gets no finding.
             let Some(finding) = out.report_all(Subject::Node(host.clone()), summary, evidence)
             else {
                 continue;

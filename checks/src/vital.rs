@@ -20,11 +20,11 @@ pub(crate) fn report_broken_vital<'f>(vital: &Vital, out: &'f mut Findings<'_>) 
             .flows
             .push(Flow::tcp(swarm_facts::swarm::GOSSIP_PORT)),
         Part::Port { port, .. } => {
-            let closed = vital.failed_hops().filter_map(|hop| match &hop.subject {
+            let failing_nodes = vital.failed_hops().filter_map(|hop| match &hop.subject {
                 Subject::Node(node) => Some(node.clone()),
                 _ => None,
             });
-            finding.about(*port).on_nodes(closed);
+            finding.about(*port).on_nodes(failing_nodes);
         }
         Part::Route(to) | Part::Dependency(to) => {
             finding
