@@ -61,7 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    // A removed container leaves no trace. But if Dokploy's web panel runs here, its proxy must exist too.
+    // A removed container is in no list. But Dokploy needs its proxy, so the proxy is missing if only the web panel runs here.
     if let Some(panel) = dokploy_panel
         && !has_dokploy_proxy(host, ctx)
         && !includes_web_port(&taken_ports)

@@ -58,7 +58,7 @@ struct RepeatedFailure<'a> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    // Other checks use a manager's list of tasks.
+    // If a manager's list of tasks is known, `service/task-rejected` and `service/image-unavailable` report these failures.
     if ctx.snapshot.tasks.get().is_ok() {
         return Ok(());
     }
@@ -66,7 +66,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     for repeated in count_recent_failures(log, now, host, ctx) {
         if is_still_failing(&repeated, log, now, host) {
-            // A newer container would show that the failure is over, so the list of containers is required.
+            // A newer container would show that the failure is over. So if the engine answers, but its containers could not
+            // be listed, the result is unknown.
             let engine_answers = host.ping.peek().is_some();
             if engine_answers {
                 host.containers.listed()?;
@@ -136,9 +137,12 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
         known,
     } = repeated.failure;
     let last = repeated.last;
-    let service = match service_name_or_id(last, host) {
-        id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
-        name => name,
+    let name_or_id = service_name_or_id(last, host);
+    let is_id = last.fields.get("service.id") == Some(&name_or_id);
+    let service = if is_id {
+        format!("the service with ID {name_or_id}")
+    } else {
+        name_or_id
     };
 
     // If the step offers no command, refer the user to a manager: only a manager knows the image.
@@ -186,13 +190,13 @@ fn has_started_since(failure: &Line, host: &Host) -> bool {
 
 /// The IDs of the tasks that were rejected for their image, or that log the error of their pull again and again.
 fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Option<&'a String>> {
-    let mut pulls: BTreeMap<&String, u32> = BTreeMap::new();
+    let mut failed_pulls: BTreeMap<&String, u32> = BTreeMap::new();
     let mut tasks = BTreeSet::new();
     for line in lines {
         let lacks_image = match (line.message.as_str(), line.fields.get("task.id")) {
             ("fatal task error", _) => is_missing_image(line.error()),
             ("pulling image failed", Some(task)) => {
-                let count = pulls.entry(task).or_default();
+                let count = failed_pulls.entry(task).or_default();
                 *count += line.repeated;
                 *count >= MIN_FAILURES
             }
@@ -248,15 +252,15 @@ fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Opti
 }
 
 /// Whether a task's error is not about the start: the container had started, was removed by the engine, or lacks its image.
-/// A missing image is counted through the earlier line about the pull.
+/// A missing image is left out here, because the earlier line "pulling image failed" has already counted it.
 fn is_unrelated_to_start(error: &str) -> bool {
-    let ends = [
+    let endings_after_start = [
         Kind::ProgramEnded,
         Kind::Unhealthy,
         Kind::ContainerGone,
         Kind::NetworkGone,
     ];
-    is_missing_image(error) || first_sign(&ends, error).is_some()
+    is_missing_image(error) || first_sign(&endings_after_start, error).is_some()
 }
 
 /// The name of the task's service if one of its containers runs here, otherwise its ID.

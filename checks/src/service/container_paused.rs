@@ -30,7 +30,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let name = &container.name;
         let service = &container.service_name;
 
-        let (state, shown, command) = if container.paused {
+        let (state, evidence, command) = if container.paused {
             let command = format!("docker unpause {}", shell_quote(name));
             (
                 "is paused",
@@ -65,7 +65,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "container {name} on {} {state}, but swarm still counts its task as running",
             host.name
         );
-        out.report(Subject::Service(service.clone()), summary, shown)
+        out.report(Subject::Service(service.clone()), summary, evidence)
             .on_nodes([host.name.clone()])
             .remedy(remedy!("service/unpause", host, name).running([command]));
     }

@@ -45,7 +45,7 @@ check! {
 
 /// The longest time from creation to exit of a task that counts as crashed.
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_secs(90);
-/// The limit for a task that exited with an error, failed its health check or reached its memory limit.
+/// Replaces [`MAX_CRASH_LIFETIME`] for a task that exited with an error, failed its health check or reached its memory limit.
 const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 /// The exit code after SIGKILL.
 const KILLED: i64 = 137;
@@ -80,6 +80,7 @@ struct CrashLoop<'a> {
     looping_slots: usize,
     /// The exits in the slot that has the most, the newest first.
     exits: Vec<&'a Task>,
+    /// The newest of `exits`.
     last: &'a Task,
     nodes: Vec<NodeName>,
     /// A program that exits with 0 on SIGTERM leaves no error in its task, even if a failed health check stopped it.
@@ -107,11 +108,11 @@ impl<'a> CrashLoop<'a> {
             .chain(looping.iter().flatten())
             .copied()
             .collect();
-        let crashed = find_container_of_tasks(&all_exits, ctx);
+        let exited_container = find_container_of_tasks(&all_exits, ctx);
         let is_stopped_by_health_check = last.state == TaskState::Complete
-            && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
+            && exited_container.is_some_and(|(_, exited)| !exited.health.is_empty());
         let health = if failed_health_check(last) || is_stopped_by_health_check {
-            health_output(&exits, crashed, ctx)
+            health_output(&exits, exited_container, ctx)
         } else {
             None
         };
@@ -212,22 +213,22 @@ impl<'a> CrashLoop<'a> {
             ),
         };
 
-        let count = self.describe_frequency(ctx);
-        format!("{headline}{why} ({ending} {count}){quote}")
+        let frequency = self.describe_frequency(ctx);
+        format!("{headline}{why} ({ending} {frequency}){quote}")
     }
 
     fn describe_frequency(&self, ctx: &CheckContext<'_>) -> String {
-        let mut count = times(self.exits.len());
-        if let [last, .., first] = self.exits[..] {
-            count += &format!(
+        let mut text = times(self.exits.len());
+        if let [newest, .., oldest] = self.exits[..] {
+            text += &format!(
                 " in {} s",
-                seconds_since(first.created, ctx) - seconds_since(last.since, ctx)
+                seconds_since(oldest.created, ctx) - seconds_since(newest.since, ctx)
             );
         }
         if self.looping_slots > 1 {
-            count += &format!(" in each of {} slots", self.looping_slots);
+            text += &format!(" in each of {} slots", self.looping_slots);
         }
-        count
+        text
     }
 
     fn fails_health_check(&self) -> bool {
@@ -251,7 +252,7 @@ impl<'a> CrashLoop<'a> {
                 )
             }
             Some(KILLED) => format!("{name} is killed on {nodes}"),
-            // The task looks the same if the program exited cleanly on SIGTERM.
+            // A failed health check also leaves exit code 0, if the program exits cleanly on SIGTERM.
             Some(0) if service.health_test.len() > 1 => {
                 format!("{name} exits on {nodes}, by itself or because its health check fails")
             }
@@ -322,10 +323,10 @@ impl<'a> CrashLoop<'a> {
             slot.running()
                 .is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME)
         };
-        let is_from_outside = |task: &&Task| {
+        let was_killed_from_outside = |task: &&Task| {
             is_killed(task) && !is_ended_by_health_check_or_oom(self.service, task, ctx)
         };
-        self.exits.iter().all(is_from_outside) && self.slots.iter().all(is_steady)
+        self.exits.iter().all(was_killed_from_outside) && self.slots.iter().all(is_steady)
     }
 
     fn add_remedy(self, finding: &mut Finding, ctx: &CheckContext<'_>) {
@@ -370,18 +371,22 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
         return false;
     }
 
-    let last: Vec<&Task> = slots
+    let last_exits: Vec<&Task> = slots
         .iter()
         .filter_map(|slot| slot.ended().next())
         .collect();
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
     // Two tasks that fail their health check prove as much as one task that fails it twice.
-    let several_are_unhealthy = last.iter().filter(|task| failed_health_check(task)).count() > 1;
+    let several_are_unhealthy = last_exits
+        .iter()
+        .filter(|task| failed_health_check(task))
+        .count()
+        > 1;
     if several_are_unhealthy {
         return true;
     }
 
-    is_restarting && Exit::new(service, &last, nothing_explains_kill, ctx).will_repeat()
+    is_restarting && Exit::new(service, &last_exits, nothing_explains_kill, ctx).will_repeat()
 }
 
 /// The exits in a row that make a loop, the newest first.
@@ -403,9 +408,10 @@ fn find_looping_exits<'a>(
     }
     let newest = exits.first()?;
 
-    // Two kills from outside are no loop if the next task runs.
+    // Two failures make a loop. Clean exits need a third, and so do kills from outside if the next task runs.
     let all_failed = exits.iter().all(|task| {
-        task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task))
+        let is_kill_with_running_successor = is_killed(task) && slot.running().is_some();
+        task.state == TaskState::Failed && !is_kill_with_running_successor
     });
     let min_exits = if all_failed || is_ended_by_health_check_or_oom(service, newest, ctx) {
         2
@@ -417,14 +423,14 @@ fn find_looping_exits<'a>(
     }
 
     // The slot has recovered if its task has clearly outlived the earlier ones.
-    let longest = exits
+    let longest_secs = exits
         .iter()
         .map(|task| lifetime_secs(task, ctx))
         .max()
         .unwrap_or(0);
     let has_recovered = slot
         .running()
-        .is_some_and(|task| seconds_since(task.since, ctx) > longest + longest / 2 + 10);
+        .is_some_and(|task| seconds_since(task.since, ctx) > longest_secs + longest_secs / 2 + 10);
     if has_recovered { None } else { Some(exits) }
 }
 

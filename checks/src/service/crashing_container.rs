@@ -41,8 +41,8 @@ check! {
 const MIN_EXITS: u32 = 3;
 const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
 const MAX_LAST_EXIT_AGE: SignedDuration = freshness::RETRIED;
-/// An engine logs the tasks that ended with it as failures, within this time after its next start.
-const LOST_TASKS_REPORTED: SignedDuration = SignedDuration::from_secs(15);
+/// Within this time after a restart, the engine logs a failure for each task that ended when the engine stopped.
+const LOST_TASK_REPORT_WINDOW: SignedDuration = SignedDuration::from_secs(15);
 
 struct Exits<'a> {
     count: u32,
@@ -51,7 +51,7 @@ struct Exits<'a> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    // `service/crash-loop` uses a manager's list of tasks.
+    // If a manager's list of tasks is known, `service/crash-loop` reports these exits.
     if ctx.snapshot.tasks.get().is_ok() {
         return Ok(());
     }
@@ -74,7 +74,7 @@ fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>
     let count_from = engine_starts(log)
         .pop()
         .filter(|start| start.as_member)
-        .and_then(|start| start.started.checked_add(LOST_TASKS_REPORTED).ok());
+        .and_then(|start| start.started.checked_add(LOST_TASK_REPORT_WINDOW).ok());
 
     let mut by_service = BTreeMap::new();
     for line in log.lines.iter().filter(|line| is_exit(line)) {
@@ -110,11 +110,11 @@ fn report(
 
     // The last lines of a killed program do not say why it ended. 137 is the exit code after SIGKILL.
     let is_killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
-    let crashed = if is_killed { None } else { container };
-    let cause = crashed
+    let crashed_container = if is_killed { None } else { container };
+    let cause = crashed_container
         .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
 
-    let quoted = match crashed {
+    let quoted = match crashed_container {
         Some((_, exited)) if cause.is_none() => exit_output(exited),
         _ => String::new(),
     };

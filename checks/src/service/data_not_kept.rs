@@ -52,7 +52,7 @@ fn report_anonymous_volumes(clients: &Sourced<Vec<Client>>, host: &Host, out: &m
         let service = &client.service;
         let why = inside
             .as_ref()
-            .map(|above| format!(", which covers that part of the mount {above}"))
+            .map(|outer_mount| format!(", which covers that part of the mount {outer_mount}"))
             .unwrap_or_default();
         let summary = format!(
             "{service} loses {path} with each new task because it is an anonymous volume{why}"

@@ -68,10 +68,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let Some(fault) = &trace.fault else { continue };
 
-        let (client, target) = grouping_key(trace, fault);
-        let key = (client, target);
+        let key = grouping_key(trace, fault);
         if let Some(&index) = finding_indexes.get(&key) {
-            let is_shared_by_clients = client != trace.client_service.name;
+            let (client_group, _) = key;
+            let is_shared_by_clients = client_group != trace.client_service.name;
             if is_shared_by_clients {
                 out.found[index]
                     .also_affects(Subject::Service(trace.client_service.name.to_owned()));
@@ -112,7 +112,7 @@ fn report_unread_facts(host: &Host, out: &mut Findings<'_>) {
     }
 }
 
-/// Returns a client and a target. Connections with the same pair share one finding.
+/// Returns a group of clients (one client, a stack, or all clients) and a target. Connections with the same pair share one finding.
 fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (&'c str, &'c str) {
     const ANY_CLIENT: &str = "";
 

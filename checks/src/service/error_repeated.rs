@@ -55,10 +55,13 @@ struct KnownError<'a, 'c> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
     let tasks = tasks_with_errors(&client_services);
-    let mut repeating = tasks.clone();
-    repeating.retain(|(_, client)| !client.repeated.is_empty());
+    let repeating_tasks: Vec<_> = tasks
+        .iter()
+        .copied()
+        .filter(|(_, client)| !client.repeated.is_empty())
+        .collect();
 
-    let mut explained = Vec::new();
+    let mut explained_services = Vec::new();
     for (client_service, client) in tasks {
         let Some(error) = KnownError::find(client_service, client, ctx) else {
             continue;
@@ -66,12 +69,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if !error.is_repeated && error.cause.error.is(Kind::RequestLimit) {
             error.report_rejected_request(ctx, out);
         } else {
-            explained.extend(error.report(&repeating, ctx, out));
+            explained_services.extend(error.report(&repeating_tasks, ctx, out));
         }
     }
 
-    for (client_service, client) in repeating {
-        if !explained.contains(&client_service.name) && !is_database(client_service, ctx) {
+    for (client_service, client) in repeating_tasks {
+        if !explained_services.contains(&client_service.name) && !is_database(client_service, ctx) {
             report_unknown_error(client_service, client, ctx, out);
         }
     }
@@ -148,7 +151,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
     /// Reports the error if it does harm. Returns the names of the services that the finding explains.
     fn report(
         &self,
-        repeating: &[LoggingTask<'a, 'c>],
+        repeating_tasks: &[LoggingTask<'a, 'c>],
         ctx: &CheckContext<'a>,
         out: &mut Findings<'_>,
     ) -> Vec<&'a str> {
@@ -158,7 +161,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
             ..
         } = self;
         let name = client_service.name;
-        let failing_clients = self.find_failing_clients(repeating, ctx);
+        let failing_clients = self.find_failing_clients(repeating_tasks, ctx);
         let Some((state, shown)) = self.describe_harm(&failing_clients) else {
             return Vec::new();
         };
@@ -168,7 +171,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
             .service
             .and_then(|service| find_reason(cause, service, ctx));
         let has_reason = reason.is_some();
-        // A server may write the same words about its clients, so the line alone proves nothing.
+        // An ambiguous error may also be one that a server writes about its clients, so it counts only with a reason.
         if cause.error.row.ambiguous && !has_reason {
             return Vec::new();
         }
@@ -208,26 +211,26 @@ impl<'a, 'c> KnownError<'a, 'c> {
             }
         }
 
-        let mut explained = vec![name];
+        let mut explained_services = vec![name];
         for (other, client) in failing_clients {
             finding
                 .with(other.evidence(quote_repeated_lines(client)))
                 .severity(Severity::Error)
                 .also_affects(Subject::Service(other.name.to_owned()));
-            explained.push(other.name);
+            explained_services.push(other.name);
         }
 
         if needs_hint {
             finding.depth = Depth::Meaning;
             super::serving::name_quoted_setting(finding, client_service, ctx);
         }
-        explained
+        explained_services
     }
 
     /// The services that connect to this one and repeat an error too.
     fn find_failing_clients(
         &self,
-        repeating: &[LoggingTask<'a, 'c>],
+        repeating_tasks: &[LoggingTask<'a, 'c>],
         ctx: &CheckContext<'a>,
     ) -> Vec<LoggingTask<'a, 'c>> {
         if self.cause.error.is(Kind::Lasting) {
@@ -235,14 +238,15 @@ impl<'a, 'c> KnownError<'a, 'c> {
         }
 
         let server = self.client_service.name;
-        repeating
+        repeating_tasks
             .iter()
             .copied()
             .filter(|(other, _)| reaches_server(other, server, ctx))
             .collect()
     }
 
-    /// Returns the state for the summary and the text of the evidence, or `None` if the error seems harmless.
+    /// Returns the words that follow the service's name in the summary, and the text of the evidence.
+    /// Returns `None` if the error seems harmless.
     fn describe_harm(
         &self,
         failing_clients: &[LoggingTask<'_, '_>],
@@ -281,10 +285,10 @@ fn blame_server<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) {
-    let Some(remedy) = finding
-        .remedy
-        .take_if(|_| relayed.is_newer_than(client_service))
-    else {
+    if !relayed.is_newer_than(client_service) {
+        return;
+    }
+    let Some(remedy) = finding.remedy.take() else {
         return;
     };
 
@@ -408,6 +412,7 @@ fn find_database_missed_at_start<'a, 'c>(
         .find(|task| task.container.as_ref() == Some(&client.container))?;
 
     client_service.dependencies.iter().find_map(|dependency| {
+        // `earlier` counts the failures that were logged before this one.
         let failure = dependency
             .failure
             .as_ref()
@@ -419,12 +424,12 @@ fn find_database_missed_at_start<'a, 'c>(
             return None;
         }
 
-        // A server that was deployed well after the client has interrupted it, and not delayed its start.
-        let deployed = ctx
+        // If the server was deployed well after the client started, the failure was an interruption and not an early start.
+        let server_deployed_at = ctx
             .tasks_of(server.service?)
             .filter_map(|task| task.created)
             .min()?;
-        if deployed.duration_since(task.since?) > SAME_DEPLOYMENT {
+        if server_deployed_at.duration_since(task.since?) > SAME_DEPLOYMENT {
             return None;
         }
         (failure.at?.duration_since(task.since?) <= START_WINDOW).then_some((server.name, failure))
@@ -439,7 +444,7 @@ fn quote_repeated_lines(client: &Client) -> String {
     )
 }
 
-/// A database's image may also run a client, which listens on no port.
+/// Whether the service is a database server. The image alone does not show that: it may run a client, which listens on no port.
 fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
     let mut containers = ctx
         .snapshot

@@ -301,13 +301,13 @@ impl FailingCheck<'_> {
         let listeners = self.listeners?;
         let loopbacks: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
 
-        let Some(why) = find_listener_mismatch(listeners, &loopbacks, port) else {
-            // A socket accepts one loopback address, so a refused check has tried only the other.
+        let Some(mismatch) = find_listener_mismatch(listeners, &loopbacks, port) else {
+            // The program does listen on a loopback address. If a check of `localhost` is refused anyway, it has tried only ::1.
             let tried_only_ipv6 = host == "localhost" && has_failure(self.output, Error::Refused);
             return (tried_only_ipv6 && is_repeated).then(|| self.explain_ipv6_localhost(port));
         };
 
-        let remedy = match &why {
+        let remedy = match &mismatch {
             ListenerMismatch::Elsewhere(addrs) => {
                 let program = listening::listening_program(listeners, port);
                 let remedy =
@@ -315,6 +315,7 @@ impl FailingCheck<'_> {
                 let is_only_advice = remedy.steps.iter().all(|step| step.commands().is_empty());
                 // A program that listens on one address of its container has taken it from the hostname.
                 let listens_on_hostname = !addrs.iter().any(IpAddr::is_loopback);
+                // The shell would not expand `$HOSTNAME` between single quotes.
                 let expands_variables = !health_command_line(self.test).contains('\'');
                 if is_only_advice && listens_on_hostname && expands_variables {
                     replace_in_health_check(self, host, "$HOSTNAME")
@@ -338,7 +339,7 @@ impl FailingCheck<'_> {
             _ => return None,
         };
         Some(Explanation {
-            text: format!("it connects to {host}:{port}, but the program listens {why}"),
+            text: format!("it connects to {host}:{port}, but the program listens {mismatch}"),
             remedy,
             kind: ExplanationKind::Mistake,
         })
@@ -383,12 +384,12 @@ fn report(
 ) {
     let Explanation { text, remedy, kind } = explanation;
     let name = failing.name;
-    let link = if kind == ExplanationKind::Output {
+    let connective = if kind == ExplanationKind::Output {
         ":"
     } else {
         " because"
     };
-    let summary = format!("the health check of {name} fails{link} {text}");
+    let summary = format!("the health check of {name} fails{connective} {text}");
     let Some(finding) = out.report_all(
         Subject::Service(name.to_owned()),
         summary,

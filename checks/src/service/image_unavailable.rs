@@ -187,13 +187,15 @@ impl<'a> PullFailure<'a> {
             return Some(remedy.then(self.is_taken_over.then_some(spread)));
         }
 
-        // An image from a registry would have a digest, and Docker Hub requires no login for a name without an owner.
+        // An image from a registry would have a digest, so one without it may still have to be built. A denied pull does not
+        // point to a missing login, because Docker Hub requires none for a name without an owner.
         let has_digest = image != self.image;
-        let is_denied = self
+        let is_denied_or_unexplained = self
             .reason
             .as_ref()
             .is_none_or(|reason| reason.row.id == "pull/denied");
-        let needs_build = self.replaced_image().is_none() && is_denied && !has_digest;
+        let needs_build =
+            self.replaced_image().is_none() && is_denied_or_unexplained && !has_digest;
         needs_build.then(|| {
             remedy!(
                 "service/build-image",
@@ -221,8 +223,9 @@ impl<'a> PullFailure<'a> {
         }
 
         let manager = ctx.manager()?;
-        let may_be_builder = self.replaced_image().is_none() && !self.nodes.contains(&manager);
-        may_be_builder.then(|| copy_over_ssh(image, &manager, &self.nodes, ctx))
+        let manager_may_have_built_it =
+            self.replaced_image().is_none() && !self.nodes.contains(&manager);
+        manager_may_have_built_it.then(|| copy_over_ssh(image, &manager, &self.nodes, ctx))
     }
 
     fn remedy_for_registry(&self, ctx: &CheckContext<'_>) -> Remedy {

@@ -34,7 +34,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let usages = host.usage.get()?;
-    let mut reported = BTreeSet::new();
+    let mut reported_summaries = BTreeSet::new();
     for usage in usages.iter() {
         let name = &usage.service;
         if let Some(why) = usage.unread.clone() {
@@ -54,7 +54,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         {
             let summary = format!("{name} {}", describe_reached_limit(gauge));
             // Several tasks of a service may be at the same limit.
-            if !reported.insert(summary.clone()) {
+            if !reported_summaries.insert(summary.clone()) {
                 continue;
             }
 

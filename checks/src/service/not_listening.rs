@@ -81,9 +81,9 @@ fn report_halted_program<'a>(
         (None, _) => return,
     };
 
-    let silent = seconds_since(client.silent_since, ctx);
+    let silent_secs = seconds_since(client.silent_since, ctx);
     let shown = format!(
-        "{}: no TCP socket, and no output for {silent} s",
+        "{}: no TCP socket, and no output for {silent_secs} s",
         client.name
     );
     let summary = format!("{name} is running but has opened no port{why}");

@@ -33,7 +33,7 @@ check! {
     for each Cluster: run
 }
 
-/// How soon after a change of a service its tasks are created.
+/// How long swarm may take to create the tasks after a service has changed.
 const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -57,7 +57,7 @@ fn may_lack_tasks(service: &Service, ctx: &CheckContext<'_>) -> bool {
         return false;
     }
 
-    // Swarm no longer wants a task in a slot that it has given up. A global service has no count to compare with.
+    // A slot that swarm has given up is missing from the wanted slots. A global service has no replica count, so it always qualifies.
     let may_have_empty_slot = service
         .replicas
         .is_none_or(|wanted| (wanted_slots(service, ctx).len() as u64) < wanted);
@@ -112,22 +112,22 @@ fn report(
     let summary = format!("a task of {name} {how} and is not replaced because {policy}");
 
     let ago = seconds_since(task.since, ctx);
-    let last = format!(
+    let task_text = format!(
         "task {}: {} for {ago} s, and the last one of its slot",
         task.id, task.state
     );
     let condition = service.restart;
-    let configured = format!(
+    let policy_text = format!(
         "{name}: restart condition {condition}, max attempts {}",
         service.restart_attempts
     );
     let finding = out.report(
         Subject::Service(name.clone()),
         summary,
-        Evidence::value(tasks, last),
+        Evidence::value(tasks, task_text),
     );
     finding
-        .with(Evidence::value(services, configured))
+        .with(Evidence::value(services, policy_text))
         .on_nodes(nodes_of([task], ctx));
 
     let may_be_job = !has_clients(service, ctx) && task.state == TaskState::Complete;

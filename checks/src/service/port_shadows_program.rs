@@ -82,7 +82,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ))
             .also_affects(Subject::Node(host.name.clone()));
 
-        // With ssh.socket, systemd listens for sshd.
+        // Port 22 counts as SSH whatever the process is called, because with ssh.socket it is systemd that listens.
         if name.starts_with("sshd") || (port.published, port.protocol) == (22, Protocol::Tcp) {
             finding.severity(Severity::Error);
         }
@@ -125,23 +125,26 @@ fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Reme
 fn report_from_log(
     host: &Host,
     ports: &[PortInMesh<'_>],
-    gap: Gap,
+    sockets_gap: Gap,
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let log = host.log.get()?;
-    let mut taken = BTreeMap::new();
+    let mut line_by_taken_port = BTreeMap::new();
     for line in since_start(log) {
         if let Some(port) = parse_port_in_use(&line.message) {
-            taken.insert(port, line);
+            line_by_taken_port.insert(port, line);
         }
     }
     // A silent log does not prove that the ports are free, so the result stays unknown.
-    if !ports.iter().any(|port| taken.contains_key(&port.published)) {
-        return Err(gap);
+    if !ports
+        .iter()
+        .any(|port| line_by_taken_port.contains_key(&port.published))
+    {
+        return Err(sockets_gap);
     }
 
     for port in ports {
-        let Some(line) = taken.get(&port.published) else {
+        let Some(line) = line_by_taken_port.get(&port.published) else {
             continue;
         };
 

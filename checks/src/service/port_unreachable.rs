@@ -60,14 +60,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
-    // The ports of a service usually fail for the same reason, so report each service once.
-    let mut reported = BTreeSet::new();
+    let mut reported_services = BTreeSet::new();
     // `vital` is the verdict on one port: working, broken, or unknown for the reason that `gap()` gives.
     for TriedPort { vital, failure } in ctx.port_vitals() {
-        if let Some(failure) = failure
-            && (is_closed_target_port(failure) || !reported.insert(&failure.service))
-        {
-            continue;
+        if let Some(failure) = failure {
+            if is_closed_target_port(failure) {
+                continue;
+            }
+            // The ports of a service usually fail for the same reason, so report each service once.
+            if !reported_services.insert(&failure.service) {
+                continue;
+            }
         }
         if let Some(gap) = vital.gap() {
             out.inconclusive(vital.part.subject(), gap);
@@ -180,7 +183,8 @@ fn report(
 
     // The managers list a node as Ready for some seconds after its engine has stopped, so another node may simply be down.
     let prober = ctx.snapshot.hosts.first();
-    if prober.is_some_and(|prober| !nodes.contains(&&prober.name)) {
+    let fails_only_on_other_nodes = prober.is_some_and(|prober| !nodes.contains(&&prober.name));
+    if fails_only_on_other_nodes {
         finding.rests_on(Condition::Peer);
     }
     if !port.ingress {
@@ -233,18 +237,18 @@ fn severity_of(failure: &PortFailure, health: Health) -> Severity {
 
 fn add_reason(
     finding: &mut Finding,
-    reason: &ListenerMismatch,
+    mismatch: &ListenerMismatch,
     service: &Service,
     port: &PublishedPort,
     ctx: &CheckContext<'_>,
 ) {
     let name = &service.name;
     finding.summary += &format!(
-        " because it leads to port {}, and the program listens {reason}",
+        " because it leads to port {}, and the program listens {mismatch}",
         port.target
     );
 
-    let remedy = match reason {
+    let remedy = match mismatch {
         ListenerMismatch::Elsewhere(_) => {
             let unknown_program = "";
             listen_everywhere(name, Some(service), unknown_program, port.target, ctx)

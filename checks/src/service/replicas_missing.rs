@@ -180,10 +180,12 @@ fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) 
 
     match &task.state {
         TaskState::New => {
-            let why = "the managers have not allocated a network address".to_owned();
+            let default_reason = "the managers have not allocated a network address".to_owned();
             format!(
                 "{} ({missing} {is} new)",
-                unallocated.as_ref().map_or(why, Unallocated::describe)
+                unallocated
+                    .as_ref()
+                    .map_or(default_reason, Unallocated::describe)
             )
         }
         TaskState::Pending => format!("{missing} {is} pending{place}: {error}"),
@@ -195,12 +197,12 @@ fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) 
             format!("{missing} {has} started{place} but the health check does not pass")
         }
         TaskState::Failed | TaskState::Rejected => {
-            let who = if service.has_restart_limit() {
-                "the restart policy starts"
+            let no_replacement = if service.has_restart_limit() {
+                "the restart policy starts no replacement"
             } else {
-                "swarm has started"
+                "swarm has started no replacement"
             };
-            format!("{missing} {has} exited{place} and {who} no replacement ({error})")
+            format!("{missing} {has} exited{place} and {no_replacement} ({error})")
         }
         other => format!("{missing} {is} {other}{place}"),
     }

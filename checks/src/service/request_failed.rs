@@ -113,7 +113,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             Outcome::Failed if visit.sent.request.is_default_site => {
                 self.report_default_site(Severity::Error, out)
             }
-            // The request did not get past the published port, so the two reports below do not apply.
+            // The request did not get past the published port, so skip the reports about logins and obstacles after this match.
             Outcome::Failed => return entrance::report_failure(self, out),
             Outcome::Served if visit.sent.request.front.is_slow() => {
                 backends::report_delay(self, out)
@@ -262,7 +262,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         explain_missing_route(self.proxy()?, self.visit.url.as_ref()?, routing, self.ctx)
     }
 
-    /// A site that was only discovered is exempt, because its start page may well require a login.
+    /// Marks the result as unknown, unless the site was only discovered: the start page of such a site may well require a login.
     fn mark_inconclusive(&self, reason: &str, out: &mut Findings<'_>) {
         if !self.visit.sent.request.is_discovered {
             let why = GapReason::Undecidable {

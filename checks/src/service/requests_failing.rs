@@ -123,12 +123,12 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
         return true;
     }
 
-    let bad = if have_failed(route.requests) {
+    let bad_requests = if have_failed(route.requests) {
         failed
     } else {
         slow
     };
-    bad >= MIN_BAD_REQUESTS && (streak >= MIN_BAD_REQUESTS || bad * 2 > total)
+    bad_requests >= MIN_BAD_REQUESTS && (streak >= MIN_BAD_REQUESTS || bad_requests * 2 > total)
 }
 
 /// Follows the requests from the service that logged them to the last service that fails.
@@ -183,7 +183,7 @@ fn find_backend<'a, 'c>(
         .into_iter()
         .filter_map(to_workload)
         .collect();
-    // A proxy makes the other errors itself, but it only passes on a 500.
+    // A 500 comes from a backend, while a proxy produces 502, 503 and 504 itself.
     if let [only] = backends[..]
         && requests.status == INTERNAL_SERVER_ERROR
     {
@@ -265,7 +265,7 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         status,
         ..
     } = requests;
-    let service = |name: &str| Subject::Service(name.to_owned());
+    let subject_of = |name: &str| Subject::Service(name.to_owned());
 
     let outcome = if have_failed(requests) {
         format!("fail with {status}")
@@ -288,21 +288,21 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         )
     };
 
-    let finding = out.report(service(culprit.name), summary, logger.evidence(counts));
+    let finding = out.report(subject_of(culprit.name), summary, logger.evidence(counts));
     for client_service in &bad.chain {
-        finding.also_affects(service(client_service.name));
+        finding.also_affects(subject_of(client_service.name));
     }
     finding
-        .also_affects(service(logger.name))
+        .also_affects(subject_of(logger.name))
         .needs_service(culprit.name);
     for server in &bad.servers {
-        finding.also_affects(service(server.name));
+        finding.also_affects(subject_of(server.name));
         finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
     }
 
     let hypothesis = find_lead(culprit, symptom_of(requests), ctx);
     if !have_failed(requests) {
-        // Long polling and downloads are slow too.
+        // Long polling and downloads are slow by nature, so slow requests are a warning only if a reason is found.
         finding.severity(if hypothesis.is_reason {
             Severity::Warning
         } else {

@@ -147,10 +147,10 @@ fn assess_absence<'a>(
         Some(service) if service.replicas == Some(0) => return Absence::Expected,
         Some(service) if awaits_poll => {
             let tasks = Server::of(service, &[], ctx).instances;
-            let Some(oldest) = tasks.iter().filter_map(|task| task.age).max() else {
+            let Some(oldest_task_secs) = tasks.iter().filter_map(|task| task.age).max() else {
                 return Absence::Expected;
             };
-            age.as_secs().min(oldest) >= POLL_GRACE.as_secs()
+            age.as_secs().min(oldest_task_secs) >= POLL_GRACE.as_secs()
         }
         _ => age >= LOAD_GRACE,
     };
@@ -251,8 +251,9 @@ fn report_files<'a>(
         .map(Subject::workload)
         .collect();
 
-    // A proxy keeps serving the routes that it had, and a changed nginx file may declare the same ones.
-    if missing.is_empty() || (table.proxy == Proxy::Nginx && error.is_none()) {
+    // The sites may still work: a proxy keeps the routes that it had, and a changed nginx file may declare the same routes.
+    let is_unread_nginx_file = table.proxy == Proxy::Nginx && error.is_none();
+    if missing.is_empty() || is_unread_nginx_file {
         finding.severity(Severity::Warning);
     }
     finding.remedy(remedy);

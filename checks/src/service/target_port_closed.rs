@@ -144,17 +144,20 @@ fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Conta
         .netns
         .peek()
         .map_or(&[][..], |netns| &netns.listeners);
-    let is_taken_by = |other: &PortInMesh<'_>| {
+    let task_listens_on_target_of = |other: &PortInMesh<'_>| {
         (other.service, other.published) == (port.service, port.published)
             && other.target != port.target
             && sockets
                 .iter()
                 .any(|socket| (socket.port, socket.protocol) == (other.target, port.protocol))
     };
-    port.certainty != Certainty::Shared || !all.iter().any(is_taken_by)
+    let is_ruled_out =
+        port.certainty == Certainty::Shared && all.iter().any(task_listens_on_target_of);
+    !is_ruled_out
 }
 
-/// Media and FTP servers open high UDP ports, or the ports of a range, for each session. They serve another port meanwhile.
+/// Whether a closed port may open later. Media and FTP servers open high UDP ports, or the ports of a range, only during a
+/// session. This counts only while the task serves another of its published ports.
 fn may_open_on_demand(
     port: &PublishedPort,
     all: &[PublishedPort],
@@ -307,9 +310,9 @@ impl Delivery<'_> {
         let is_udp = self.port.protocol == Some(Protocol::Udp);
 
         let protocol = if is_udp { "/udp" } else { "" };
-        let instead = self.describe(mismatch);
+        let listens_where = self.describe(mismatch);
         let summary = format!(
-            "port {published}{protocol} of {service} is forwarded to container port {target}, but its task {instead}"
+            "port {published}{protocol} of {service} is forwarded to container port {target}, but its task {listens_where}"
         );
         let listeners = self.netns.listeners.iter().map(|socket| {
             format!(
@@ -419,7 +422,8 @@ impl Delivery<'_> {
 fn remedy_for_nifi(service: &str, port: u16, ctx: &CheckContext<'_>) -> Option<Remedy> {
     let members = visible_members(ctx, &mut |_, _| {});
     let member = members.iter().find(|member| member.service == service)?;
-    (nifi::web_server(member)?.port == Some(port)).then(|| nifi::working_identity(member, &[], ctx))
+    let is_web_port = nifi::web_server(member)?.port == Some(port);
+    is_web_port.then(|| nifi::working_identity(member, &[], ctx))
 }
 
 fn join_with_commas(items: impl IntoIterator<Item = impl ToString>) -> String {

@@ -29,9 +29,10 @@ check! {
     for each Cluster: run
 }
 
-/// How old a container is before a missing task counts: the managers list a new task before its node starts it.
+/// The managers list a new task before its node starts it, so a container without a listed task is an orphan. It is
+/// reported from this age on.
 const MIN_CONTAINER_AGE: SignedDuration = SignedDuration::from_mins(2);
-/// How long a task has to be over before its container counts, because the two are not read at the same moment.
+/// Tasks and containers are not read at the same moment, so a container counts only if its task ended longer ago than this.
 const SHUTDOWN_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// How long a task may run beside its replacement, on top of its grace period.
 const MAX_OVERLAP: SignedDuration = SignedDuration::from_mins(10);
@@ -150,7 +151,7 @@ fn report_replaced(
         "slot {} of {} runs twice: its old task on {old_node} did not stop, and its new one runs on {new_node}",
         old.slot, service.name
     );
-    let shown = |task: &Task| {
+    let describe = |task: &Task| {
         format!(
             "task {} on {}: {}, desired {}",
             task.id,
@@ -163,9 +164,9 @@ fn report_replaced(
     out.report(
         Subject::Service(service.name.clone()),
         summary,
-        Evidence::value(tasks, shown(old)),
+        Evidence::value(tasks, describe(old)),
     )
-    .with(Evidence::value(tasks, shown(new)))
+    .with(Evidence::value(tasks, describe(new)))
     .confidence(Confidence::Medium)
     .on_nodes([old_node.clone()])
     .also_affects(Subject::Node(old_node.clone()))

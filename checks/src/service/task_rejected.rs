@@ -37,7 +37,7 @@ check! {
     for each Cluster: run
 }
 
-/// The most nodes that get a step of the remedy.
+/// The remedy has a step for at most this many nodes.
 const MAX_REMEDY_NODES: usize = 3;
 
 /// The tasks of a service that were refused for one reason.
@@ -127,7 +127,7 @@ fn explain_rejection(
 ) -> Option<ErrorMatch> {
     let failure = ctx.errors.find(ErrorSource::TaskStart, &task.error)?;
 
-    // With a mount, a task on another node proves nothing, because its program may come from that mount.
+    // A task that runs on another node shows that the image works, unless its program may come from a mount on that node.
     let runs_elsewhere = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
     // `when` switches to a more specific entry of the catalogue if its condition holds.
     let failure = failure
@@ -282,11 +282,11 @@ fn summarize(
     } else {
         join_names(nodes)
     };
-    let state = holder.map_or_else(|| failure.cause(), PortHolder::state);
+    let cause = holder.map_or_else(|| failure.cause(), PortHolder::describe);
     let why = if only_quotes_error(failure) {
-        format!(": {state}")
+        format!(": {cause}")
     } else {
-        because(&state)
+        because(&cause)
     };
     format!("{place} cannot start {}{why}", service.name)
 }

@@ -45,7 +45,7 @@ check! {
     for each Cluster: run
 }
 
-const SOCKET: &str = "/var/run/docker.sock";
+const ENGINE_SOCKET: &str = "/var/run/docker.sock";
 
 /// The providers that the Traefik instances of the swarm have turned on.
 #[derive(Default)]
@@ -73,14 +73,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
 
-    let network_names = names_are_known(ctx);
+    let network_names_known = names_are_known(ctx);
     let definitions = Definitions::find(&traefiks, services);
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
     {
         let mut flaw = find_label_flaw(service, &providers, &traefiks, ctx);
-        if flaw.is_none() && network_names.is_ok() {
+        if flaw.is_none() && network_names_known.is_ok() {
             flaw = find_network_flaw(service, &providers, ctx);
         }
 
@@ -96,7 +96,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
     // If the names of the networks are unknown, the networks were not checked, so the result is unknown too.
-    network_names
+    network_names_known
 }
 
 impl Providers {
@@ -106,13 +106,13 @@ impl Providers {
         };
         self.reads_containers |= !provider.swarm || provider.both;
         if provider.swarm {
-            let ports = traefik
+            let ports_in_mesh = traefik
                 .service
                 .iter()
                 .flat_map(|service| &service.ports)
                 .map(|port| port.ingress);
             self.swarm
-                .push(Proxy::new(provider, traefik.networks(ctx), ports));
+                .push(Proxy::new(provider, traefik.networks(ctx), ports_in_mesh));
         }
     }
 }
@@ -306,12 +306,12 @@ fn report_option(
 ) {
     let name = &proxy.name;
     let option = wrong.name.split('=').next().unwrap_or_default();
-    // On the host network Traefik does reach a loopback endpoint, but port 2377 is wrong there too.
-    let is_on_host = proxy
+    // On the host network a loopback endpoint can work, unless it is the managers' port 2377.
+    let is_on_host_network = proxy
         .networks
         .iter()
         .any(|id| network_name(id, ctx) == "host");
-    let may_reach_endpoint = is_on_host && !wrong.name.ends_with(":2377");
+    let may_reach_endpoint = is_on_host_network && !wrong.name.ends_with(":2377");
     // Other wrong options make Traefik exit, which `service/crash-loop` explains.
     if !option.ends_with("endpoint") || may_reach_endpoint {
         return;
@@ -358,7 +358,7 @@ fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
             .iter()
             .map(|word| {
                 if sets_option(word, option) {
-                    format!("--{option}=unix://{SOCKET}")
+                    format!("--{option}=unix://{ENGINE_SOCKET}")
                 } else {
                     quote_word(word)
                 }
@@ -367,14 +367,14 @@ fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
         ServiceValue::Arguments.option(proxy, &corrected.join(" "))?
     } else {
         format!(
-            "--env-add TRAEFIK_{}=unix://{SOCKET}",
+            "--env-add TRAEFIK_{}=unix://{ENGINE_SOCKET}",
             option.replace('.', "_").to_ascii_uppercase()
         )
     };
 
     if !proxy.mounts_engine_socket() {
         options += &format!(
-            " --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager"
+            " --mount-add type=bind,src={ENGINE_SOCKET},dst={ENGINE_SOCKET},ro --constraint-add node.role==manager"
         );
     }
     Some(options)

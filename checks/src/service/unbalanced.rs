@@ -41,15 +41,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(node) = common_node(&running, nodes) else {
             continue;
         };
-        let free: Vec<&Node> = nodes
+        let spare_nodes: Vec<&Node> = nodes
             .iter()
             .filter(|other| could_take_over(other, node, service))
             .collect();
-        if free.is_empty() || !has_settled(service, &running, ctx) {
+        if spare_nodes.is_empty() || !has_settled(service, &running, ctx) {
             continue;
         }
 
-        let names: Vec<&str> = free.iter().take(8).map(|node| node.name.as_str()).collect();
+        let names: Vec<&str> = spare_nodes
+            .iter()
+            .take(8)
+            .map(|node| node.name.as_str())
+            .collect();
         let all = if running.len() == 2 {
             "both".to_owned()
         } else {
@@ -104,12 +108,12 @@ fn could_take_over(other: &Node, current: &Node, service: &Service) -> bool {
 
 /// Whether swarm would spread the tasks of the service: nothing ties them to a node but its constraints.
 fn may_spread(service: &Service) -> bool {
-    let reserves = service.reserved.memory_bytes > 0
+    let has_reservations = service.reserved.memory_bytes > 0
         || service.reserved.nano_cpus > 0
         || !service.reserved_kinds.is_empty();
     service.replicas.is_some_and(|replicas| replicas > 1)
         && !service.job
-        && !reserves
+        && !has_reservations
         && service.mounts.is_empty()
         && service.ports.iter().all(|port| port.ingress)
 }

@@ -107,7 +107,7 @@ fn check_pending_tasks<'a>(
         );
         finding.with(Evidence::value(services, shown));
     }
-    for shown in std::mem::take(&mut diagnosis.nodes) {
+    for shown in std::mem::take(&mut diagnosis.node_evidence) {
         finding.with(Evidence::value(nodes, shown));
     }
     let unavailable = nodes.iter().filter(|node| {
@@ -160,12 +160,11 @@ fn check_global_service<'a>(
         .iter()
         .filter(|node| satisfies_constraints(constraints, node))
         .collect();
-    let is_swarm_drained = nodes
-        .iter()
-        .all(|node| node.availability == Availability::Drain || node.state == NodeState::Down)
+    let is_drained = |node: &Node| node.availability == Availability::Drain;
+    let is_swarm_drained = nodes.iter().any(is_drained)
         && nodes
             .iter()
-            .any(|node| node.availability == Availability::Drain);
+            .all(|node| is_drained(node) || node.state == NodeState::Down);
     let is_restricted = !constraints.is_empty() || is_swarm_drained;
     if !is_restricted || matching.iter().any(|node| accepts_tasks(node)) {
         return Ok(());
@@ -191,12 +190,12 @@ fn check_global_service<'a>(
         summary,
         Evidence::value(services, shown),
     );
-    // It is an error only if a drain of the whole swarm has stopped it.
+    // The finding is an error only if a drain of the whole swarm has stopped the service.
     let is_stopped_by_drain = is_swarm_drained && !matching.is_empty();
     if !is_stopped_by_drain {
         finding.severity(Severity::Warning);
     }
-    for shown in std::mem::take(&mut diagnosis.nodes) {
+    for shown in std::mem::take(&mut diagnosis.node_evidence) {
         finding.with(Evidence::value(nodes, shown));
     }
     finding.on_nodes(matching.iter().map(|node| node.name.clone()));

@@ -52,14 +52,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
 
-        let times = if count == 1 {
+        let updates = if count == 1 {
             "1 update".to_owned()
         } else {
             format!("{count} updates")
         };
         let verb = if count == 1 { "was" } else { "were" };
         let summary = format!(
-            "{times} of {object} {verb} refused because the object had changed since it was read"
+            "{updates} of {object} {verb} refused because the object had changed since it was read"
         );
         out.report(
             Subject::Node(host.name.clone()),

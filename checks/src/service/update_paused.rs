@@ -134,7 +134,7 @@ impl<'a> FailedUpdate<'a> {
 
     fn summary(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> String {
         let service = self.service;
-        if self.failed_task.is_none() && is_stopped_by_new_check(service, ctx) {
+        if self.failed_task.is_none() && is_stopped_by_new_health_check(service, ctx) {
             return format!(
                 "the last update changed the health check of {}, which now stops its tasks",
                 service.name
@@ -171,15 +171,15 @@ impl<'a> FailedUpdate<'a> {
         let finish = self.step_to_finish(cause, ctx);
         // After a rollback, no other check reports why the new task did not start.
         if !self.is_paused
-            && let Some(let_start) = self.step_for_start_error(ctx)
+            && let Some(start_repair) = self.step_for_start_error(ctx)
         {
-            return vec![let_start, finish];
+            return vec![start_repair, finish];
         }
 
         let change_order = self
             .failed_task
             .and_then(|task| step_to_stop_first(self.service, task, tasks));
-        // The order is to blame if the data was locked, and worth a try if the cause is unknown.
+        // The update order is to blame if the data was locked, and worth a try if the cause is unknown.
         match (cause, change_order) {
             (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
             (None, Some(order)) => vec![finish, order],
@@ -227,8 +227,9 @@ impl<'a> FailedUpdate<'a> {
     }
 }
 
-/// A program that obeys SIGTERM leaves a task without an error when its health check ends it.
-fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
+/// Whether the last update changed only the health check, and a new task has ended without an error. That is how a failed
+/// health check looks if the program obeys SIGTERM.
+fn is_stopped_by_new_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let is_stopped =
         |task: &Task| task.template == service.template && task.state == TaskState::Complete;
     service.changed == [Changed::HealthCheck]
@@ -288,7 +289,7 @@ mod tests {
             ..Task::default()
         };
         let failed = task("failed", "task: non-zero exit (1)", 2);
-        for (start_first, source, old, expected) in [
+        for (start_first, volume_name, old_task_state, changes_order) in [
             (true, "data", "running", true),
             (false, "data", "running", false),
             (true, "", "running", false),
@@ -296,7 +297,7 @@ mod tests {
         ] {
             let mount = Mount {
                 kind: "volume".into(),
-                source: source.into(),
+                source: volume_name.into(),
                 ..Mount::default()
             };
             let mut service = Service {
@@ -305,8 +306,8 @@ mod tests {
             };
             service.update_config.start_first = start_first;
             assert_eq!(
-                step_to_stop_first(&service, &failed, &[task(old, "", 1)]).is_some(),
-                expected
+                step_to_stop_first(&service, &failed, &[task(old_task_state, "", 1)]).is_some(),
+                changes_order
             );
         }
     }

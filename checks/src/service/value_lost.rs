@@ -50,7 +50,8 @@ struct Candidate<'a> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let client_services = LazyCell::new(|| client_services(ctx, |_, _| ()));
+    let ignore_unread_facts = |_, _| ();
+    let client_services = LazyCell::new(|| client_services(ctx, ignore_unread_facts));
 
     for service in services
         .iter()
@@ -69,7 +70,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             errors.extend(logged_errors(client_service, ctx));
         }
 
-        // A file tends to repeat its mistake, so a service gets one finding.
+        // A stack file or env_file often has the same mistake in several variables, so each service gets only one finding.
         if let Some(worst) = most_serious(&values, &errors) {
             report(&worst, &values, services, out);
         }

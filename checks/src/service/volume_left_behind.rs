@@ -39,8 +39,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else {
             continue;
         };
-        if let Some((before, now)) = wanted_slots(service, ctx).iter().find_map(find_move) {
-            report(service, volume, before, now, ctx, out);
+        if let Some((earlier, current)) = wanted_slots(service, ctx).iter().find_map(find_move) {
+            report(service, volume, earlier, current, ctx, out);
         }
     }
     Ok(())
@@ -49,19 +49,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// Returns the last task that ran on another node, and the task that runs now.
 /// Only a task with an exit code has really run, and so may have written data.
 fn find_move<'a>(slot: &Slot<'a>) -> Option<(&'a Task, &'a Task)> {
-    let now = slot.running()?;
-    let before = slot
-        .before(now)
-        .find(|task| task.exit_code.is_some() && task.node != now.node)?;
+    let current = slot.running()?;
+    let earlier = slot
+        .before(current)
+        .find(|task| task.exit_code.is_some() && task.node != current.node)?;
 
     // A task that has returned to an earlier node finds its volume there.
     let has_returned = slot
-        .before(before)
-        .any(|task| task.exit_code.is_some() && task.node == now.node);
+        .before(earlier)
+        .any(|task| task.exit_code.is_some() && task.node == current.node);
     if has_returned {
         None
     } else {
-        Some((before, now))
+        Some((earlier, current))
     }
 }
 
@@ -74,8 +74,8 @@ fn node_name(task: &Task, ctx: &CheckContext<'_>) -> NodeName {
 fn report(
     service: &Service,
     volume: &Mount,
-    before: &Task,
-    now: &Task,
+    earlier: &Task,
+    current: &Task,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
@@ -83,10 +83,10 @@ fn report(
         return;
     };
 
-    let old = node_name(before, ctx);
-    let new = node_name(now, ctx);
+    let old = node_name(earlier, ctx);
+    let new = node_name(current, ctx);
     let source = &volume.source;
-    let old_node = before
+    let old_node = earlier
         .node
         .as_ref()
         .and_then(|id| ctx.node(id).ok().flatten());
@@ -106,10 +106,10 @@ fn report(
     let finding = out.report(
         Subject::Service(service.name.clone()),
         summary,
-        Evidence::value(tasks, describe(now)),
+        Evidence::value(tasks, describe(current)),
     );
     finding
-        .with(Evidence::value(tasks, describe(before)))
+        .with(Evidence::value(tasks, describe(earlier)))
         .confidence(Confidence::Medium)
         .on_nodes([old.clone()]);
 

@@ -24,13 +24,14 @@ fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
         (&trace.fault, &trace.server, trace.client_service.container)
         && server.service.is_none()
         && !trace.joins_labelled_container()
-        && let Some(shared) = proxy
+        && let Some(proxy_attachment) = proxy
             .attachments
             .iter()
             .find(|attachment| !["bridge", "ingress"].contains(&attachment.name.as_str()))
     {
+        // The remedies call the container to attach `client`. Here that is the backend.
         let client = server.name;
-        let network = &shared.name;
+        let network = &proxy_attachment.name;
         finding.summary = format!(
             "{} cannot reach the container {client} because that is not on the network {network}",
             trace.client_service.name
@@ -70,14 +71,14 @@ fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &R
 
 /// A platform such as Dokploy writes the routes, so they have to be changed in its panel.
 fn refer_to_panel(finding: &mut Finding, trace: &Trace<'_, '_>) {
-    let changes_route = matches!(
+    let is_fixed_by_editing_route = matches!(
         trace.fault,
         Some(
             PathFailure::NoSuchName(_)
                 | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_)))
         )
     );
-    if changes_route
+    if is_fixed_by_editing_route
         && let Some(platform) = Platform::with_proxy(trace.client_service.name)
         && let Some(remedy) = &mut finding.remedy
     {

@@ -114,7 +114,7 @@ fn errors_of_running_task(client: &Client) -> Vec<&str> {
 
 /// Falls back on all of the last lines if the program failed and none of them looks like an error.
 fn errors_of_ended_task<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
-    // The program wrote nothing about its end, so only the engine's error is of use.
+    // A program that never started or was killed writes nothing about its end, so only the engine's error is of use.
     if never_started(task) || is_killed(task) {
         return vec![&task.error];
     }

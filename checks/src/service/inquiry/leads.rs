@@ -53,7 +53,7 @@ fn recent_events(
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
     let name = client_service.name;
-    let is_new = |text: &str| !headline.contains(text);
+    let is_not_in_headline = |text: &str| !headline.contains(text);
     let mut events = Vec::new();
 
     if let Some(gauge) = usage_of(name, ctx)
@@ -66,18 +66,19 @@ fn recent_events(
     if let Some(edits) = client_service
         .service
         .and_then(|service| changes::recent_update(service, ctx))
-        && is_new(&edits)
+        && is_not_in_headline(&edits)
     {
         events.push(format!("the last update of {name} {edits}"));
     }
-    events.extend(changes::edited_file(client_service, ctx).filter(|edit| is_new(edit)));
+    events
+        .extend(changes::edited_file(client_service, ctx).filter(|edit| is_not_in_headline(edit)));
 
     if let Some((client, _)) = client_service.log_source
         && let Some(error) = client
             .present_errors()
             .chain(client.errors.iter().rev())
             .find(|line| is_error(line))
-        && is_new(without_time(error).trim())
+        && is_not_in_headline(without_time(error).trim())
     {
         events.push(format!(
             "{name} has logged: {}{}",

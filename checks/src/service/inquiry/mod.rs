@@ -20,8 +20,8 @@ use failure::{Failure, has_repair};
 use swarm_model::vitals::{Health, Part, Vitals};
 use swarm_model::{CheckContext, Depth, Finding, Severity, Subject, Target};
 
-/// The most things that are listed as working.
-const MAX_WORKING: usize = 4;
+/// How many working ports and connections a finding lists at most.
+const MAX_WORKING_PARTS: usize = 4;
 
 /// Adds the cause, or else some leads, to a finding about a service.
 pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
@@ -101,6 +101,6 @@ fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
         .filter(|vital| vital.health == Health::Holds && involves_service(&vital.part));
     working
         .map(|vital| vital.part.success())
-        .take(MAX_WORKING)
+        .take(MAX_WORKING_PARTS)
         .collect()
 }

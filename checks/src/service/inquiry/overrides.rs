@@ -36,7 +36,7 @@ struct Table {
 static TABLE: LazyLock<Table> = LazyLock::new(|| embedded(include_str!("overrides.toml")));
 
 /// The longest command that is quoted, in bytes.
-const MAX_COMMAND: usize = 40;
+const MAX_COMMAND_LENGTH: usize = 40;
 
 impl Override {
     fn can_cause(&self, error: &str) -> bool {
@@ -85,11 +85,11 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
         .hosts
         .iter()
         .find(|host| Some(&host.name) == failure.node.as_ref());
-    let mut fitting = TABLE
+    let mut rows_fitting_error = TABLE
         .setting
         .iter()
         .filter(|row| failure.errors.iter().any(|error| row.can_cause(error)));
-    let found = fitting.find_map(|row| {
+    let found = rows_fitting_error.find_map(|row| {
         row.find_in_service(failure.service)
             .or_else(|| row.find_in_daemon_json(host?))
     });
@@ -98,7 +98,7 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
     };
 
     finding.summary += &format!("; {clause}");
-    // The remedy for a known error is narrower than dropping the setting.
+    // If the finding already has a repair for its error, keep it, because it changes less than dropping the setting would.
     if !has_repair(finding) {
         let remedy = if failure.ended.is_some() {
             remedy
@@ -130,14 +130,14 @@ fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
             .errors
             .iter()
             .any(|error| is_about_command(error, program));
-    // A program may also exit with 0 when a failed health check stops it.
+    // A clean exit points to the command only without a health check, because a failed one can also make a program exit with 0.
     let ends_quietly = task.error.is_empty() && service.health_test.is_empty();
     // An entrypoint that ends in `-c` takes only the first word of the command.
     let drops_arguments =
         service.command.last().is_some_and(|last| last == "-c") && service.args.len() > 1;
     let is_suspect = ends_quietly || drops_arguments || is_named_by_error;
     let line = harmless_command(words).join(" ");
-    if !is_suspect || line.len() > MAX_COMMAND {
+    if !is_suspect || line.len() > MAX_COMMAND_LENGTH {
         return;
     }
 

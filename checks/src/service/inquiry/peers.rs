@@ -46,11 +46,11 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
 
     let mut differences = describe_differences(&bad_properties, &good_properties);
     // Each node has its own copy of a local mount, so the contents may differ too.
-    let local = service
+    let local_mounts = service
         .mounts
         .iter()
         .filter(|mount| mount.kind == "bind" || mount.is_local_volume());
-    differences.extend(local.map(|mount| format!("its own copy of {}", mount.source)));
+    differences.extend(local_mounts.map(|mount| format!("its own copy of {}", mount.source)));
     differences.truncate(MAX_DIFFERENCES);
 
     (!differences.is_empty()).then(|| {

@@ -18,7 +18,7 @@ pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Re
         config.mode & READABLE_BY_OTHERS == 0 && config.uid != user && line.contains(&config.path)
     })?;
 
-    let opened = match user.parse::<u32>() {
+    let readable_config = match user.parse::<u32>() {
         Ok(_) => ConfigFile {
             uid: user.to_owned(),
             ..config.clone()
@@ -36,7 +36,7 @@ pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Re
     let shell_options = format!(
         "--config-rm {} --config-add {}",
         shell_quote(name),
-        config_add_value(name, &opened)
+        config_add_value(name, &readable_config)
     );
     Some(Reason {
         clause: format!("the config {name} has the mode 0{mode:o} and belongs to the user {uid}"),

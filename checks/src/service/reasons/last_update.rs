@@ -13,7 +13,7 @@ pub(super) fn explain_removal(missing: &str, service: &Service) -> Option<Reason
         return None;
     }
 
-    let gone = service.changed.iter().find(|changed| match changed {
+    let removed = service.changed.iter().find(|changed| match changed {
         Changed::Variable(name) => name == missing && !service.env.contains_key(name),
         Changed::File(path) => {
             let held_missing_file =
@@ -23,7 +23,7 @@ pub(super) fn explain_removal(missing: &str, service: &Service) -> Option<Reason
         _ => false,
     })?;
     Some(Reason {
-        clause: format!("its last update removed {gone}"),
+        clause: format!("its last update removed {removed}"),
         remedy: roll_back(service),
     })
 }

@@ -67,7 +67,8 @@ fn align_paths(
 ) -> Step {
     let corrections = options_to_correct_variables(provided, service);
 
-    // A certificate comes with its key, whose variable is redacted. So files with the same stem are handled together.
+    // Handle files with the same stem together, such as site.crt and site.key. The key's variable may be redacted, so its
+    // path cannot always be corrected.
     let stem = Path::new(&file.path).file_stem();
     let related: Vec<&ProvidedFile> = provided
         .iter()
@@ -82,7 +83,8 @@ fn align_paths(
         return Step::update_by_hand(&service.name, text, corrections.join(" "));
     }
 
-    // Move the file only to a path that the settings name, or within its folder. The program might serve any other to its clients.
+    // Move the file only to a path that the settings name, or within its folder. At any other path, the program might serve
+    // the file to its clients.
     let Some(wanted) = missing
         .in_settings(service)
         .or_else(|| missing.beside(&file.path))
@@ -160,7 +162,8 @@ fn normalized_name(path: &str) -> String {
     name.to_ascii_lowercase().replace(['-', '.'], "_")
 }
 
-/// `docker stack deploy` puts the stack's name before a name, and a config without a target has no extension.
+/// Whether two names differ only by a prefix, such as the stack's name that `docker stack deploy` adds, or by the extension
+/// that a config without a target lacks.
 fn is_similar(name: &str, wanted: &str) -> bool {
     name.ends_with(&format!("_{wanted}"))
         || wanted.ends_with(&format!("_{name}"))
@@ -211,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_paths_follow_the_files_or_the_file_follows_the_program() {
+    fn a_misplaced_file_is_moved_or_its_variable_is_corrected() {
         let secrets = ["site.crt", "site.key"]
             .map(|name| (name.to_owned(), name.to_owned()))
             .to_vec();
@@ -224,13 +227,19 @@ mod tests {
             explain(Claim::new(path), Writer::Exited, service)
                 .map(|it| it.remedy.steps[0].commands().concat())
         };
+
+        // No setting names the path, so there is no command.
         assert_eq!(command(&service, "/certs/site.crt").unwrap(), "");
+
+        // An argument names the path, so the files move there.
         service.args = vec!["--cert=/certs/site.crt".into()];
         assert_eq!(
             command(&service, "/certs/site.crt").unwrap(),
             "docker service update --secret-rm site.crt --secret-add source=site.crt,target=/certs/site.crt \
              --secret-rm site.key --secret-add source=site.key,target=/certs/site.key web"
         );
+
+        // Variables name the paths, so they are pointed at the files.
         service.env = [("CERT", "/run/site.crt"), ("KEY", "/run/site.key")]
             .map(|(k, v)| (k.into(), v.into()))
             .into();

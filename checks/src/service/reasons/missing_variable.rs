@@ -14,11 +14,12 @@ pub(super) fn explain(
     ctx: &CheckContext<'_>,
 ) -> Option<Reason> {
     let variable = cause.claim().unconfirmed();
-    let required = cause.error.cause();
+    let cause_text = cause.error.cause();
     if let Some(mut removed) = super::last_update::explain_removal(variable, service)
         && has_way_back(service, ctx)
     {
-        // The earlier value may have been wrong, and the history of the tasks is too short to show that. So also offer to ask.
+        // The earlier value may have been wrong, and the history of the tasks is too short to show that. So besides
+        // the rollback, offer to ask the user for a value.
         let ask = step!(
             "service/type-variable",
             Target::AnyManager,
@@ -27,7 +28,7 @@ pub(super) fn explain(
         );
         removed.remedy.asked_way = Some(Box::new(ask));
         return Some(Reason {
-            clause: format!("{required}, but {}", removed.clause),
+            clause: format!("{cause_text}, but {}", removed.clause),
             ..removed
         });
     }
@@ -49,18 +50,18 @@ pub(super) fn explain(
             service,
         );
         return Some(Reason {
-            clause: format!("{required}, but the service calls it {misspelled}"),
+            clause: format!("{cause_text}, but the service calls it {misspelled}"),
             remedy: remedy.then([step]),
         });
     }
 
-    if let Some(given) = find_file_with_value(variable, service) {
+    if let Some(file_source) = find_file_with_value(variable, service) {
         let text = format!(
             "let the command of the service read it: sh -c 'export {variable}=\"$(cat FILE)\"; exec PROGRAM'"
         );
         let step = set_variable(&text, NewValue::Unknown, cause, service);
         return Some(Reason {
-            clause: format!("{required}, but it does not read the file of {given}"),
+            clause: format!("{cause_text}, but it does not read the file of {file_source}"),
             remedy: remedy.then([step]),
         });
     }
@@ -74,7 +75,7 @@ pub(super) fn explain(
             other = other.name
         );
         return Some(Reason {
-            clause: format!("{required}, but only {} has it", other.name),
+            clause: format!("{cause_text}, but only {} has it", other.name),
             remedy: remedy.then([step]).on_claim(),
         });
     }

@@ -12,9 +12,9 @@ use swarm_model::{CheckContext, Evidence, Remedy, Target};
 pub(in crate::service) struct Needed<'a> {
     pub(in crate::service) service: &'a Service,
     services: &'a Sourced<Vec<Service>>,
-    running: usize,
+    running_tasks: usize,
     /// When the first of its running tasks began to run.
-    since: Option<Timestamp>,
+    running_since: Option<Timestamp>,
     /// Whether the name that the program uses resolves to this service.
     name_resolves: bool,
 }
@@ -35,7 +35,7 @@ pub(in crate::service) fn find_needed_service<'a>(
 
     let mut configured =
         configured_hosts(client).filter_map(|(_, host)| resolve_host(host, client, ctx));
-    configured.find(|needed| needed.name_resolves && needed.running == 0)
+    configured.find(|needed| needed.name_resolves && needed.running_tasks == 0)
 }
 
 /// Resolves a name, alias, VIP or task address to a service, as seen from the client's networks.
@@ -58,12 +58,12 @@ fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Opt
         ctx.tasks_of(service)
             .filter(|task| task.state == TaskState::Running)
     };
-    let since = running().filter_map(|task| task.since).min();
+    let running_since = running().filter_map(|task| task.since).min();
     Some(Needed {
         service,
         services,
-        running: running().count(),
-        since,
+        running_tasks: running().count(),
+        running_since,
         name_resolves: resolved.is_some(),
     })
 }
@@ -96,12 +96,12 @@ fn has_short_name(service: &Service, host: &str, client: &Service) -> bool {
 
 impl Needed<'_> {
     /// Why the service does not answer, as far as the managers know.
-    pub(in crate::service) fn state(&self) -> Option<String> {
+    pub(in crate::service) fn describe_outage(&self) -> Option<String> {
         let name = &self.service.name;
         if !self.name_resolves {
             return Some(format!("the service is called {name}"));
         }
-        match (self.service.replicas, self.running) {
+        match (self.service.replicas, self.running_tasks) {
             (Some(0), _) => Some(format!("{name} is scaled to 0")),
             (_, 0) => Some(format!("no task of {name} runs")),
             _ => None,
@@ -112,9 +112,9 @@ impl Needed<'_> {
     pub(in crate::service) fn came_after(&self, task: &Task) -> bool {
         self.name_resolves
             && self
-                .since
+                .running_since
                 .zip(task.since)
-                .is_some_and(|(runs, ended)| runs > ended)
+                .is_some_and(|(server_started, client_ended)| server_started > client_ended)
     }
 
     /// Advises using the right name, or scaling the service up.
@@ -134,7 +134,10 @@ impl Needed<'_> {
             .map_or_else(|| "global".to_owned(), |count| format!("{count} replicas"));
         Evidence::value(
             self.services,
-            format!("{}: {wanted}, {} running", self.service.name, self.running),
+            format!(
+                "{}: {wanted}, {} running",
+                self.service.name, self.running_tasks
+            ),
         )
     }
 }

@@ -3,14 +3,21 @@
 use super::Reason;
 use swarm_facts::app::Program;
 use swarm_facts::service::Service;
-use swarm_model::Target;
+use swarm_model::{Remedy, Target};
 
 /// Parts of the names of variables that say where to listen, the most telling first.
 const LISTEN_WORDS: [&str; 4] = ["BIND", "LISTEN", "ADDR", "HOST"];
 
 pub(super) fn explain_failed_bind(service: &Service) -> Option<Reason> {
     let setting = variables_with_own_name(service).into_iter().next()?;
-    Some(setting.reason("resolves to the VIP of the service", service))
+    let clause = format!(
+        "{}={} resolves to the VIP of the service",
+        setting.variable, setting.value
+    );
+    Some(Reason {
+        clause,
+        remedy: setting.listen_on_all_addresses(service),
+    })
 }
 
 /// Swarm publishes the name of a service only after a task has started, so a lookup at startup fails.
@@ -19,7 +26,14 @@ pub(super) fn explain_failed_lookup(service: &Service) -> Option<Reason> {
     let setting = variables_with_own_name(service)
         .into_iter()
         .find(OwnName::is_for_listening)?;
-    Some(setting.reason("tells it to listen on the name of its own service", service))
+    let clause = format!(
+        "{}={} tells it to listen on the name of its own service",
+        setting.variable, setting.value
+    );
+    Some(Reason {
+        clause,
+        remedy: setting.listen_on_all_addresses(service),
+    })
 }
 
 /// A variable whose value begins with a name of its own service.
@@ -36,28 +50,25 @@ impl OwnName<'_> {
             || self.variable.contains("LISTEN")
     }
 
-    fn reason(&self, effect: &str, service: &Service) -> Reason {
+    fn listen_on_all_addresses(&self, service: &Service) -> Remedy {
         let Self {
             variable,
             value,
             host,
         } = self;
         let setting = format!("{variable}={}", value.replacen(host, "0.0.0.0", 1));
-        Reason {
-            clause: format!("{variable}={value} {effect}"),
-            remedy: remedy!(
-                "service/listen-without-vip",
-                Target::AnyManager,
-                name = service.name,
-                setting
-            ),
-        }
+        remedy!(
+            "service/listen-without-vip",
+            Target::AnyManager,
+            name = service.name,
+            setting
+        )
     }
 }
 
 fn variables_with_own_name(service: &Service) -> Vec<OwnName<'_>> {
     let mut found = Vec::new();
-    // A clustered program also advertises that address, so leave it to the checks that know the program.
+    // A clustered program also advertises the address that it listens on, so leave it to the checks that know the program.
     if service.vips.is_empty() || Program::of_service(service, &Default::default()).is_some() {
         return found;
     }

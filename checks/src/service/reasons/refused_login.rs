@@ -67,8 +67,8 @@ fn database_sharing_a_secret<'a>(
     let databases = ctx.known_services().iter().filter(|other| {
         other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
     });
-    let only = only(databases)?;
-    Some(Server::of(only, &client_service.networks(), ctx))
+    let database = only(databases)?;
+    Some(Server::of(database, &client_service.networks(), ctx))
 }
 
 fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a String> {
@@ -146,7 +146,7 @@ pub(super) fn explain<'a>(
     if !share_a_password(client, database) {
         explain_different_passwords(client, database)
     } else if lacks_user(database, ctx) {
-        // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
+        // PostgreSQL reports an unknown user to the client as a wrong password. Its own log shows that the user is the problem.
         None
     } else {
         explain_unused_secret(client, database, ctx)
@@ -241,15 +241,17 @@ fn explain_old_password_in_data(server: &Server<'_>, database: &Service) -> Opti
         .iter()
         .find_map(|task| task.node.as_ref())
         .map_or(Target::AnyManager, Target::from);
-    let changed = if database.hidden.login_changed {
-        "was changed, and its"
+    let clause = if database.hidden.login_changed {
+        format!(
+            "the password of {name} was changed, and its data keeps the one that it was created with"
+        )
     } else {
-        "is the same, but its"
+        format!(
+            "the password of {name} is the same, but its data keeps the one that it was created with"
+        )
     };
     Some(Reason {
-        clause: format!(
-            "the password of {name} {changed} data keeps the one that it was created with"
-        ),
+        clause,
         remedy: remedy!("service/change-database-password", node, name).running(command),
     })
 }

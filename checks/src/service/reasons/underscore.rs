@@ -6,7 +6,8 @@ use swarm_model::CheckContext;
 use swarm_model::paths::{ClientService, Trace, client_services, readdress};
 
 pub(super) fn explain<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
-    client_services(ctx, |_, _| ())
+    let ignore_unread_facts = |_, _| ();
+    client_services(ctx, ignore_unread_facts)
         .iter()
         .find_map(|client_service| suggest_alias(client_service, server, ctx))
 }

@@ -137,6 +137,7 @@ fn report_backend<'a>(
 
     let summary = format!("{} {}", case.request_to(name), describe_exchange(answer));
     if let Some(limit) = blocking_limit(case, name, answer) {
+        // The limit is the cause of the failed request, so this finding explains a condition and shows none.
         let finding = case.report(Subject::workload(name), summary, &[], out);
         finding.role = Role {
             explains: &[Request],
@@ -241,7 +242,7 @@ fn report_disagreement<'a>(
 
     let summary = format!("{summary} (its backend {} serves it)", working.host);
     let finding = blame_workload(case, proxy.name, summary, Fault::Own, out);
-    // The labels of a backend are settings of the proxy.
+    // The proxy may take its settings for this route from the backend's labels, so the finding concerns the backend too.
     if let Some(backend) = backend_workload {
         finding.leads_to.push(Subject::workload(backend.name));
     }
@@ -262,18 +263,18 @@ fn logs_errors(workload: &ClientService<'_>) -> bool {
 pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let Some(proxy) = case.proxy() else { return };
     let backends = backend_workloads(case);
-    let with_reason = backends
+    let workload_with_reason = backends
         .iter()
         .copied()
         .chain([proxy])
         .find(|client_service| {
             serving::find_lead(client_service, Symptom::Delay, case.ctx).is_reason
         });
-    let first = with_reason.unwrap_or(if let [only] = backends[..] {
-        only
-    } else {
-        proxy
-    });
+    let only_backend_or_proxy = match backends[..] {
+        [only] => only,
+        _ => proxy,
+    };
+    let first = workload_with_reason.unwrap_or(only_backend_or_proxy);
     let last = serving::follow_failure(first, Symptom::Delay, case.client_services, case.ctx)
         .pop()
         .unwrap_or(first);
@@ -351,8 +352,9 @@ fn blame_last_failing_dependency(
     let chain = case.client_service(name).map(|first| {
         serving::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
     });
-    match chain.unwrap_or_default()[..] {
-        [_, .., last] => {
+    // The chain begins with the workload itself, so only a longer chain has a failing dependency.
+    match chain.as_deref() {
+        Some([_, .., last]) => {
             let summary = format!("{summary}, and {name} depends on {}", last.name);
             blame_workload(case, last.name, summary, Fault::MayBeRelayed, out)
                 .also_affects(Subject::workload(name))
@@ -398,11 +400,11 @@ fn blame_workload<'f>(
             Namespace::Task { service, .. } => involved.iter().any(|server| server.name == service),
             _ => false,
         };
-        let lost = lost_packet::explain_loss(host, loss, ctx);
-        if may_lose_packets(case) && is_involved && lost.is_reason {
+        let loss_lead = lost_packet::explain_loss(host, loss, ctx);
+        if may_lose_packets(case) && is_involved && loss_lead.is_reason {
             complete_with_lead(
                 finding.with_all(lost_packet::path_evidence(host, loss)),
-                lost,
+                loss_lead,
             );
             return finding;
         }
@@ -425,7 +427,7 @@ fn workload_and_its_servers<'a>(
     servers
 }
 
-/// A prompt answer shows that packets pass.
+/// Whether the request was slow or a backend was unreachable. A prompt answer would show that no packets are lost.
 fn may_lose_packets(case: &UrlCheck<'_, '_>) -> bool {
     let backends = &case.visit.sent.request.backends;
     let mut exchanges = backends.iter().flat_map(|backend| &backend.tasks);

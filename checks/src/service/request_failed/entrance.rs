@@ -76,7 +76,7 @@ fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Hypothesis> {
     Some(lost_packet::explain_loss(host, loss, case.ctx))
 }
 
-/// Our request does not come from outside, so it can get through although clients are blocked.
+/// Reports rules and routes that block outside clients. The doctor's request does not come from outside, so it may get through.
 pub(super) fn report_obstacles(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let visit = case.visit;
     for host in &case.ctx.snapshot.hosts {
@@ -89,11 +89,12 @@ pub(super) fn report_obstacles(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) 
         if !answered_another_node
             && let Some(Blocker { lead, is_certain }) = find_blocker(case, host)
         {
-            let summary = format!(
-                "clients {} not reach {}",
-                if is_certain { "do" } else { "may" },
-                visit.server()
-            );
+            let server = visit.server();
+            let summary = if is_certain {
+                format!("clients do not reach {server}")
+            } else {
+                format!("clients may not reach {server}")
+            };
             let finding = case.report(visit.subject(), summary, &[Request, Entrance], out);
             finding
                 .on_nodes([host.name.clone()])
@@ -122,14 +123,14 @@ fn find_blocker(case: &UrlCheck<'_, '_>, host: &Host) -> Option<Blocker> {
         });
     }
 
-    let front = case.visit.sent.request.front.addr;
+    let front_addr = case.visit.sent.request.front.addr;
     let addr = if host.name == case.visit.node {
-        front.ip()
+        front_addr.ip()
     } else {
         host.info.peek()?.swarm.node_addr?
     };
     Some(Blocker {
-        lead: find_diverting_rule(host, (addr, front.port()).into())?,
+        lead: find_diverting_rule(host, (addr, front_addr.port()).into())?,
         is_certain: false,
     })
 }
@@ -202,7 +203,7 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Hypothesis {
             .iter()
             .find(|published| published.target == port && published.protocol == Some(Protocol::Tcp))
     {
-        // In host mode the engine binds only one published port for each target, so the other one has to go.
+        // In host mode the engine binds only one published port for each target, so the old published port has to go.
         let commands = port_option::replace_port_commands(
             proxy.name,
             old,

@@ -43,7 +43,8 @@ fn explain_outcome(
     let addr = exchange.addr.ip();
     let port = exchange.addr.port();
 
-    let place = if host == addr.to_string() {
+    // Each summary starts with these words.
+    let opening = if host == addr.to_string() {
         format!("at {addr}")
     } else {
         format!("{host} resolves to {addr}, where")
@@ -62,24 +63,24 @@ fn explain_outcome(
         PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::FallsBack => None,
         PublicOutcome::Fails if is_ipv6_of_node && entrance::is_in_mesh(case) => Some((
             format!(
-                "{place} the request {}, because the routing mesh forwards only IPv4",
+                "{opening} the request {}, because the routing mesh forwards only IPv4",
                 describe_exchange(exchange)
             ),
             remedy!("network/connect-over-ipv4", &visit.node),
         )),
         PublicOutcome::Fails if exchange.is_redirect() => Some((
-            format!("{place} the request is redirected in a circle"),
+            format!("{opening} the request is redirected in a circle"),
             remedy!("paths/end-redirect-loop", Target::AnyManager, host),
         )),
         PublicOutcome::Fails | PublicOutcome::NotFromInside => Some((
             format!(
-                "{place} the request {}, although {server} answers at {entrance}",
+                "{opening} the request {}, although {server} answers at {entrance}",
                 describe_exchange(exchange)
             ),
             point_at_swarm,
         )),
         PublicOutcome::OtherPage => Some((
-            format!("{place} another page is served than that of {server} at {entrance}"),
+            format!("{opening} another page is served than that of {server} at {entrance}"),
             point_at_swarm,
         )),
     }

@@ -26,36 +26,41 @@ pub(super) fn report_all(
     let Ok(services) = ctx.snapshot.services.get() else {
         return;
     };
-    let running = || {
+    let active_services = || {
         services
             .iter()
             .filter(|service| service.replicas != Some(0))
     };
 
-    let mut served: BTreeSet<&str> = running()
-        .flat_map(|service| declared_sites(&service.labels))
-        .collect();
-    // Container labels are the wrong place for a route, but their sites still need an entrance.
-    let mut wanted = served.clone();
-    wanted.extend(running().flat_map(|service| declared_sites(&service.container_labels)));
-    report_closed_proxy(&wanted, services, ctx, out);
+    let sites_in_service_labels =
+        || active_services().flat_map(|service| declared_sites(&service.labels));
 
-    for route in proxies
+    // Container labels are the wrong place for a route, but their sites still need a proxy with a published port.
+    let sites_in_container_labels =
+        active_services().flat_map(|service| declared_sites(&service.container_labels));
+    let wanted_sites: BTreeSet<&str> = sites_in_service_labels()
+        .chain(sites_in_container_labels)
+        .collect();
+    report_closed_proxy(&wanted_sites, services, ctx, out);
+
+    let sites_in_route_tables = proxies
         .iter()
         .filter_map(ClientService::routing)
         .flat_map(|table| &table.routes)
-    {
-        served.extend(route.hosts.iter().map(String::as_str));
-    }
-    for service in running() {
-        report_dropped_sites(service, &served, services, ctx, out);
+        .flat_map(|route| &route.hosts)
+        .map(String::as_str);
+    let served_sites: BTreeSet<&str> = sites_in_service_labels()
+        .chain(sites_in_route_tables)
+        .collect();
+    for service in active_services() {
+        report_dropped_sites(service, &served_sites, services, ctx, out);
     }
 }
 
-/// The last update took all sites from a service that still runs, and nothing else has taken them over.
+/// Reports a running service if its last update removed all of its sites, and nothing else serves them now.
 fn report_dropped_sites(
     service: &Service,
-    served: &BTreeSet<&str>,
+    served_sites: &BTreeSet<&str>,
     services: &Sourced<Vec<Service>>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -73,16 +78,16 @@ fn report_dropped_sites(
     }
 
     let removed = removed_labels(service);
-    let lost: Vec<&str> = declared_sites(&removed)
-        .difference(served)
+    let lost_sites: Vec<&str> = declared_sites(&removed)
+        .difference(served_sites)
         .copied()
         .collect();
-    if lost.is_empty() {
+    if lost_sites.is_empty() {
         return;
     }
 
     let name = &service.name;
-    let sites = join_names(&lost);
+    let sites = join_names(&lost_sites);
     let summary = format!("the last update of {name} removed the only route for {sites}");
     let shown = format!(
         "{name}: PreviousSpec has the labels {}",
@@ -98,11 +103,11 @@ fn report_dropped_sites(
         flags.join(" "),
     );
 
-    // A release of a new image is hardly meant to leave the service without any client.
-    let is_release = service.previous_image.as_ref() != Some(&service.image);
+    // A new image that leaves the service unreachable is probably a mistake, so this is an error.
+    let has_new_image = service.previous_image.as_ref() != Some(&service.image);
     let is_unreachable = service.ports.is_empty() && !has_clients(service, ctx);
 
-    let severity = if is_release && is_unreachable {
+    let severity = if has_new_image && is_unreachable {
         Severity::Error
     } else {
         Severity::Warning
@@ -127,14 +132,14 @@ fn report_closed_proxy(
         return;
     };
 
-    let is_on_host = proxy
+    let is_on_host_network = proxy
         .networks
         .iter()
         .any(|id| network_name(id, ctx) == "host");
     let has_tunnel = services
         .iter()
         .any(|service| service.image.contains("cloudflared"));
-    let has_entrance = !proxy.ports.is_empty() || is_on_host || has_tunnel;
+    let has_entrance = !proxy.ports.is_empty() || is_on_host_network || has_tunnel;
     if sites.is_empty() || has_entrance || has_clients(proxy, ctx) {
         return;
     }

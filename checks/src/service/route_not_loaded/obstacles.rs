@@ -44,9 +44,10 @@ fn report_unhealthy<'a>(
     );
     let finding = out.report(Subject::workload(name), summary, proxy.evidence(state));
 
-    let output =
-        ClientService::called(name, ctx).and_then(|backend| backend.container?.0.health.as_ref());
-    if let Some(output) = output {
+    if let Some((container, _)) =
+        ClientService::called(name, ctx).and_then(|backend| backend.container)
+        && let Some(output) = &container.health
+    {
         finding.with(proxy.evidence(format!("the last health check of {name} wrote: {output}")));
     }
 

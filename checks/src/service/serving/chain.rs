@@ -97,7 +97,7 @@ fn logs_recent_failure(server: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
     let failed_connections = server
         .dependencies
         .iter()
-        .filter_map(|known| Some(known.failure.as_ref()?.at));
+        .filter_map(|dependency| Some(dependency.failure.as_ref()?.at));
 
     client.present_errors().next().is_some()
         || failed_requests

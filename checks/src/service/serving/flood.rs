@@ -6,15 +6,16 @@ use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::{CheckContext, Target};
 
-/// Requests per second. A lower rate overloads no server.
-const MIN_RATE: f64 = 2.0;
+/// A lower rate overloads no server.
+const MIN_REQUESTS_PER_SECOND: f64 = 2.0;
 const MIN_REQUESTS: u32 = 20;
 /// A client that has run for longer is part of the usual load.
 const MAX_CLIENT_AGE: SignedDuration = SignedDuration::from_mins(30);
 
-/// Looks for such a client in the access logs of the proxies in front of a server.
+/// Looks for a new client that sends many requests, in the access logs of the proxies in front of a server.
 pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    for proxy in &client_services(ctx, |_, _| ()) {
+    let ignore_unread_facts = |_, _| ();
+    for proxy in &client_services(ctx, ignore_unread_facts) {
         let Some((log, _)) = proxy.log_source else {
             continue;
         };
@@ -56,7 +57,7 @@ fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Op
         .find(|service| service.id == task.service && service.ports.is_empty())?;
 
     let age = ctx.age_of(client.updated);
-    let is_flood = *count >= MIN_REQUESTS && rate >= MIN_RATE;
+    let is_flood = *count >= MIN_REQUESTS && rate >= MIN_REQUESTS_PER_SECOND;
     let is_new = age <= MAX_CLIENT_AGE && client.updated > ctx.service_meant(server)?.updated;
     if !is_flood || !is_new {
         return None;

@@ -72,7 +72,7 @@ fn explains_failure(gauge: &Gauge, symptom: Symptom, error: Option<&str>) -> boo
                 gauge.limit < DEFAULT_SHM_BYTES || logs(path) || logs("shared memory");
             gauge.is_reached() || (logs("no space left") && is_likely_place)
         }
-        // These two counters do not say when the limit was hit, so an error about something else overrules them.
+        // The counters for memory and processes do not say when the limit was hit, so an error about something else overrules them.
         Resource::Memory => {
             let is_logged = logs("kill") || logs("signal 9") || logs("memory");
             gauge.was_reached() && (error.is_none() || is_logged)
@@ -152,27 +152,27 @@ pub fn describe_gauge(gauge: &Gauge) -> String {
 pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
     let doubled_or_at_least = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
     let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
-    let set = |change| Step::update(name, text, [change]).by_hand();
+    let update_step = |change| Step::update(name, text, [change]).by_hand();
 
     let (what, step) = match &gauge.resource {
         // A limit above the node's number of CPUs would be rejected. So raise it to one CPU, or remove it with 0.
         Resource::Cpu => {
             let cpus = if gauge.limit < ONE_CPU { 1 } else { 0 };
-            ("CPU time", set(ServiceChange::CpuLimit(cpus)))
+            ("CPU time", update_step(ServiceChange::CpuLimit(cpus)))
         }
         Resource::Memory => (
             "memory",
-            set(ServiceChange::MemoryLimit(
+            update_step(ServiceChange::MemoryLimit(
                 (doubled_or_at_least(256 * MIB) / MIB).cast_signed(),
             )),
         ),
         Resource::Processes => (
             "processes",
-            set(ServiceChange::ProcessLimit(doubled_or_at_least(256))),
+            update_step(ServiceChange::ProcessLimit(doubled_or_at_least(256))),
         ),
         Resource::Files => (
             "open files",
-            set(ServiceChange::FileLimit(
+            update_step(ServiceChange::FileLimit(
                 doubled_or_at_least(8192).min(MAX_OPEN_FILES),
             )),
         ),

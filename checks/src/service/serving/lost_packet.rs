@@ -144,7 +144,9 @@ fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Optio
                 .as_ref()
                 .is_some_and(|health| health.streak > 0)
     };
-    (task.netns.is_none() && host.containers.items().iter().any(is_unhealthy)).then(|| Hypothesis {
+    let is_stopped_as_unhealthy =
+        task.netns.is_none() && host.containers.items().iter().any(is_unhealthy);
+    is_stopped_as_unhealthy.then(|| Hypothesis {
         clause: format!(
             " because the task of {server} on {} has failed its health check",
             host.name
@@ -184,7 +186,7 @@ pub fn describe_probe_path(host: &Host, loss: &Loss) -> Option<String> {
         let namespace = describe_namespace(&sightings[0].namespace, host);
         let interfaces: Vec<&str> = sightings
             .iter()
-            .map(|seen| seen.interface.as_str())
+            .map(|sighting| sighting.interface.as_str())
             .collect();
         hops.push(format!("{} ({})", namespace, interfaces.join(", ")));
     }
@@ -208,15 +210,15 @@ fn describe_namespace(namespace: &Namespace, host: &Host) -> String {
 /// Names the place where the probe was lost, and the obstacle if one was found.
 pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
     let place = describe_namespace(&loss.end, host);
-    let enter = match &loss.end {
+    let nsenter_prefix = match &loss.end {
         Namespace::Node => String::new(),
         Namespace::Task { pid, .. } => format!("nsenter -t {pid} -n "),
         Namespace::Network { path, .. } => format!("nsenter --net={} ", shell_quote(path)),
     };
 
     if let Some(Removable { obstacle, command }) = find_removable_obstacle(loss) {
-        let remedy =
-            remedy!("paths/remove-obstacle", host, place).running([format!("{enter}{command}")]);
+        let remedy = remedy!("paths/remove-obstacle", host, place)
+            .running([format!("{nsenter_prefix}{command}")]);
         return Hypothesis {
             clause: format!("; packets end in {place}, at {obstacle}"),
             remedy,
@@ -237,7 +239,12 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothe
     let clause = describe_last_sighting(loss, &place, ctx);
     Hypothesis {
         clause: format!("; {clause}"),
-        remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter),
+        remedy: remedy!(
+            "paths/examine-namespace",
+            host,
+            place,
+            shell_enter = nsenter_prefix
+        ),
         is_reason: false,
     }
 }
@@ -377,7 +384,8 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
     };
 
     let Outcome::Redirected {
-        location: first, ..
+        location: first_match,
+        ..
     } = evaluate_before_routing(rules, &packet)
     else {
         return None;
@@ -385,35 +393,36 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
 
     // Remove that rule from a copy, to see which rule would match next.
     let mut other_rules = rules.clone();
-    let (rule_number, _) = first.rule?;
+    let (rule_number, _) = first_match.rule?;
     let table = other_rules
         .tables
         .iter_mut()
-        .find(|table| *table == first.table)?;
+        .find(|table| *table == first_match.table)?;
     table
         .chains
         .iter_mut()
-        .find(|chain| chain.name == first.chain.name)?
+        .find(|chain| chain.name == first_match.chain.name)?
         .rules
         .remove(rule_number - 1);
     let Outcome::Redirected {
-        location: second, ..
+        location: next_match,
+        ..
     } = evaluate_before_routing(&other_rules, &packet)
     else {
         return None;
     };
 
     let hides_docker_rule =
-        second.chain.name.starts_with("DOCKER") || second.table.name.starts_with("docker");
+        next_match.chain.name.starts_with("DOCKER") || next_match.table.name.starts_with("docker");
     hides_docker_rule.then(|| Hypothesis {
         clause: format!(
             "; on {} a NAT rule takes port {} before Docker's own: {}",
             host.name,
             published.port(),
-            render_rule(&first)
+            render_rule(&first_match)
         ),
         remedy: remedy!("paths/remove-obstacle", host, place = host.name)
-            .running([removal_command(&first, rules)]),
+            .running([removal_command(&first_match, rules)]),
         is_reason: true,
     })
 }

@@ -129,17 +129,18 @@ pub fn find_lead<'a>(
     ctx: &CheckContext<'a>,
 ) -> Hypothesis {
     // Another replica may have got the request.
-    let other = ClientService::failing_replica(client_service.name, ctx);
-    let client_service = other.as_ref().unwrap_or(client_service);
+    let failing_replica = ClientService::failing_replica(client_service.name, ctx);
+    let client_service = failing_replica.as_ref().unwrap_or(client_service);
     let name = client_service.name;
     let error = last_logged_error(client_service, symptom);
 
     if let Some(lead) = limits::find_limit(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
+    let unknown_client = None;
     if symptom == Symptom::Delay
-        && let Some(lead) =
-            flood::find_flooding_client(name, ctx).or_else(|| find_overload(name, None, ctx))
+        && let Some(lead) = flood::find_flooding_client(name, ctx)
+            .or_else(|| find_overload(name, unknown_client, ctx))
     {
         return lead;
     }
@@ -232,11 +233,10 @@ fn lead_from_error<'a>(
         let lead = Hypothesis::reason(format!("{} ({})", quote, suspect.text), remedy);
         // If the setting belongs to a server, that server's update is the one to name.
         return match ctx.service_meant(&suspect.owner) {
-            Some(server) if server.name != name => lead.with_update(
-                Some(server),
-                setting::was_edited(error, None, server, ctx),
-                ctx,
-            ),
+            Some(server) if server.name != name => {
+                let error_names_server_edit = setting::was_edited(error, None, server, ctx);
+                lead.with_update(Some(server), error_names_server_edit, ctx)
+            }
             _ => lead.with_update(client_service.service, is_update_the_cause, ctx),
         };
     }
@@ -276,7 +276,7 @@ fn blame_update_or_server<'a>(
         return lead.with_update(client_service.service, is_update_the_cause, ctx);
     };
 
-    // If both were updated, the later update is the suspect.
+    // If both the client and the server were updated, the later update is the suspect.
     let is_server_to_blame =
         relayed.is_newer_than(client_service) && relayed.lead(lead.remedy.clone(), ctx).is_reason;
     if !is_server_to_blame {

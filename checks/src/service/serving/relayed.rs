@@ -23,6 +23,7 @@ pub(in crate::service) struct Relayed<'a> {
     pub(in crate::service) server: &'a Service,
     /// The same error in the server's own log.
     pub(in crate::service) echo: Option<&'a str>,
+    /// Whether the server already wrote one of its repeated errors in its first seconds.
     fails_since_start: bool,
     /// Whether the error says that a table or a database is missing.
     pub(in crate::service) lacks_data: bool,
@@ -71,7 +72,7 @@ impl<'a> Relayed<'a> {
         self.echo.is_some() || self.lacks_data
     }
 
-    /// Whether the server was changed after the client.
+    /// Whether the server was changed after the client, or the client has no known change.
     pub(in crate::service) fn is_newer_than(&self, client_service: &ClientService<'_>) -> bool {
         client_service
             .service
@@ -197,13 +198,13 @@ fn only_database<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let named = client_service.dependencies.iter().filter(|named| {
-        named
+    let on_database_ports = client_service.dependencies.iter().filter(|dependency| {
+        dependency
             .port
             .is_some_and(|port| DATABASE_PORTS.contains(&port))
     });
-    let mut databases =
-        named.filter_map(|named| Server::behind(&named.host, client_service, ctx)?.service);
+    let mut databases = on_database_ports
+        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx)?.service);
     let first = databases.next()?;
     databases.all(|other| other.id == first.id).then_some(first)
 }

@@ -63,7 +63,7 @@ pub fn explain_missing_route<'a>(
     };
     let (name, lead) = by_labels.or_else(|| explain_from_table(proxy, routes, url, ctx))?;
 
-    // The labels of a service may ask for the route in a way that the proxy does not read.
+    // A service's labels may ask for this URL in a way that the proxy does not read. Then blame that service, not the proxy.
     match Router::taking(url, ctx.snapshot.services.items()) {
         Some(router) if name == proxy.name => Some((&router.service.name, lead)),
         _ => Some((name, lead)),
@@ -251,7 +251,7 @@ fn explain_from_labels<'a>(
     let options = Traefik::all(ctx)
         .into_iter()
         .find(|traefik| traefik.name == proxy.name)?
-        .settings()?;
+        .static_options()?;
     let service = find_intended_service(url, ctx.snapshot.services.items())?;
 
     if service.replicas == Some(0) {

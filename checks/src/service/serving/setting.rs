@@ -64,7 +64,7 @@ fn find_setting_with_value(
         client_service
             .dependencies
             .iter()
-            .all(|known| known.host != *word && known.to_string() != *word)
+            .all(|dependency| dependency.host != *word && dependency.to_string() != *word)
             && service.configs.iter().all(|config| config.path != *word)
     });
 
@@ -125,12 +125,12 @@ fn is_below(path: &str, folder: &str) -> bool {
 }
 
 fn find_in_variables(word: &str, service: &Service) -> Option<Suspect> {
-    let holders = service
+    let variables_with_word = service
         .env
         .iter()
         .filter(|(_, value)| has_part(value, word) || is_below(word, value));
     // Prefer an exact match.
-    let (name, _) = holders.min_by_key(|(_, value)| *value != word)?;
+    let (name, _) = variables_with_word.min_by_key(|(_, value)| *value != word)?;
     let duplicate = if service.duplicate_variables.contains(name) {
         ", which is set more than once"
     } else {

@@ -71,7 +71,7 @@ impl<'a> Exit<'a> {
         let cause = self.cause.as_ref()?;
         let reason = match &self.reason {
             Some(reason) => Some(reason.clause.clone()),
-            None => self.needed.as_ref().and_then(Needed::state),
+            None => self.needed.as_ref().and_then(Needed::describe_outage),
         };
 
         let mut text = with_reason(cause, reason.as_deref());

@@ -27,15 +27,18 @@ pub(in crate::service) fn report_avoided_node(
         ctx.tasks_of(service)
             .filter(move |task| task.state == state && task.template == service.template)
     };
-    let Some(oldest) = tasks_in_state(TaskState::Running).min_by_key(|task| task.since) else {
+    let Some(oldest_running) = tasks_in_state(TaskState::Running).min_by_key(|task| task.since)
+    else {
         return;
     };
 
     // Ignore rejections from before the first task ran, because the folder may have been created on all nodes since.
     let rejected: Vec<&Task> = tasks_in_state(TaskState::Rejected)
-        .filter(|task| task.since > oldest.since && ctx.age_of(task.since) < MAX_REJECTION_AGE)
+        .filter(|task| {
+            task.since > oldest_running.since && ctx.age_of(task.since) < MAX_REJECTION_AGE
+        })
         .collect();
-    let Some(last) = rejected.iter().max_by_key(|task| task.since) else {
+    let Some(last_rejected) = rejected.iter().max_by_key(|task| task.since) else {
         return;
     };
     let Some(node) = ctx
@@ -43,24 +46,26 @@ pub(in crate::service) fn report_avoided_node(
         .nodes
         .items()
         .iter()
-        .find(|node| last.node.as_ref() == Some(&node.id))
+        .find(|node| last_rejected.node.as_ref() == Some(&node.id))
     else {
         return;
     };
 
     let rejections = rejected
         .iter()
-        .filter(|task| task.node == last.node)
+        .filter(|task| task.node == last_rejected.node)
         .count();
     let is_avoided = rejections >= MIN_REJECTIONS
-        && tasks_in_state(TaskState::Running).all(|task| task.node != last.node);
+        && tasks_in_state(TaskState::Running).all(|task| task.node != last_rejected.node);
     let is_eligible =
         accepts_tasks(node) && satisfies_constraints(&service.placement.constraints, node);
     if !is_avoided || !is_eligible {
         return;
     }
 
-    let error = ctx.errors.find(ErrorSource::TaskStart, &last.error);
+    let error = ctx
+        .errors
+        .find(ErrorSource::TaskStart, &last_rejected.error);
     let Some(folders) = error.and_then(|error| MissingFolders::find(&error, service)) else {
         return;
     };
@@ -71,12 +76,15 @@ pub(in crate::service) fn report_avoided_node(
     );
     let steps = folders.steps(
         std::slice::from_ref(&node.name),
-        nodes_of([oldest], ctx).first(),
+        nodes_of([oldest_running], ctx).first(),
     );
     out.report(
         service,
         summary,
-        Evidence::value(tasks, format!("task {}: {}", last.id, last.error)),
+        Evidence::value(
+            tasks,
+            format!("task {}: {}", last_rejected.id, last_rejected.error),
+        ),
     )
     .severity(Severity::Warning)
     .confidence(Confidence::Medium)

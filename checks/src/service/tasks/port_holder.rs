@@ -7,7 +7,7 @@ use swarm_facts::{Host, NodeName, Sourced};
 use swarm_model::{CheckContext, Evidence, Remedy, Step, Target, port_option};
 
 /// Servers whose systemd unit has the name of their process.
-const UNITS: &[&str] = &[
+const SERVERS_WITH_UNIT: &[&str] = &[
     "apache2", "caddy", "haproxy", "httpd", "lighttpd", "nginx", "dnsmasq",
 ];
 
@@ -61,7 +61,7 @@ impl<'a> PortHolder<'a> {
     }
 
     /// Completes the sentence "node2 cannot start web: ...".
-    pub(in crate::service) fn state(&self) -> String {
+    pub(in crate::service) fn describe(&self) -> String {
         let Self {
             node,
             name,
@@ -103,7 +103,7 @@ impl<'a> PortHolder<'a> {
                 "stop the container that this lists",
                 format!("docker ps --filter publish={port}"),
             )
-        } else if UNITS.contains(&name) {
+        } else if SERVERS_WITH_UNIT.contains(&name) {
             (
                 "stop it, and keep it from starting at boot",
                 format!("systemctl disable --now {name}"),

@@ -47,7 +47,7 @@ pub(in crate::service) fn add_stuck_task(
         hosts.find(|host| host.info.peek().map(|info| &info.swarm.node_id) == stuck.node.as_ref());
     if is_on_one_node
         && let Some(host) = host
-        && let Some(room) = free_space(host, ctx)
+        && let Some(free_space_evidence) = free_space(host, ctx)
     {
         // The disk is no longer the cause, so replace everything that the finding says about it.
         finding.summary = format!(
@@ -56,7 +56,7 @@ pub(in crate::service) fn add_stuck_task(
         );
         finding.known_error = None;
         finding.rests_on.clear();
-        finding.with(room).remedy(remedy!(
+        finding.with(free_space_evidence).remedy(remedy!(
             "service/let-start",
             Target::AnyManager,
             service = name

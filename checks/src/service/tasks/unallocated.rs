@@ -45,10 +45,10 @@ impl<'a> Unallocated<'a> {
     }
 
     fn find_address_conflict(task: &Task, ctx: &'a CheckContext<'_>) -> Option<Self> {
-        let of_task = format!("for task {} ", task.id);
+        let task_mention = format!("for task {} ", task.id);
         let is_conflict = |line: &&Line| {
             line.error().ends_with("IPAM: Address already in use")
-                && line.error().contains(&of_task)
+                && line.error().contains(&task_mention)
         };
         ctx.snapshot.hosts.iter().find_map(|host| {
             let log = host.log.get().ok()?;
@@ -59,11 +59,11 @@ impl<'a> Unallocated<'a> {
 
     fn find_taken_port(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
         // Port 0 asks the managers to choose a free port, so it cannot be taken.
-        let lacking = service
+        let unpublished_ports = service
             .wanted_ports
             .iter()
             .filter(|port| port.published != 0 && !publishes_in_mesh(service, port));
-        for port in lacking {
+        for port in unpublished_ports {
             if let Some(holder) = services
                 .iter()
                 .find(|other| other.id != service.id && publishes_in_mesh(other, port))

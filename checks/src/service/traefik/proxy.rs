@@ -110,7 +110,7 @@ impl<'a> Traefik<'a> {
 
     /// The names of its networks.
     pub(in crate::service) fn networks(&self, ctx: &CheckContext<'a>) -> Vec<String> {
-        let of_service = self
+        let service_networks = self
             .service
             .iter()
             .flat_map(|service| &service.networks)
@@ -119,7 +119,7 @@ impl<'a> Traefik<'a> {
             .container
             .iter()
             .flat_map(|(client, _)| &client.attachments);
-        of_service
+        service_networks
             .chain(attachments.map(|attachment| attachment.name.clone()))
             .collect()
     }
@@ -143,7 +143,7 @@ impl<'a> Traefik<'a> {
         !service_nodes.is_empty() && service_nodes.is_disjoint(&proxy_nodes)
     }
 
-    pub(in crate::service) fn settings(&self) -> Option<Vec<(String, String)>> {
+    pub(in crate::service) fn static_options(&self) -> Option<Vec<(String, String)>> {
         static_options(
             self.image,
             self.arguments.iter().copied(),

@@ -24,6 +24,7 @@ pub(in crate::service) struct Definitions {
 
 /// A label that keeps Traefik from serving a route.
 struct WrongLabel {
+    /// What is wrong, as the text that follows "because".
     text: String,
     label: String,
     /// The correct value, if it is known.
@@ -39,11 +40,11 @@ struct DanglingName {
 impl Definitions {
     /// Returns `None` unless there is exactly one Traefik, because a route may be meant for another.
     pub(in crate::service) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
-        let proxies = proxies
+        let options_per_proxy = proxies
             .iter()
             .filter(|proxy| !proxy.is_scaled_down())
-            .filter_map(Traefik::settings);
-        let options = only(proxies)?;
+            .filter_map(Traefik::static_options);
+        let options = only(options_per_proxy)?;
 
         let labels = services
             .iter()
@@ -77,7 +78,7 @@ impl Definitions {
         let evidence = Evidence::value(services, format!("{name}: {label}: {shown}"));
 
         // A service without this label may be hidden on purpose, so the label is never added automatically.
-        let exposes = label == "traefik.enable";
+        let exposes_service = label == "traefik.enable";
         let remedy = match value {
             Some(value) => set_labels(
                 name,
@@ -94,7 +95,7 @@ impl Definitions {
 
         let summary = format!("Traefik does not serve the route of {name} because {text}");
         out.report(Subject::Service(name.clone()), summary, evidence)
-            .remedy(remedy.not_automatic(exposes));
+            .remedy(remedy.not_automatic(exposes_service));
         true
     }
 

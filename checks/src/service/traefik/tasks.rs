@@ -134,11 +134,8 @@ pub(in crate::service) fn check_labelled_port(
         .get()?
         .iter()
         .find(|task| task.id == container.task);
-    let startup_time = time_to_open(
-        &service.image,
-        port,
-        Some(&ListenerMismatch::OtherPorts(Vec::new())),
-    );
+    let listens_on_other_ports = ListenerMismatch::OtherPorts(Vec::new());
+    let startup_time = time_to_open(&service.image, port, Some(&listens_on_other_ports));
     let has_finished_starting = task.is_some_and(|task| {
         task.state == TaskState::Running && ctx.age_of(task.since) >= startup_time
     });
@@ -155,12 +152,12 @@ pub(in crate::service) fn check_labelled_port(
         [only] => vec![ServiceChange::Label(label.to_owned(), only.clone())],
         _ => Vec::new(),
     };
-    let labelled = Evidence::value(
+    let label_evidence = Evidence::value(
         ctx.snapshot.services.get()?,
         format!("{name}: {label}={port}"),
     );
 
-    let finding = out.report(Subject::Service(name.clone()), summary, labelled);
+    let finding = out.report(Subject::Service(name.clone()), summary, label_evidence);
     crate::service::serving::name_port_setting(
         finding,
         service,

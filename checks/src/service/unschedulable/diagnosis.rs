@@ -29,15 +29,15 @@ const FILTERS: [Kind; 6] = [
 pub(super) struct Diagnosis {
     pub(super) reason: String,
     /// What the nodes have, as evidence.
-    pub(super) nodes: Vec<String>,
+    pub(super) node_evidence: Vec<String>,
     steps: Vec<Step>,
 }
 
 impl Diagnosis {
-    fn new(reason: String, nodes: Vec<String>, steps: impl Into<Vec<Step>>) -> Self {
+    fn new(reason: String, node_evidence: Vec<String>, steps: impl Into<Vec<Step>>) -> Self {
         Self {
             reason,
-            nodes,
+            node_evidence,
             steps: steps.into(),
         }
     }
@@ -250,7 +250,7 @@ impl Scheduling<'_> {
     }
 
     fn explain_platform(&self, available: &[&Node]) -> Diagnosis {
-        let built: Vec<String> = self
+        let image_platforms: Vec<String> = self
             .service
             .placement
             .platforms
@@ -270,18 +270,20 @@ impl Scheduling<'_> {
             .collect();
 
         // Images call all 32-bit ARM processors `arm`, and the scheduler compares that with `uname -m` (swarmkit#2294).
-        let for_arm = self
+        let is_built_for_arm = self
             .service
             .placement
             .platforms
             .iter()
             .any(|platform| platform.architecture == "arm");
-        let mut names = available
+        let mut architectures = available
             .iter()
             .map(|node| node.platform.architecture.as_str());
-        if let Some(name) = names.find(|name| for_arm && name.starts_with("armv")) {
+        if is_built_for_arm
+            && let Some(architecture) = architectures.find(|name| name.starts_with("armv"))
+        {
             let reason = format!(
-                "the image is built for arm, and the scheduler does not match that name with {name}"
+                "the image is built for arm, and the scheduler does not match that name with {architecture}"
             );
             return Diagnosis::new(reason, nodes, [self.deploy_without_platforms()]);
         }
@@ -300,7 +302,10 @@ impl Scheduling<'_> {
             name
         );
         Diagnosis::new(
-            format!("the image is built only for {}", join_names(&built)),
+            format!(
+                "the image is built only for {}",
+                join_names(&image_platforms)
+            ),
             nodes,
             [step],
         )
@@ -378,7 +383,7 @@ impl Scheduling<'_> {
             return Diagnosis::new(reason, Vec::new(), steps);
         }
 
-        // This bug was fixed in 17.09.1 by moby/swarmkit@9608c637.
+        // A manager with engine 17.09.0 requires a log plugin even if the service names none (fixed by moby/swarmkit@9608c637).
         if let Some(manager) = self
             .nodes
             .iter()

@@ -72,7 +72,8 @@ fn defect_of_entry(service: &Service, variable: &str, value: &str) -> Option<Def
         return Some(Defect::SuspectPath);
     }
 
-    // Only the services of a stack count, and a `_FILE` variable would make the value unnecessary.
+    // An empty value is suspect only in a stack, because `docker stack deploy` does not read .env. It is fine if a `_FILE`
+    // variable supplies the value.
     if value.is_empty()
         && service.stack().is_some()
         && !service.env.contains_key(&format!("{variable}_FILE"))
@@ -216,11 +217,13 @@ impl WrongValue<'_> {
     /// The options of `docker service update` that repair the value, if the right one can be worked out.
     pub(super) fn update_options(&self) -> Option<String> {
         match self.defect {
-            Defect::Flaw(ValueFlaw::Quoted) => Some(self.trim(r"s/=.\(.*\).$/=\1/", |value| {
-                value.trim_matches(['"', '\''])
-            })),
+            Defect::Flaw(ValueFlaw::Quoted) => {
+                Some(self.option_to_trim(r"s/=.\(.*\).$/=\1/", |value| {
+                    value.trim_matches(['"', '\''])
+                }))
+            }
             Defect::Flaw(ValueFlaw::TrailingBlank) => {
-                Some(self.trim("s/[[:space:]]*$//", str::trim_end))
+                Some(self.option_to_trim("s/[[:space:]]*$//", str::trim_end))
             }
             Defect::Flaw(ValueFlaw::DoubledDollars)
                 if self.value().is_none_or(|value| value.contains(REDACTED)) =>
@@ -252,7 +255,7 @@ impl WrongValue<'_> {
     }
 
     /// Sets the trimmed value. For a secret, the sed script does the same without printing it.
-    fn trim(&self, script: &str, trim: fn(&str) -> &str) -> String {
+    fn option_to_trim(&self, sed_script: &str, trim: fn(&str) -> &str) -> String {
         let variable = self.variable;
         let withheld = &self.service.hidden.withheld;
         // The command may show the value only if no part of it is redacted or must be withheld from reports.
@@ -265,7 +268,7 @@ impl WrongValue<'_> {
                 shell_quote(&format!("{variable}={}", trim(value)))
             );
         }
-        self.edit_without_printing(script)
+        self.edit_without_printing(sed_script)
     }
 
     /// Makes the shell read the value from the service and pass it through a sed script.

@@ -44,26 +44,26 @@ impl Scheduling<'_> {
 
     fn describe_shortage(&self, available: &[&Node]) -> String {
         let asked = self.service.reserved;
-        let memory = largest(available, |node| node.resources.memory_bytes);
-        let cpus = largest(available, |node| node.resources.nano_cpus);
+        let max_memory = largest(available, |node| node.resources.memory_bytes);
+        let max_cpus = largest(available, |node| node.resources.nano_cpus);
 
-        let mut reason = Vec::new();
-        if asked.memory_bytes > memory {
-            reason.push(format!(
+        let mut shortages = Vec::new();
+        if asked.memory_bytes > max_memory {
+            shortages.push(format!(
                 "{} of memory, and no node has more than {}",
                 format_bytes(asked.memory_bytes),
-                format_bytes(memory)
+                format_bytes(max_memory)
             ));
         }
-        if asked.nano_cpus > cpus {
-            reason.push(format!(
+        if asked.nano_cpus > max_cpus {
+            shortages.push(format!(
                 "{} CPUs, and no node has more than {}",
                 format_cpus(asked.nano_cpus),
-                format_cpus(cpus)
+                format_cpus(max_cpus)
             ));
         }
 
-        if reason.is_empty() {
+        if shortages.is_empty() {
             let asked = format!(
                 "{} and {} CPUs",
                 format_bytes(asked.memory_bytes),
@@ -73,7 +73,7 @@ impl Scheduling<'_> {
                 "each task reserves {asked}, and the reservations of other tasks leave no node that much"
             )
         } else {
-            format!("each task reserves {}", reason.join(", and "))
+            format!("each task reserves {}", shortages.join(", and "))
         }
     }
 
@@ -96,11 +96,11 @@ impl Scheduling<'_> {
             .map(|node| self.free_on(node))
             .max_by_key(|free| (free.memory_bytes, free.nano_cpus))
             .unwrap_or_default();
-        let tasks = i64::try_from(self.service.replicas.unwrap_or(1))
+        let task_count = i64::try_from(self.service.replicas.unwrap_or(1))
             .unwrap_or(i64::MAX)
             .max(1);
-        let memory_per_task = free.memory_bytes.max(0) / tasks;
-        let cpus_per_task = free.nano_cpus.max(0) / tasks;
+        let memory_per_task = free.memory_bytes.max(0) / task_count;
+        let cpus_per_task = free.nano_cpus.max(0) / task_count;
         let mut changes = Vec::new();
 
         // The engine refuses a limit above the CPUs of the node.
