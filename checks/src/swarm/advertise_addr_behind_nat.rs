@@ -51,12 +51,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     // Find the private side of the NAT: the local address that swarm saved, or else a guess from the interfaces.
-    let saved = state
+    let saved_local_addr = state
         .value
         .as_ref()
         .and_then(|state| saved_ip(&state.local_addr));
-    let saved = saved.filter(|local| *local != advertised && is_on_interface(*local));
-    let Some(local) = saved.or_else(|| private_side_of(advertised, interfaces)) else {
+    let saved_local_addr =
+        saved_local_addr.filter(|local| *local != advertised && is_on_interface(*local));
+    let Some(local) = saved_local_addr.or_else(|| private_side_of(advertised, interfaces)) else {
         return Ok(());
     };
     // NAT does not translate to an address of the host's own network.
@@ -178,7 +179,7 @@ fn report_private_address(
     {
         return Ok(());
     }
-    // Silence proves something only if at least one overlay was examined.
+    // That no peer answers proves something only if at least one overlay was examined.
     let overlays = host.overlays.get()?;
     let is_any_examined = overlays.iter().any(|overlay| overlay.data_plane.is_ok());
     if has_answering_peer(overlays) || !is_any_examined {
@@ -200,7 +201,8 @@ fn report_private_address(
         ),
     );
     // The address is a placeholder, so `--fix` must not leave the swarm.
-    let remedy = remedy.not_automatic(true);
+    let is_doubtful = true;
+    let remedy = remedy.not_automatic(is_doubtful);
 
     out.report(
         host,

@@ -56,13 +56,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     // A certificate issued after the refusal means that the node left and joined again.
     // Its validity starts an hour before it was issued, so the comparison allows for that.
-    let certificate = host.certificate.get().ok();
-    let valid_from = certificate
-        .and_then(|seen| seen.value.as_ref())
+    let certificate_file = host.certificate.get().ok();
+    let valid_from = certificate_file
+        .and_then(|file| file.value.as_ref())
         .map(|certificate| certificate.not_before);
-    if valid_from
-        .is_some_and(|valid_from| refused.at.duration_since(valid_from) < CERTIFICATE_BACKDATING)
-    {
+    let has_joined_since = valid_from
+        .is_some_and(|valid_from| refused.at.duration_since(valid_from) < CERTIFICATE_BACKDATING);
+    if has_joined_since {
         return Ok(());
     }
 
@@ -71,7 +71,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .cluster_id
         .clone()
         .filter(|id| !id.is_empty())
-        .or_else(|| Some(certificate?.value.as_ref()?.organisation.clone()));
+        .or_else(|| Some(certificate_file?.value.as_ref()?.organisation.clone()));
     let command = if refused.request.ends_with("init") {
         "docker swarm init"
     } else {
@@ -86,12 +86,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let finding = out.report(host, summary, Evidence::log(log, refused.line));
     finding.with(Evidence::value(log, refused.reason));
     finding.with(Evidence::value(info, describe_state(info)));
-    if let (Some(seen), Some(valid_from)) = (certificate, valid_from) {
+    if let (Some(file), Some(valid_from)) = (certificate_file, valid_from) {
         let shown = format!(
             "the node certificate is valid from {}",
             valid_from.strftime("%Y-%m-%d %H:%M UTC")
         );
-        finding.with(Evidence::value(seen, shown));
+        finding.with(Evidence::value(file, shown));
     }
     if swarm.state != LocalState::Active {
         finding.severity(Severity::Error);

@@ -55,8 +55,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         match certificate {
             // A wrong clock affects both certificates; one finding is enough.
             Ok(_) if is_reported => {}
-            Ok(seen) => is_reported = report_if_invalid(kind, seen, ctx, host, out),
-            Err(why) => certificate_gap = Some(why),
+            Ok(file) => is_reported = report_if_invalid(kind, file, ctx, host, out),
+            Err(gap) => certificate_gap = Some(gap),
         }
     }
 
@@ -133,12 +133,12 @@ fn report_from_log(host: &Host, info_gap: Gap, out: &mut Findings<'_>) -> CheckR
 /// Reports a certificate that is not valid now. Returns whether it did.
 fn report_if_invalid(
     kind: CertificateKind,
-    seen: &Sourced<Option<Certificate>>,
+    file: &Sourced<Option<Certificate>>,
     ctx: &CheckContext<'_>,
     host: &Host,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(certificate) = &seen.value else {
+    let Some(certificate) = &file.value else {
         return false;
     };
 
@@ -167,7 +167,7 @@ fn report_if_invalid(
         format_minute(certificate.not_after),
         format_minute(now)
     );
-    let finding = out.report(host, summary, Evidence::value(seen, shown));
+    let finding = out.report(host, summary, Evidence::value(file, shown));
     if let Ok(info) = host.info.get()
         && !info.swarm.error.is_empty()
     {

@@ -32,8 +32,8 @@ const RENEWAL_DEADLINE: f64 = 0.8;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let now = ctx.snapshot.taken;
-    let seen = host.certificate.get()?;
-    let Some(certificate) = &seen.value else {
+    let certificate_file = host.certificate.get()?;
+    let Some(certificate) = &certificate_file.value else {
         return Ok(());
     };
 
@@ -41,8 +41,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .not_after
         .duration_since(certificate.not_before)
         .as_secs_f64();
-    let spent = now.duration_since(certificate.not_before).as_secs_f64();
-    if lifetime <= 0.0 || spent <= lifetime * RENEWAL_DEADLINE || now > certificate.not_after {
+    let age = now.duration_since(certificate.not_before).as_secs_f64();
+    if lifetime <= 0.0 || age <= lifetime * RENEWAL_DEADLINE || now > certificate.not_after {
         return Ok(());
     }
     // An engine that does not run renews nothing, and an engine in no swarm has nothing to renew.
@@ -52,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let summary = format!(
         "the node certificate has used {:.0} % of its lifetime and expires at {}, but should have been renewed by 80 %",
-        100.0 * spent / lifetime,
+        100.0 * age / lifetime,
         format_minute(certificate.not_after)
     );
     let shown = format!(
@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         format_minute(certificate.not_before),
         format_minute(certificate.not_after)
     );
-    let finding = out.report(host, summary, Evidence::value(seen, shown));
+    let finding = out.report(host, summary, Evidence::value(certificate_file, shown));
     if let Ok(log) = host.log.get()
         && let Some(line) = log.lines.iter().rfind(|line| is_renewal_error(line))
     {

@@ -36,7 +36,7 @@ check! {
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(5);
 /// A node pauses at most 8 s between two attempts, so after this long without a rejection it has stopped rejecting.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
-/// The number of rejections that a renewed certificate does not explain.
+/// The renewal of a certificate can explain fewer rejections than this.
 const MIN_REJECTIONS: u32 = 3;
 /// The first major version of the engine that no longer logs rejections.
 const FIRST_SILENT_MAJOR: u16 = 23;

@@ -27,9 +27,9 @@ check! {
 }
 
 /// The difference in milliseconds that makes certificates invalid.
-const ERROR_MS: i64 = 3_600_000;
-/// How much the differences to several nodes may vary when this node's own clock is the wrong one.
-const AGREEMENT_MS: i64 = 2_000;
+const MIN_ERROR_SKEW_MS: i64 = 3_600_000;
+/// The clocks of the other nodes count as agreeing if they are within this many milliseconds of the first skewed one.
+const MAX_SPREAD_MS: i64 = 2_000;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clocks = host.clocks.get()?;
@@ -51,7 +51,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let others_agree = answers
         .iter()
-        .all(|(_, ahead_ms)| (ahead_ms - first_skew_ms).abs() <= AGREEMENT_MS);
+        .all(|(_, ahead_ms)| (ahead_ms - first_skew_ms).abs() <= MAX_SPREAD_MS);
     if answers.len() > 1 && others_agree {
         // All others agree, so the clock of this node is wrong.
         let summary = format!(
@@ -89,7 +89,7 @@ fn report<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut swarm_model::Finding {
     let finding = out.report(Subject::Node(node.clone()), summary, evidence);
-    if ahead_ms.abs() >= ERROR_MS {
+    if ahead_ms.abs() >= MIN_ERROR_SKEW_MS {
         finding.severity(Severity::Error);
     }
     finding

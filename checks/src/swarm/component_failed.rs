@@ -140,16 +140,16 @@ fn report_stopped_by_command(
     info: &Sourced<Info>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let state = host.swarm_state.get()?;
+    let state_file = host.swarm_state.get()?;
     let certificate = host.certificate.get()?;
-    let joined = state
+    let has_joined = state_file
         .value
         .as_ref()
         .is_some_and(|state| !state.join_in_progress);
     let Some(certificate) = certificate.value.as_ref() else {
         return Ok(());
     };
-    if !joined {
+    if !has_joined {
         return Ok(());
     }
 
@@ -164,7 +164,7 @@ fn report_stopped_by_command(
         summary,
         Evidence::value(info, "LocalNodeState: inactive"),
     )
-    .with(Evidence::value(state, shown))
+    .with(Evidence::value(state_file, shown))
     .remedy(remedy!(
         "swarm/restart-and-force-new-cluster",
         node.clone(),
@@ -181,24 +181,25 @@ fn report_start_with_wrong_clock(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let certificate = host.certificate.get()?;
+    let certificate_file = host.certificate.get()?;
+    let Some(certificate) = &certificate_file.value else {
+        return Ok(());
+    };
     let now = ctx.snapshot.taken;
-    let valid = certificate
-        .value
-        .as_ref()
-        .filter(|valid| valid.not_before <= now && now <= valid.not_after);
-    let Some(valid) = valid else { return Ok(()) };
+    if now < certificate.not_before || now > certificate.not_after {
+        return Ok(());
+    }
 
     let summary =
         "the swarm component does not run because this host's clock was wrong when dockerd started";
 
     let shown = format!(
         "valid from {} to {}",
-        format_minute(valid.not_before),
-        format_minute(valid.not_after)
+        format_minute(certificate.not_before),
+        format_minute(certificate.not_after)
     );
     let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-    out.report(host, summary, evidence).with(Evidence::value(certificate, shown)).remedy(start_later(
+    out.report(host, summary, evidence).with(Evidence::value(certificate_file, shown)).remedy(start_later(
         host,
         "let dockerd start after the time is set: add After=time-sync.target to its unit, and enable the service that waits for it",
         [
@@ -275,9 +276,9 @@ fn is_left_to_other_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> b
         .ok()
         .and_then(|state| state.value.as_ref());
     let join_in_progress = saved_state.is_some_and(|state| state.join_in_progress);
+    let may_be_failed_join = join_in_progress || is_about_raft(error);
     is_leaderless_or_damaged(error, host)
-        || ((join_in_progress || is_about_raft(error))
-            && join_failure(error, None, ctx.errors).is_some())
+        || (may_be_failed_join && join_failure(error, None, ctx.errors).is_some())
 }
 
 fn is_leaderless_or_damaged(error: &str, host: &Host) -> bool {

@@ -37,12 +37,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let info = host.info.get()?;
-    // If this is also the advertised address, `swarm/stale-advertise-addr` reports it.
     let advertised = saved
         .advertise_addr
         .parse::<SocketAddr>()
         .map(|addr| addr.ip())
         .ok();
+    // If the data path address is also the advertised one, `swarm/stale-advertise-addr` reports it.
     if info.swarm.state != LocalState::Active || advertised == Some(addr) || addr.is_unspecified() {
         return Ok(());
     }
@@ -63,10 +63,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!(
         "overlay traffic cannot reach this node because no interface has its data path address {addr}"
     );
-    let mut held = Vec::new();
+    let mut own_addresses = Vec::new();
     for interface in interfaces.iter().filter(|interface| interface.name != "lo") {
         for address in &interface.addresses {
-            held.push(format!(
+            own_addresses.push(format!(
                 "{} {}/{}",
                 interface.name, address.addr, address.prefix
             ));
@@ -79,7 +79,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             summary,
             Evidence::value(state, format!("DataPathAddr: {addr}")),
         )
-        .with(Evidence::value(interfaces, held.join(", ")));
+        .with(Evidence::value(interfaces, own_addresses.join(", ")));
     if device.is_none() {
         finding.confidence(Confidence::Medium);
     }

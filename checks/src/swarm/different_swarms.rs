@@ -54,12 +54,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some((intended, members)) = swarms.find_map(|id| by_swarm.get_key_value(id)) else {
         return Ok(());
     };
-    let names = describe_members(members);
+    let are_members = describe_members(members);
 
     for (swarm, hosts) in by_swarm.iter().filter(|(swarm, _)| *swarm != intended) {
         for (host, evidence) in hosts {
             let summary = format!(
-                "{} is a member of swarm {swarm}; {names} of swarm {intended}",
+                "{} is a member of swarm {swarm}; {are_members} of swarm {intended}",
                 host.name
             );
             let finding = out.report(*host, summary, evidence.clone());
@@ -92,17 +92,17 @@ fn read_membership(host: &Host, out: &mut Findings<'_>) -> Option<Membership> {
     }
 
     // The engine's answer wins. A source that could not be read makes the check incomplete, unless it does not apply to this host.
-    let mut known = None;
-    for seen in [by_engine, by_certificate] {
-        match seen {
-            Ok(membership) => known = known.or(membership),
+    let mut first_membership = None;
+    for source in [by_engine, by_certificate] {
+        match source {
+            Ok(membership) => first_membership = first_membership.or(membership),
             Err(gap) if gap.why.is_inconclusive() => {
                 out.inconclusive(Subject::Node(host.name.clone()), gap)
             }
             Err(_) => {}
         }
     }
-    known
+    first_membership
 }
 
 /// Whether the swarm has an examined manager, and none of its managers could read the swarm's ID from raft.
@@ -196,18 +196,19 @@ fn engine_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
 }
 
 fn certificate_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
-    let seen = host.certificate.get()?;
-    let id = seen
+    let certificate_file = host.certificate.get()?;
+    let id = certificate_file
         .value
         .as_ref()
         .map(|certificate| certificate.organisation.clone())
         .filter(|id| !id.is_empty());
     Ok(id.map(|swarm| Membership {
-        evidence: Evidence::value(seen, format!("node certificate: O={swarm}")),
+        evidence: Evidence::value(certificate_file, format!("node certificate: O={swarm}")),
         swarm,
     }))
 }
 
+/// `a is a member`, or `a, b are members`.
 fn describe_members(hosts: &[(&Host, Evidence)]) -> String {
     let list = hosts
         .iter()

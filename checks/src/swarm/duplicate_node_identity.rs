@@ -8,7 +8,7 @@ use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Tar
 
 /// How far back lost sessions are counted; one is lost every few seconds.
 const COUNTING_WINDOW: SignedDuration = freshness::RETRIED;
-/// The number of lost sessions that a restarted manager does not explain.
+/// The restart of a manager can explain fewer lost sessions than this.
 const MIN_FAILURES: u32 = 3;
 
 check! {
@@ -52,14 +52,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .into_iter()
         .partition(Failure::is_lost_session);
 
-    // Both kinds together show that the two hosts compete: one is rate limited, and the other loses one session after another.
-    let throttled = if lost.is_empty() {
+    // A lost session together with a rejected registration shows that two hosts compete for the session, so one of each is enough.
+    let confirming_rejection = if lost.is_empty() {
         None
     } else {
         rejected.last()
     };
     let fails_often = count_lines(&lost) >= MIN_FAILURES || count_lines(&rejected) >= MIN_FAILURES;
-    if !fails_often && throttled.is_none() {
+    if !fails_often && confirming_rejection.is_none() {
         return Ok(());
     }
     let Some(last) = lost.last().or(rejected.last()) else {
@@ -86,7 +86,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let finding = out.report(host, summary, last.quote(log));
     finding.with(Evidence::value(log, describe_count(&lost, &rejected)));
-    if let Some(rejection) = throttled {
+    if let Some(rejection) = confirming_rejection {
         finding.with(rejection.quote(log));
     } else {
         finding.confidence(Confidence::Medium);
@@ -98,8 +98,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ));
     }
 
+    let is_this_host_the_clone = missing_address.is_some();
     let cloned_host = match ctx.roster().clone_of(id) {
-        _ if missing_address.is_some() => host.into(),
+        _ if is_this_host_the_clone => host.into(),
         Some(other) => Target::Node(other.name.clone()),
         None => Target::Described("the cloned host"),
     };

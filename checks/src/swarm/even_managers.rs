@@ -27,7 +27,7 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> = nodes.iter().filter(|node| node.manager.is_some()).collect();
-    // A stale manager entry is removed first, which changes the number.
+    // A stale manager entry has to be removed first, and that changes the number of managers.
     if managers
         .iter()
         .any(|node| replacing_entry(node, nodes).is_some())

@@ -61,11 +61,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// unreachable or invalid`.
 fn request_error(line: &Line) -> Option<&str> {
     let error = line.fields.get("error").map(String::as_str)?;
-    let signing = line.message == "failed to sign CSR"
+    let is_failed_signing = line.message == "failed to sign CSR"
         && error.contains("unable to perform certificate signing request");
-    let checking = line.message.starts_with("external CA # ")
+    let is_failed_ca_check = line.message.starts_with("external CA # ")
         && line.message.ends_with(" is unreachable or invalid");
-    (signing || checking).then_some(error)
+    (is_failed_signing || is_failed_ca_check).then_some(error)
 }
 
 /// The part of the error after the name of the operation.

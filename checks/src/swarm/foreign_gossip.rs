@@ -38,14 +38,14 @@ const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let log = host.log.get()?;
-    let known: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
+    let node_addresses: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
 
     let foreign: Vec<(IpAddr, &Line)> = log
         .lines
         .iter()
         .filter(|line| seconds_ago(line, ctx.snapshot.taken) <= COUNTING_WINDOW.as_secs_f64())
         .filter_map(|line| Some((undecryptable_sender(&line.message)?, line)))
-        .filter(|(addr, _)| !known.contains(addr))
+        .filter(|(addr, _)| !node_addresses.contains(addr))
         .collect();
     let Some((_, last)) = foreign.last() else {
         return Ok(());

@@ -83,7 +83,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let unfinished_join = unfinished_join(host);
     let manager = unfinished_join
-        .map(|state| state.remote_addr.clone())
+        .map(|saved| saved.remote_addr.clone())
         .filter(|addr| !addr.is_empty());
     let Some(failure) = recognise_failure(reason, manager.as_deref(), host, ctx) else {
         return Ok(());
@@ -115,12 +115,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         info,
         format!("LocalNodeState: {}", state.as_str()),
     ));
-    if let (Ok(seen), Some(unfinished_join)) = (host.swarm_state.get(), unfinished_join) {
+    if let (Ok(state_file), Some(unfinished_join)) = (host.swarm_state.get(), unfinished_join) {
         let shown = format!(
             "JoinInProgress: true, RemoteAddr {}",
             unfinished_join.remote_addr
         );
-        finding.with(Evidence::value(seen, shown));
+        finding.with(Evidence::value(state_file, shown));
     }
     finding.known_error(&join.failure.error);
     if join.failure.error.row.ambiguous {
@@ -279,10 +279,10 @@ fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
 
 /// This node's address in the manager's network, if the managers failed to reach it at a different one.
 fn nearer_address(manager: SocketAddr, failure: &JoinFailure, host: &Host) -> Option<IpAddr> {
-    let near = own_addresses(host)
+    let near_addr = own_addresses(host)
         .find(|address| address.covers(manager.ip()))?
         .addr;
-    (failure.unreached?.ip() != near).then_some(near)
+    (failure.unreached?.ip() != near_addr).then_some(near_addr)
 }
 
 fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
@@ -322,7 +322,7 @@ fn last_attempt<'a>(
         .rev()
         .filter(|line| line.program == Program::Engine)
     {
-        // The search runs backwards, so the agent chose a manager after any failure that is still to be found.
+        // The search runs backwards. If a new session comes before any failure, the host has joined since it last failed.
         if line
             .message
             .starts_with("manager selected by agent for new session")

@@ -1,7 +1,8 @@
+use swarm_facts::engine::Info;
 use swarm_facts::join_progress::{JoinProgress, Step as JoinStep};
 use swarm_facts::log::Log;
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{Gap, GapReason, Host, SignedDuration};
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced};
 use swarm_model::engine::copied_log::component_error;
 use swarm_model::members::join_evidence::{
     add_evidence, describe_join_progress, message_with_error,
@@ -51,21 +52,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(join) = JoinProgress::of(log) else {
         return Ok(());
     };
-    let info = host.info.get();
-    let is_copied_log = info.is_err();
-    let info_with_error = info.ok().filter(|info| !info.swarm.error.is_empty());
-    if join.missing.is_none() && join.error.is_none() {
-        return Ok(());
-    }
-    if is_copied_log && !copied_log_shows_stalled_join(&join, log) {
-        return Ok(());
-    }
-    // An error after a completed join is not a stalled join.
-    if join.missing.is_none() && info_with_error.is_some() {
+    let info = host.info.get().ok();
+    if !may_have_stalled(&join, log, info) {
         return Ok(());
     }
 
-    // Only a copied log needs this explanation. If the engine can be asked, `swarm/join-failed` gives it.
+    // The cause of the error is looked up only for a copied log. If the engine can be asked, `swarm/join-failed` names it.
+    let is_copied_log = info.is_none();
     let failure = component_error(log)
         .filter(|(line, _)| is_copied_log && join.error == Some(*line))
         .and_then(|(_, error)| join_failure(error, None, ctx.errors));
@@ -92,7 +85,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = summarize(&join, failure.as_ref());
     let finding = out.report(host, summary, Evidence::log(log, last_line));
     add_evidence(&join, log, finding);
-    if let Some(info) = info_with_error {
+    if let Some(info) = info
+        && !info.swarm.error.is_empty()
+    {
         finding.with(Evidence::value(
             info,
             format!("Swarm.Error: {}", info.swarm.error),
@@ -108,7 +103,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             } else {
                 failure.addr.clone()
             };
-            retry_join(host, None, manager.as_deref(), &failure)
+            let unknown_state = None;
+            retry_join(host, unknown_state, manager.as_deref(), &failure)
         }
         None => repeat_join(host, &join, ctx),
     };
@@ -128,8 +124,22 @@ fn may_be_joining(host: &Host) -> Result<bool, Gap> {
         // The node has its certificate, so the join got through. Raft refused the node, or a later start failed.
         LocalState::Error if is_about_raft(&info.swarm.error) || has_joined(host) => Ok(false),
         LocalState::Pending | LocalState::Error => Ok(true),
-        state => Err(info.not_applicable(format!("the node's swarm state is {}", state.as_str()))),
+        other => Err(info.not_applicable(format!("the node's swarm state is {}", other.as_str()))),
     }
+}
+
+/// Whether the join lacks a step or has an error of its own. `info` is `None` for a copied log, which has no engine to ask.
+fn may_have_stalled(join: &JoinProgress<'_>, log: &Log, info: Option<&Sourced<Info>>) -> bool {
+    let has_all_steps = join.missing.is_none();
+    if has_all_steps && join.error.is_none() {
+        return false;
+    }
+    let Some(info) = info else {
+        return copied_log_shows_stalled_join(join, log);
+    };
+
+    let has_failed_after_join = has_all_steps && !info.swarm.error.is_empty();
+    !has_failed_after_join
 }
 
 fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
@@ -140,12 +150,16 @@ fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
     if is_session_error {
         return false;
     }
-    // Without the engine, only the request shows that the node was joining.
-    if join.missing.is_some() && !JoinProgress::is_requested(log) {
+
+    // A member also connects to the managers when its engine starts, and that is not a join.
+    let may_be_restart_of_member = !JoinProgress::is_requested(log);
+    if join.missing.is_some() && may_be_restart_of_member {
         return false;
     }
-    // People copy parts of a log. A step that is absent proves nothing unless the part begins with the request.
-    join.error.is_some() || JoinProgress::has_request(log)
+
+    // People copy parts of a log. A step that is absent proves nothing unless the part includes the request to join.
+    let includes_request_line = JoinProgress::has_request(log);
+    join.error.is_some() || includes_request_line
 }
 
 fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
@@ -166,13 +180,13 @@ fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
 
 /// Whether the last join of the node ended well.
 fn has_joined(host: &Host) -> bool {
-    let state = host.swarm_state.get();
-    state.is_ok_and(|state| {
-        state
-            .value
-            .as_ref()
-            .is_some_and(|state| !state.join_in_progress)
-    })
+    let Ok(state_file) = host.swarm_state.get() else {
+        return false;
+    };
+    state_file
+        .value
+        .as_ref()
+        .is_some_and(|saved| !saved.join_in_progress)
 }
 
 fn repeat_join(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remedy {
@@ -183,9 +197,9 @@ fn repeat_join(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> 
         }
         Some(_) => step!("swarm/check-gossip-port", host),
     };
-    let join = join_command(None, join_target(&host.name, ctx));
+    let shell_join = join_command(None, join_target(&host.name, ctx));
     remedy!("swarm/repeat-stalled-join", host).then([
         first,
-        step!("swarm/join-with-new-token", host, role, shell_join = join),
+        step!("swarm/join-with-new-token", host, role, shell_join),
     ])
 }

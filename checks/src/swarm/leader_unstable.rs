@@ -48,18 +48,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .collect();
     let elections = find_elections(&recent);
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
-    let store_locked = recent
+    let store_lock_line = recent
         .iter()
         .rfind(|line| line.message.starts_with("data store lock held too long"));
 
-    let (summary, line) = match (elections.last(), store_locked) {
+    let (summary, line) = match (elections.last(), store_lock_line) {
         (Some((_, last)), _) if terms.len() >= MIN_ELECTIONS => {
             (summarize_elections(&terms), *last)
         }
-        (_, Some(store_locked)) => (
+        (_, Some(store_lock_line)) => (
             "the leader transferred leadership because its data store was locked too long"
                 .to_owned(),
-            *store_locked,
+            *store_lock_line,
         ),
         _ => return Ok(()),
     };

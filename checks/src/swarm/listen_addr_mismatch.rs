@@ -47,7 +47,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let info = host.info.get()?;
     let interfaces = host.interfaces.get()?;
-    // Behind NAT, the two addresses always differ, so the advertised one must be on an interface.
+    // Behind NAT the two addresses always differ, so a mismatch counts only if an interface has the advertised one.
     let is_local = interfaces
         .iter()
         .any(|interface| interface.holds(advertised.ip()));

@@ -125,7 +125,7 @@ fn report_separate_network(
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;
-    let Some(advertised) = interfaces
+    let Some(advertised_interface) = interfaces
         .iter()
         .find(|interface| interface.holds(addr) && !is_docker_bridge(interface))
     else {
@@ -133,7 +133,7 @@ fn report_separate_network(
     };
 
     let Some((interface_to_manager, manager)) =
-        find_other_interface_to_managers(info, advertised, interfaces)
+        find_other_interface_to_managers(info, advertised_interface, interfaces)
     else {
         return Ok(());
     };
@@ -149,7 +149,7 @@ fn report_separate_network(
 
     let summary = format!(
         "gossip to this node gets no answer because it advertises {addr} of {} but reaches manager {manager} through {}",
-        advertised.name, interface_to_manager.name
+        advertised_interface.name, interface_to_manager.name
     );
     out.report(
         host,
@@ -170,10 +170,11 @@ fn report_separate_network(
     Ok(())
 }
 
-/// If every other manager is on the network of another interface than `advertised`, returns the first with its interface.
+/// Returns the address of the first other manager and the interface that leads to it, provided that every other manager is
+/// on the network of an interface other than `advertised_interface`.
 fn find_other_interface_to_managers<'a>(
     info: &Info,
-    advertised: &Interface,
+    advertised_interface: &Interface,
     interfaces: &'a [Interface],
 ) -> Option<(&'a Interface, IpAddr)> {
     let managers = info
@@ -189,7 +190,7 @@ fn find_other_interface_to_managers<'a>(
         let interface_to_manager = interfaces
             .iter()
             .find(|interface| interface.addresses.iter().any(|local| local.covers(addr)))?;
-        if interface_to_manager.name == advertised.name {
+        if interface_to_manager.name == advertised_interface.name {
             return None;
         }
         first.get_or_insert((interface_to_manager, addr));
@@ -219,16 +220,16 @@ fn report_other_managers(
         };
 
         // The address through which this node joined is one that works.
-        let state = host.swarm_state.peek().and_then(Option::as_ref);
-        let joined_through = state
+        let saved_state = host.swarm_state.peek().and_then(Option::as_ref);
+        let joined_through = saved_state
             .and_then(|state| state.remote_addr.parse::<SocketAddr>().ok())
             .map(|addr| addr.ip());
         let is_only_manager = info.swarm.managers.len() == 1;
-        let reachable = joined_through.filter(|through| is_only_manager && *through != addr);
+        let working_addr = joined_through.filter(|through| is_only_manager && *through != addr);
 
         let name = name_of_manager(&manager.node_id, ctx)
-            .unwrap_or_else(|| NodeName(reachable.unwrap_or(addr).to_string()));
-        let new = reachable.map_or_else(|| "ADDRESS".to_owned(), |addr| addr.to_string());
+            .unwrap_or_else(|| NodeName(working_addr.unwrap_or(addr).to_string()));
+        let new = working_addr.map_or_else(|| "ADDRESS".to_owned(), |addr| addr.to_string());
         let remedy = if is_only_manager {
             move_swarm(&name, addr, &new)
         } else {
@@ -267,7 +268,8 @@ fn is_left_to_other_check(
         return Ok(true);
     }
 
-    // In this order: `network/duplicate-ip`, `network/subnet-overlap` and `swarm/stale-advertise-addr`.
+    // The three cases below belong to `network/duplicate-ip`, `network/subnet-overlap` and `swarm/stale-advertise-addr`,
+    // in that order.
     let addr = manager.addr.ip();
     Ok(is_beside_own(host, addr)?
         || is_hidden_by_bridge(host, addr)?
@@ -299,7 +301,7 @@ fn report_default_vm_address(
         return Ok(());
     }
 
-    let local: Vec<_> = host
+    let own_addresses: Vec<_> = host
         .interfaces
         .get()?
         .iter()
@@ -313,18 +315,18 @@ fn report_default_vm_address(
         .filter(|node| node.state == NodeState::Down)
     {
         // The address of this host in the lost node's network is the one that it should advertise.
-        let shared_network = local
+        let better_address = own_addresses
             .iter()
             .find(|address| node.addr.is_some_and(|addr| address.covers(addr)));
-        let Some(shared_network) =
-            shared_network.filter(|address| address.addr != DEFAULT_VM_ADDRESS)
+        let Some(better_address) =
+            better_address.filter(|address| address.addr != DEFAULT_VM_ADDRESS)
         else {
             continue;
         };
 
         let summary = format!(
             "{} advertises {DEFAULT_VM_ADDRESS}, the NAT address of every virtual machine, but {} reaches it at {}",
-            host.name, node.name, shared_network.addr
+            host.name, node.name, better_address.addr
         );
         out.report(
             host,
@@ -336,7 +338,7 @@ fn report_default_vm_address(
         .remedy(move_swarm(
             &host.name,
             DEFAULT_VM_ADDRESS,
-            &shared_network.addr.to_string(),
+            &better_address.addr.to_string(),
         ));
         break;
     }

@@ -158,11 +158,14 @@ fn report_if_leaderless<'f>(
         GapReason::Refused { what, .. } if what.contains("deadline exceeded") => {
             report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium)
         }
-        // An engine that answers no ping hangs altogether, and a worker has no node list: both are other findings.
+        // A timeout points to a missing leader only on a manager whose engine still answers a ping. An engine that does not
+        // answer the ping hangs altogether, which `engine/unreachable` reports.
         GapReason::TimedOut { .. } if host.ping.get().is_ok() => match host.certified_manager() {
             Ok(true) => report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium),
             Ok(false) => return Err(gap),
-            Err(unread) => report_from_log(host, unread, Some(ctx.snapshot.taken), out)?,
+            Err(certificate_gap) => {
+                report_from_log(host, certificate_gap, Some(ctx.snapshot.taken), out)?
+            }
         },
         GapReason::Denied { .. } => report_from_log(host, gap, Some(ctx.snapshot.taken), out)?,
         GapReason::NotApplicable { .. } => report_from_worker(host, gap, out)?,
@@ -195,13 +198,13 @@ fn report_from_log<'f>(
         return Err(gap);
     }
 
-    let mut refused: Vec<String> = lines
+    let mut unreachable_addrs: Vec<String> = lines
         .iter()
         .filter_map(|line| unreachable_manager(line))
         .collect();
-    refused.sort();
-    refused.dedup();
-    let others = match refused.as_slice() {
+    unreachable_addrs.sort();
+    unreachable_addrs.dedup();
+    let others = match unreachable_addrs.as_slice() {
         [] => String::new(),
         [one] => format!(", and manager {one} does not accept connections"),
         many => format!(
@@ -232,12 +235,12 @@ fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
     let Some(end) = now.or(log.ends) else {
         return Vec::new();
     };
-    let recent = |line: &&Line| {
+    let is_recent = |line: &&Line| {
         line.at
             .is_none_or(|at| end.duration_since(at).as_secs() <= SEARCH_WINDOW.as_secs())
     };
 
-    let lines = since_start(log).iter().rev().take_while(recent);
+    let lines = since_start(log).iter().rev().take_while(is_recent);
     let lines: Vec<&Line> = lines
         .take_while(|line| !shows(Kind::Elected, &line.message))
         .collect();

@@ -58,12 +58,12 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         node.name
     );
 
-    let raft = manager
+    let raft_addr = manager
         .addr
         .map(|addr| addr.to_string())
         .unwrap_or_default();
     let shown = format!(
-        "{} {}: Status.State: {}; ManagerStatus: {raft}, unreachable",
+        "{} {}: Status.State: {}; ManagerStatus: {raft_addr}, unreachable",
         node.name,
         node.id,
         node.state.as_str()
@@ -86,7 +86,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Adds the manager's `standing`, which is what probing it showed, from each examined host. Returns the step that fits the last.
+/// Adds what each examined host saw when it probed the manager. Returns the step that fits the last host's result.
 fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>) -> Step {
     let mut advice = step!("swarm/check-host", &node.name);
     for host in &ctx.snapshot.hosts {
@@ -94,7 +94,7 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
         let Ok(managers) = Managers::seen_from(host, own_votes) else {
             continue;
         };
-        let Some(seen) = managers
+        let Some(probed) = managers
             .others
             .iter()
             .find(|other| other.id.as_ref() == Some(&node.id))
@@ -105,10 +105,10 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
         if let Ok(probes) = host.probes.get() {
             finding.with(Evidence::value(
                 probes,
-                format!("from {}: {}", host.name, seen.standing.story()),
+                format!("from {}: {}", host.name, probed.standing.story()),
             ));
         }
-        advice = seen.standing.advice(&node.name);
+        advice = probed.standing.advice(&node.name);
 
         // An unlisted caller may be the manager at a new address. Only a run on that node can confirm that.
         if let Ok(Some(caller)) = unlisted_caller(host, ctx) {

@@ -43,7 +43,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let state = host.swarm_state.get()?;
-    // A remaining file means damaged state, which state-damaged reports.
+    // If the state file or the certificate still exists, the state is damaged rather than lost, which other checks report.
     if state.value.is_some() || host.certificate.get()?.value.is_some() {
         return Ok(());
     }
@@ -59,13 +59,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         &info.data_root
     };
-    let remapping = host
+    let file_with_remapping = host
         .daemon_json
         .get()?
         .value
         .as_ref()
         .filter(|file| file.key(REMAP).is_some_and(|user| user != ""));
-    let summary = match remapping {
+    let summary = match file_with_remapping {
         Some(_) => format!(
             "node {id} lost its swarm: {REMAP} has moved its data root to {root}, which has no swarm state"
         ),
@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let manager = Target::manager(ctx.manager().filter(|manager| *manager != host.name));
-    let remedy = match remapping {
+    let remedy = match file_with_remapping {
         Some(file) => end_remapping(host, file.path.clone()),
         None => restore_data_root(host, root, id, manager),
     };
@@ -152,8 +152,9 @@ fn report_departure(
     };
     let had_other_managers = managers.is_some_and(|count| count > 1);
     let is_old = ctx.age_of(line.at) > freshness::EVENT;
-    // `host.join` is set by `preflight --join`, and the past of a host does not keep it from joining another swarm.
-    if had_other_managers || is_old || host.join.peek().is_some() {
+    // `preflight --join` asks whether the host can join a swarm, and having left another one does not prevent that.
+    let is_preflight = host.join.peek().is_some();
+    if had_other_managers || is_old || is_preflight {
         return;
     }
 
@@ -203,7 +204,8 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
     let last_start = log.lines.iter().rposition(Line::is_engine_start)?;
     let (past, present) = log.lines.split_at(last_start);
     let (started, since_start) = present.split_first()?;
-    // A later join must have been followed by a leave, and a failed swarm component still has its state.
+    // If the engine has mentioned a swarm since its start, it did not lose its state at that start: either it joined and left
+    // again, or its swarm component failed and still has the state.
     if since_start.iter().any(mentions_swarm) {
         return None;
     }

@@ -57,7 +57,7 @@ pub(super) fn report_swapped(
         ));
     }
 
-    // An engine that starts while another host still has its address would not find the others.
+    // The restarts come last, because an engine that starts while another host still has its address would not find the others.
     steps.extend(swapped.iter().map(|node| Step::restart_engine(&node.name)));
     if let Some(finding) = out.report_all(Subject::Cluster, summary, evidence) {
         finding.remedy(remedy!("swarm/give-addresses-back", host).then(steps));
@@ -73,7 +73,8 @@ pub(super) fn lost_network(roster: &Roster, host: &Host) -> Option<Address> {
         .nodes()
         .iter()
         .find(|node| node.is_manager && node.uplink.is_some())?;
-    // In these cases the old network was a VPN or a second interface, which has to be restored instead.
+    // If the manager now has a public address, or an interface of this host is down, the old network was a VPN or a second
+    // interface. That network has to be restored instead.
     if manager.present.is_some_and(is_public)
         || stopped_uplink(host.interfaces.listed().ok()?).is_some()
     {

@@ -137,15 +137,15 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
         let Ok(probes) = host.probes.get() else {
             continue;
         };
-        let of_node: Vec<_> = probes
+        let probes_of_node: Vec<_> = probes
             .iter()
             .filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id))
             .collect();
-        if of_node.is_empty() {
+        if probes_of_node.is_empty() {
             continue;
         }
         let shown = joined(
-            of_node
+            probes_of_node
                 .iter()
                 .map(|probe| format!("{} {}", probe.attempt, probe.outcome)),
         );
@@ -154,9 +154,9 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
             format!("from {}: {shown}", host.name),
         ));
 
-        if of_node.iter().copied().any(is_accepted) {
+        if probes_of_node.iter().copied().any(is_accepted) {
             steps = vec![step!("swarm/check-session", &node.name)];
-        } else if of_node.iter().copied().any(is_refused) {
+        } else if probes_of_node.iter().copied().any(is_refused) {
             let manager = Target::manager(ctx.manager().filter(|name| *name != node.name));
             let remove = step!("swarm/remove-departed-node", manager, id = node.id);
             steps = vec![step!("swarm/start-stopped-engine", &node.name), remove];
@@ -195,7 +195,7 @@ fn read_logs_by_task(gone: &Node, ctx: &CheckContext<'_>) -> Option<Step> {
     ))
 }
 
-/// Whether a host received a certificate and began no session since. manager-unreachable reports a manager.
+/// Whether a worker received its certificate but never began a session. `swarm/manager-unreachable` covers managers.
 fn never_connected(node: &Node) -> bool {
     // A node reports its hostname in its first session. Until then, its ID stands in as its name.
     node.name.as_str() == node.id.as_str()
@@ -227,7 +227,7 @@ fn find_examined_host<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a 
     ctx.snapshot.hosts.iter().find(answers)
 }
 
-/// The engine runs, and the agent in it has no session with the managers. The agent of the leader needs one as well.
+/// Reports a node whose engine runs, but whose agent has no session with the managers. This can happen even on the leader.
 fn report_without_session<'f>(
     role: &str,
     host: &Host,
@@ -269,8 +269,8 @@ fn manager_to_blame(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> 
             .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && is_accepted(probe))
     };
     // With a single worker, the fault may be on either side.
-    let cut_off = nodes.len() > 2 && others().all(answers);
-    (cut_off || has_lost_address(host)).then(|| host.name.clone())
+    let all_workers_answer = nodes.len() > 2 && others().all(answers);
+    (all_workers_answer || has_lost_address(host)).then(|| host.name.clone())
 }
 
 fn has_lost_address(host: &Host) -> bool {

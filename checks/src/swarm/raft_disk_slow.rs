@@ -45,10 +45,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    // An engine that answers has shown above that it is a manager. A copied log may come from a worker,
+    // If the engine answers, `may_be_manager` has confirmed that it is a manager. A copied log may come from a worker,
     // so its kernel lines prove nothing about raft.
     let is_known_manager = host.info.get().is_ok();
-    // The raw line of etcd has no timestamp; journald and syslog add one.
+    // etcd writes no timestamp, so its lines count as recent only if journald or syslog has added one.
     let slow: Vec<(&Line, f64)> = log
         .lines
         .iter()
@@ -66,18 +66,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let longest = slow.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
-    // One short stall is a busy moment, not a slow disk.
     let writes = slow
         .iter()
         .map(|(line, _)| u64::from(line.repeated.max(1)))
         .sum::<u64>();
+    // One short stall is a busy moment, not a slow disk.
     if writes < MIN_SLOW_WRITES && longest < MIN_LONG_STALL.as_secs_f64() {
         return Ok(());
     }
 
-    let times = counted(writes, "write stall");
-    let summary =
-        format!("{times} on the disk of this manager in the last hour, the longest {longest:.1} s");
+    let stalls = counted(writes, "write stall");
+    let summary = format!(
+        "{stalls} on the disk of this manager in the last hour, the longest {longest:.1} s"
+    );
     out.report(host, summary, Evidence::log(log, last))
         .remedy(remedy!("swarm/use-faster-disk", host));
     Ok(())

@@ -34,7 +34,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = match host.info.get() {
         Ok(info) => Some(&info.swarm.state),
-        // A pasted message comes without the node's state, so its refusal never counts as over.
+        // A pasted message comes without the node's state.
         Err(_) if is_pasted_message(host) => None,
         Err(gap) => return Err(gap),
     };
@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_old = !is_recent;
 
     // Refusals to leave, demote or remove protect a working swarm, so they are only information.
-    let (failed, is_over, severity) = match error.row.kind {
+    let (what_failed, is_over, severity) = match error.row.kind {
         Some(Kind::Enter) => (
             "this host could not create or join a swarm",
             is_member,
@@ -80,11 +80,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
     };
+    // The refusal in a pasted message, which has no state, never counts as over.
     if is_over && state.is_some() {
         return Ok(());
     }
 
-    let summary = format!("{failed}: {}", error.cause());
+    let summary = format!("{what_failed}: {}", error.cause());
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.severity(severity).known_error(&error);
     finding.remedy(remedy!("swarm/repeat-command", host).then([error.step(&host.name)]));

@@ -52,7 +52,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "the root CA rotation is waiting for {}, which {state}",
         node.name
     );
-    let changed = cluster
+    let updated_note = cluster
         .updated
         .map(|at| at.strftime("; UpdatedAt: %Y-%m-%d %H:%M UTC").to_string())
         .unwrap_or_default();
@@ -60,7 +60,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     out.report(
         node,
         summary,
-        Evidence::value(cluster, format!("RootRotationInProgress: true{changed}")),
+        Evidence::value(
+            cluster,
+            format!("RootRotationInProgress: true{updated_note}"),
+        ),
     )
     .with(Evidence::value(
         nodes,

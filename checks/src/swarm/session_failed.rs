@@ -43,11 +43,11 @@ const SESSION_FAILED: &str = "agent: session failed";
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(25);
 /// How far back failures are counted.
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
-/// The number of failures that a restarted manager does not explain.
+/// The restart of a manager can explain fewer failures than this.
 const MIN_FAILURES: u32 = 3;
-/// The headers of an echo over IPv4 in bytes.
-const IP_AND_ICMP: u32 = 28;
-/// The time that an attempt may take beyond the slowest one before.
+/// The size of the IPv4 and ICMP headers of a ping.
+const PING_HEADER_BYTES: u32 = 28;
+/// How much longer than the slowest earlier attempt the next one may take.
 const ATTEMPT_TOLERANCE: SignedDuration = SignedDuration::from_secs(3);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -72,9 +72,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     let times: u32 = failures.iter().map(|line| line.repeated.max(1)).sum();
 
-    // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
+    // The agent does not log a successful session. So if the next failure is overdue, the last attempt has succeeded.
     let due_within = next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
     let has_recovered = seconds_ago(last, now) > due_within;
+    // Unlike `<`, `shows_less` is false if the user asks about a single message, which could never reach the minimum.
     let are_too_few = log.shows_less(times, MIN_FAILURES);
     if are_too_few || has_recovered {
         return Ok(());
@@ -132,9 +133,7 @@ fn report(
 
     let finding = out.report(host, summary, evidence);
     // A count of failures makes no sense if `explain` is asked about a single line, so give it the bare error to print instead.
-    if first_sign(&REFUSALS, error)
-        .is_none_or(|(_, known_error)| known_error.row.cause.contains("{times}"))
-    {
+    if summary_counts_failures(error) {
         finding.counts_lines(innermost_error(error));
     }
     finding
@@ -145,6 +144,14 @@ fn report(
         )
         .confidence(confidence)
         .remedy(remedy);
+}
+
+/// Whether the summary for this error states the number of failures. The summary for an unknown error always does.
+fn summary_counts_failures(error: &str) -> bool {
+    match first_sign(&REFUSALS, error) {
+        Some((_, known_error)) => known_error.row.cause.contains("{times}"),
+        None => true,
+    }
 }
 
 fn describe_managers(managers: &[RemoteManager]) -> String {
@@ -247,7 +254,7 @@ fn step_to_test_mtu(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
     let to = join_target(&host.name, ctx)
         .map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
     let mtu = interface.mtu;
-    let size = interface.mtu.saturating_sub(IP_AND_ICMP);
+    let size = interface.mtu.saturating_sub(PING_HEADER_BYTES);
     Some(step!(
         "swarm/send-full-packets",
         host,

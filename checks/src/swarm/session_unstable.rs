@@ -31,7 +31,7 @@ check! {
     for each Host: run
 }
 
-/// The time within which lines are about one loss: the agent tries again after at most 8 s.
+/// Lines that are at most this far apart belong to the same loss of a session. The agent tries again after at most 8 s.
 const MAX_GAP_WITHIN_LOSS: SignedDuration = SignedDuration::from_mins(1);
 /// Maintenance does not explain this many losses, if they are spread over at least [`MIN_SPAN_OF_LOSSES`].
 const MIN_LOSSES: usize = 4;
@@ -64,7 +64,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     // All nodes register again with a new leader, so those registrations do not count.
-    let elected: Vec<Timestamp> = recent_engine_lines(log, now)
+    let elections: Vec<Timestamp> = recent_engine_lines(log, now)
         .filter(|line| line.message == "dispatcher starting")
         .filter_map(|line| line.at)
         .collect();
@@ -72,7 +72,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let registered = Losses::new(
             recent_engine_lines(log, now)
                 .filter(|line| is_registration_of(line, node))
-                .filter(|line| !follows_election(line, &elected)),
+                .filter(|line| !follows_election(line, &elections)),
         );
         if registered.are_many() {
             let summary = format!(
@@ -113,8 +113,11 @@ impl<'a> Losses<'a> {
         for line in lines {
             let Some(at) = line.at else { continue };
             match losses.last_mut() {
-                Some(last) if seconds_between(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => {
-                    *last = (at, line)
+                Some((last_at, last_line))
+                    if seconds_between(*last_at, at) <= MAX_GAP_WITHIN_LOSS.as_secs() =>
+                {
+                    *last_at = at;
+                    *last_line = line;
                 }
                 _ => losses.push((at, line)),
             }
@@ -166,12 +169,12 @@ fn seconds_between(from: Timestamp, to: Timestamp) -> i64 {
     to.as_second() - from.as_second()
 }
 
-/// Whether a heartbeat found no answer, or a manager that had already marked the node as down. A manager that restarts closes its
-/// connections instead.
+/// Whether a heartbeat got no answer, or reached a manager that had already marked the node as down. The restart of a manager
+/// does not match, because it closes the connection instead.
 fn is_missed_heartbeat(line: &Line) -> bool {
-    let of_session = line.message == "agent: session failed"
+    let is_about_session = line.message == "agent: session failed"
         || line.message.starts_with("heartbeat to manager ");
-    of_session && shows(Kind::HeartbeatMissed, line.error())
+    is_about_session && shows(Kind::HeartbeatMissed, line.error())
 }
 
 /// Whether the dispatcher gave this node a session: `worker i76v0tg886229zsx1qzgfuit9 was successfully registered`.

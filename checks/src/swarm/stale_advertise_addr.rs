@@ -67,11 +67,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let swapped = roster.swapped();
     if !swapped.is_empty() {
         report_swapped(&swapped, host, out)?;
-        return if swapped.iter().any(|node| node.name == host.name) {
-            Ok(())
-        } else {
-            check_own_address(host, ctx, out)
-        };
+        // If this host is one of the swapped nodes, that finding already covers its address.
+        if swapped.iter().any(|node| node.name == host.name) {
+            return Ok(());
+        }
+        return check_own_address(host, ctx, out);
     }
 
     match ctx.snapshot.nodes.get() {
@@ -79,8 +79,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             report_moved_managers(host, nodes, ctx, out);
             report_moved_workers(host, ctx, out);
         }
-        // A worker has no node list, and is judged by its own address.
         Err(gap) if gap.why.is_inconclusive() => out.inconclusive(Subject::Cluster, gap),
+        // A worker has no node list, and is judged by its own address.
         Err(_) => {}
     }
     check_own_address(host, ctx, out)
@@ -94,14 +94,14 @@ fn report_moved_managers(
 ) {
     for moved in moved_managers(host, nodes) {
         let name = &moved.node.name;
-        let raft = moved.raft;
-        let session = moved.session;
+        let raft_addr = moved.raft;
+        let session_addr = moved.session;
         let summary = format!(
-            "{name}'s address changed from {} to {session}, and raft still dials the old one",
-            raft.ip()
+            "{name}'s address changed from {} to {session_addr}, and raft still dials the old one",
+            raft_addr.ip()
         );
         let shown = format!(
-            "ManagerStatus.Addr: {raft}, unreachable; Status.State: ready; Status.Addr: {session}"
+            "ManagerStatus.Addr: {raft_addr}, unreachable; Status.State: ready; Status.Addr: {session_addr}"
         );
         let finding = out.report(
             Subject::Node(name.clone()),
@@ -111,18 +111,20 @@ fn report_moved_managers(
 
         // This node's probes of the old address confirm the node list.
         if let Ok(probes) = host.probes.get() {
-            let old = probes.iter().filter(|probe| probe.peer.addr == raft.ip());
-            let tried: Vec<_> = old
+            let probes_of_old_addr = probes
+                .iter()
+                .filter(|probe| probe.peer.addr == raft_addr.ip());
+            let tried: Vec<_> = probes_of_old_addr
                 .map(|probe| format!("{} {}", probe.attempt, probe.outcome))
                 .collect();
             if !tried.is_empty() {
                 finding.with(Evidence::value(
                     probes,
-                    format!("{}: {}", raft.ip(), tried.join(", ")),
+                    format!("{}: {}", raft_addr.ip(), tried.join(", ")),
                 ));
             }
         }
-        finding.remedy(rejoin_manager(name, &session.to_string(), ctx));
+        finding.remedy(rejoin_manager(name, &session_addr.to_string(), ctx));
     }
 }
 
@@ -183,13 +185,16 @@ struct StaleAddress<'a> {
 /// Reports an advertised address that no interface has, unless NAT explains it. If the whole subnet has changed,
 /// one finding covers all nodes.
 fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let state = host.swarm_state.get();
+    let state_file = host.swarm_state.get();
     let info = host.info.get();
-    let saved = state.as_ref().ok().and_then(|state| state.value.as_ref());
+    let saved = state_file
+        .as_ref()
+        .ok()
+        .and_then(|file| file.value.as_ref());
     // The engine knows the address while the node is a member; the file has it otherwise.
     let reported_by_engine = info.as_ref().ok().and_then(|info| info.swarm.node_addr);
     let Some(advertised) =
-        reported_by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
+        reported_by_engine.or_else(|| saved.and_then(|saved| saved_ip(&saved.advertise_addr)))
     else {
         return check_without_address(host, out);
     };
@@ -204,7 +209,7 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
         return Ok(());
     }
 
-    let local = saved.and_then(|state| saved_ip(&state.local_addr));
+    let local = saved.and_then(|saved| saved_ip(&saved.local_addr));
     let stale = StaleAddress {
         host,
         interfaces,
@@ -228,11 +233,11 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
         return Ok(());
     }
 
-    let evidence = match (&info, &state) {
+    let evidence = match (&info, &state_file) {
         (Ok(info), _) if reported_by_engine.is_some() => {
             Evidence::value(info, format!("Swarm.NodeAddr: {advertised}"))
         }
-        (_, Ok(state)) => Evidence::value(state, format!("AdvertiseAddr: {advertised}")),
+        (_, Ok(file)) => Evidence::value(file, format!("AdvertiseAddr: {advertised}")),
         (_, Err(gap)) => Evidence::gap(gap),
     };
     let holder = holder_of(host, advertised, ctx);
@@ -244,13 +249,18 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
 
 /// No advertised address is known. That is fine for a node outside a swarm, and a gap if the sources could not be read.
 fn check_without_address(host: &Host, out: &mut Findings<'_>) -> CheckResult {
-    match (host.info.get(), host.swarm_state.get()) {
-        (Ok(info), _) if info.swarm.state == LocalState::Inactive => Ok(()),
-        (_, Ok(_)) => Ok(()),
-        (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => {
-            report_from_log(host, out).ok_or(gap)
+    let info = host.info.get();
+    let Err(state_gap) = host.swarm_state.get() else {
+        return Ok(());
+    };
+
+    match info {
+        Ok(info) if info.swarm.state == LocalState::Inactive => Ok(()),
+        Ok(_) => Err(state_gap),
+        Err(info_gap) if matches!(info_gap.why, GapReason::Denied { .. }) => {
+            report_from_log(host, out).ok_or(info_gap)
         }
-        (Ok(_), Err(gap)) | (Err(gap), Err(_)) => Err(gap),
+        Err(info_gap) => Err(info_gap),
     }
 }
 
@@ -296,12 +306,12 @@ impl StaleAddress<'_> {
         } = *self;
         let is_manager = host.is_manager().unwrap_or(false);
         let role = if is_manager { "manager" } else { "node" };
-        let present = describe_uplink(interfaces, self.stopped_interface());
-        let moved = holder
+        let uplink_note = describe_uplink(interfaces, self.stopped_interface());
+        let holder_note = holder
             .map(|holder| format!(", and {} has it now", holder.name))
             .unwrap_or_default();
         let summary = format!(
-            "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
+            "this {role} advertises {advertised}, but none of its interfaces has that address{holder_note} ({uplink_note})"
         );
 
         let finding = out
@@ -354,8 +364,8 @@ impl StaleAddress<'_> {
         } = *self;
         let stopped = self.stopped_interface();
         let is_manager = host.is_manager().unwrap_or(false);
-        let cut_off = !can_rejoin(host, is_manager, ctx);
-        let role = match (is_manager, cut_off) {
+        let cannot_rejoin = !can_rejoin(host, is_manager, ctx);
+        let role = match (is_manager, cannot_rejoin) {
             (true, true) => Role::OnlyManager,
             (true, false) => Role::Manager,
             (false, _) => Role::Worker,
@@ -366,10 +376,10 @@ impl StaleAddress<'_> {
                 move_address_back(host, advertised, &holder, device, ctx)
             }
             // A node can join again only from an address from which a manager answers.
-            (None, Some(_)) if cut_off && (stopped.is_some() || !is_manager) => {
-                let renumbered = (!is_manager)
+            (None, Some(_)) if cannot_rejoin && (stopped.is_some() || !is_manager) => {
+                let ask_manager = (!is_manager)
                     .then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
-                restore_network(host, advertised, stopped, ctx).then(renumbered)
+                restore_network(host, advertised, stopped, ctx).then(ask_manager)
             }
             _ => restore_or_rejoin(host, advertised, interfaces, role, ctx),
         };
@@ -447,13 +457,15 @@ fn with_steps_for_only_manager(
     }
 
     // A new DHCP lease or a new network has probably changed the other hosts' addresses too.
-    let has_others = info.is_ok_and(|info| {
+    let has_other_managers = info.is_ok_and(|info| {
         info.swarm
             .managers
             .iter()
             .any(|manager| manager.node_id != info.swarm.node_id)
     });
-    repair.then(has_others.then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)))
+    repair.then(
+        has_other_managers.then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)),
+    )
 }
 
 /// Reads an address from a field of the line. Older engines write it into the message instead, after `old_prefix`.
@@ -508,7 +520,7 @@ fn check_raft_address(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    // A missing node list is reported with the other managers.
+    // The address in raft comes from the node list. `run` deals with a list that could not be read.
     let Ok(nodes) = ctx.snapshot.nodes.get() else {
         return Ok(());
     };
@@ -516,29 +528,29 @@ fn check_raft_address(
     let Some(node) = ctx.node_of(host)? else {
         return Ok(());
     };
-    let Some(raft) = node.manager.as_ref().and_then(|manager| manager.addr) else {
+    let Some(raft_addr) = node.manager.as_ref().and_then(|manager| manager.addr) else {
         return Ok(());
     };
-    if raft.ip() == advertised || has_address(interfaces, raft.ip()) {
+    if raft_addr.ip() == advertised || has_address(interfaces, raft_addr.ip()) {
         return Ok(());
     }
 
     let summary = format!(
         "nodes that join have no overlay network because raft sends them to this manager's old address {}",
-        raft.ip()
+        raft_addr.ip()
     );
     out.report(
         host,
         summary,
         Evidence::value(
             nodes,
-            format!("ManagerStatus.Addr: {raft}; advertised: {advertised}"),
+            format!("ManagerStatus.Addr: {raft_addr}; advertised: {advertised}"),
         ),
     )
     .with(Evidence::value(interfaces, describe_addresses(interfaces)))
     .remedy(restore_or_rejoin(
         host,
-        raft.ip(),
+        raft_addr.ip(),
         interfaces,
         Role::OnlyManager,
         ctx,

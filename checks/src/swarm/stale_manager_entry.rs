@@ -33,6 +33,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
         Err(gap) if gap.why.is_inconclusive() => return Err(gap),
+        // Only a manager has a node list.
         Err(_) => return report_own_old_entry(host, ctx, out),
     };
     // All hosts share the node list, so only the first one reports it.
