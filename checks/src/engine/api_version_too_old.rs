@@ -56,10 +56,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     for service in services.iter().filter(|service| may_use_old_api(service)) {
-        if let Some((client, requests)) = find_rejected_client(service, minimum) {
-            report_old_image(host, services, service, client, requests, out);
+        if let Some((client, requested_api)) = find_rejected_client(service, minimum) {
+            report_old_image(host, services, service, client, requested_api, out);
         } else if let Some((major, minor)) =
-            pinned_api_version(service).filter(|requests| *requests < minimum)
+            pinned_api_version(service).filter(|pinned| *pinned < minimum)
         {
             let setting = format!("{} sets DOCKER_API_VERSION={major}.{minor}", service.name);
             let summary = format!(
@@ -129,16 +129,17 @@ fn report_old_image(
     services: &Sourced<Vec<Service>>,
     service: &Service,
     client: &ApiClient,
-    requests: ApiVersion,
+    requested_api: ApiVersion,
     out: &mut Findings<'_>,
 ) {
     let Ok(version) = host.version.get() else {
         return;
     };
     let image = strip_digest(&service.image);
+    let (major, minor) = requested_api;
     let summary = format!(
-        "{} ({image}) requests API {}.{}, but engine {} accepts only {} and later",
-        service.name, requests.0, requests.1, version.engine, version.min_api
+        "{} ({image}) requests API {major}.{minor}, but engine {} accepts only {} and later",
+        service.name, version.engine, version.min_api
     );
     let shown = format!("{}: image {image}, mounts docker.sock", service.name);
 
@@ -160,12 +161,12 @@ fn report_old_image(
         )
         .then([
             update_image(host, service, client),
-            lower_minimum_api(host, requests).instead(),
+            lower_minimum_api(host, requested_api).instead(),
         ]),
     );
 }
 
-fn lower_minimum_api(host: &Host, requests: ApiVersion) -> Step {
+fn lower_minimum_api(host: &Host, requested_api: ApiVersion) -> Step {
     let config = host.daemon_json_path();
     let file = host
         .daemon_json
@@ -174,7 +175,7 @@ fn lower_minimum_api(host: &Host, requests: ApiVersion) -> Step {
         .and_then(|file| file.value.as_ref());
     let current = file.and_then(|file| file.key("min-api-version"));
 
-    let (major, minor) = requests;
+    let (major, minor) = requested_api;
     let lower = match current {
         Some(value) => {
             format!("change \"min-api-version\" in {config} from {value} to \"{major}.{minor}\"")
@@ -213,7 +214,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
 /// Whether a service mounts the engine's socket without pinning API 1.44 or later.
 fn may_use_old_api(service: &Service) -> bool {
     service.mounts_engine_socket()
-        && pinned_api_version(service).is_none_or(|fixed| fixed < (1, 44))
+        && pinned_api_version(service).is_none_or(|pinned| pinned < (1, 44))
 }
 
 /// The client that a service runs and the API version that it requests, if that is below the minimum.
@@ -231,13 +232,13 @@ fn find_rejected_client(
         return None;
     }
 
-    let requests = client
+    let requested_api = client
         .requests
         .iter()
         .rev()
         .find(|(since, _)| tag.version >= *since)
         .map(|(_, api)| *api)?;
-    (requests < minimum).then_some((client, requests))
+    (requested_api < minimum).then_some((client, requested_api))
 }
 
 /// Whether an image with this tag may have the fix that makes it negotiate the API version.
@@ -248,7 +249,7 @@ fn may_negotiate(client: &ApiClient, tag: &TagVersion) -> bool {
         return true;
     }
 
-    if let Some(fix) = fixes.iter().rfind(|fix| fix.0 == version.0) {
+    if let Some(fix) = fixes.iter().rfind(|fix| is_same_major(**fix, version)) {
         // `v3.6` may be any release of 3.6, including the fixed one.
         let may_be_fix = !tag.is_exact && is_same_minor(*fix, version);
         if version >= *fix || may_be_fix {
@@ -262,8 +263,12 @@ fn may_negotiate(client: &ApiClient, tag: &TagVersion) -> bool {
         .any(|fix| is_same_minor(*fix, version) && version >= *fix)
 }
 
+fn is_same_major(left: EngineVersion, right: EngineVersion) -> bool {
+    left.0 == right.0
+}
+
 fn is_same_minor(left: EngineVersion, right: EngineVersion) -> bool {
-    left.0 == right.0 && left.1 == right.1
+    is_same_major(left, right) && left.1 == right.1
 }
 
 /// The repository of an image without its registry, and its tag.
@@ -363,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn images_that_negotiate_or_are_unknown_are_not() {
+    fn images_that_negotiate_are_unknown_or_meet_the_minimum_are_accepted() {
         for image in [
             "traefik:v3.6.1",
             "traefik:v3.6",

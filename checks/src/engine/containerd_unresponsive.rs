@@ -109,17 +109,18 @@ fn check_missing_containerd(
     }
 
     // dockerd logs no error while it waits for a containerd that was stopped cleanly.
-    let logged = connection_error
+    let log_evidence = connection_error
         .or_else(|| stop_by_systemd(log))
         .map(|line| Evidence::log(log, line));
-    let timeout = host
+    let info_timeout = host
         .info
         .get()
         .err()
         .filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
-    let is_confirmed = timeout.is_some() && logged.is_some();
-    let waits_for_external_containerd = timeout.is_some() && dockerd.flag("containerd").is_some();
-    if logged.is_none() && !waits_for_external_containerd {
+    let is_confirmed = info_timeout.is_some() && log_evidence.is_some();
+    let waits_for_external_containerd =
+        info_timeout.is_some() && dockerd.flag("containerd").is_some();
+    if log_evidence.is_none() && !waits_for_external_containerd {
         return Ok(());
     }
 
@@ -132,8 +133,8 @@ fn check_missing_containerd(
         unit: "containerd".to_owned(),
     };
     out.report(subject, summary, no_process)
-        .with_all(logged)
-        .with_all(timeout.as_ref().map(Evidence::gap))
+        .with_all(log_evidence)
+        .with_all(info_timeout.as_ref().map(Evidence::gap))
         .confidence(if is_confirmed {
             Confidence::High
         } else {

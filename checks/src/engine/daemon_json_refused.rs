@@ -123,8 +123,10 @@ fn set_aside_possibly_new_options(
     host: &Host,
     out: &mut Findings<'_>,
 ) {
-    let newest = DIRECTIVES.newest;
-    let Some(newer) = EngineVersion::of_host(host).filter(|version| *version > newest) else {
+    let newest_known = DIRECTIVES.newest;
+    let Some(engine_version) =
+        EngineVersion::of_host(host).filter(|version| *version > newest_known)
+    else {
         return;
     };
 
@@ -134,7 +136,7 @@ fn set_aside_possibly_new_options(
     });
     for refusal in undecided {
         let reason = format!(
-            "\"{}\" is not an option up to engine {newest}, and this engine is {newer}; run dockerd --validate",
+            "\"{}\" is not an option up to engine {newest_known}, and this engine is {engine_version}; run dockerd --validate",
             refusal.key
         );
         out.inconclusive(host, daemon_json.undecidable(reason));

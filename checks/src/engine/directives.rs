@@ -39,8 +39,9 @@ impl Directive {
     /// option still accepts its empty value.
     pub(super) fn is_removed(&self, version: EngineVersion, value: &Value) -> bool {
         let is_empty = value.is_null() || *value == "" || *value == 0;
+        let EngineVersion(major, ..) = version;
         self.until
-            .is_some_and(|until| version.0 > until || (version.0 == until && !is_empty))
+            .is_some_and(|until| major > until || (major == until && !is_empty))
     }
 }
 

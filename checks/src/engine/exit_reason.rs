@@ -172,7 +172,8 @@ pub(super) fn containerd_exit(log: &Log) -> Option<&Line> {
         .or_else(|| last_run.find(|line| line.message.contains("tart operation timed out")))
 }
 
-/// Returns the index of the first line after containerd's last exit.
+/// Returns the index at which containerd's last run ends: that of systemd's line about the exit, or else the one after
+/// containerd's last line.
 fn find_containerd_end(log: &Log) -> Option<usize> {
     // The first letter of "main" is left out, to match it in either case.
     let logged_by_systemd = log.lines.iter().rposition(|line| {
@@ -249,21 +250,21 @@ pub(super) fn exit_message(log: &Log) -> Option<&Line> {
 
 /// Whether the line refuses settings that were changed afterwards, so that it says nothing about the present ones.
 pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
-    let written = host
+    let file_written = host
         .daemon_json
         .peek()
         .and_then(|file| file.as_ref()?.written);
-    let changed = host
+    let last_change = host
         .engine
         .peek()
         .and_then(|engine| engine.settings_changed)
-        .max(written);
+        .max(file_written);
 
     // syslog truncates timestamps to whole seconds, so require a full second.
-    let is_later = changed
+    let is_changed_since = last_change
         .zip(refusal.at)
         .is_some_and(|(changed, at)| changed.duration_since(at).as_secs() >= 1);
-    is_later
+    is_changed_since
         && shows_any(
             &[Kind::ConfigRefused, Kind::SettingsRefused],
             &refusal.text(),

@@ -31,7 +31,7 @@ pub(super) fn is_swarm_member(host: &Host) -> Result<bool, Gap> {
     Ok(host.vantage() == swarm_facts::Vantage::File || host.swarm_state.get()?.is_some())
 }
 
-/// Removes the flag of an option, or sets its key to a value in JSON.
+/// The step that removes the option's flag if it is set `by_flag`, and otherwise sets `key` in daemon.json to `json`.
 pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
     if by_flag {
         let value_pattern = if json == "false" {

@@ -75,6 +75,7 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
     }
 }
 
+/// Whether this is the finding of `engine/known-regression` itself about this regression and node.
 fn is_announcement(finding: &Finding, node: &Subject, regression: &str) -> bool {
     finding.check == CHECK.meta.id
         && finding.subject == *node

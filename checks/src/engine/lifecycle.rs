@@ -6,7 +6,7 @@ use swarm_facts::{SignedDuration, Sourced, Timestamp};
 use swarm_model::engine_history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
-const SILENT_START: SignedDuration = SignedDuration::from_secs(60);
+const UNLOGGED_START_GRACE: SignedDuration = SignedDuration::from_secs(60);
 /// How long a logged start may take. An engine restores all its containers before it answers.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 /// How long a boot may take to reach the engine: systemd waits up to two minutes for the network.
@@ -36,16 +36,16 @@ pub(super) fn phase<'a>(
         return Phase::Running;
     }
 
-    let age = process.started.map(|started| now.duration_since(started));
+    let process_age = process.started.map(|started| now.duration_since(started));
     let lines = log
         .into_iter()
         .flat_map(|log| log.lines.iter().rev())
         .filter(|line| may_be_from(line, process) && !predates(line, process));
     for line in lines {
-        let since = line.at.map(|at| now.duration_since(at));
+        let line_age = line.at.map(|at| now.duration_since(at));
         if line.is_stop_signal() {
-            return match since {
-                Some(since) if since < STOP_GRACE => Phase::Stopping(since, line),
+            return match line_age {
+                Some(age) if age < STOP_GRACE => Phase::Stopping(age, line),
                 _ => Phase::Running,
             };
         }
@@ -53,15 +53,15 @@ pub(super) fn phase<'a>(
             return Phase::Running;
         }
         if line.is_engine_start() {
-            return match age.or(since) {
+            return match process_age.or(line_age) {
                 Some(age) if age < START_GRACE => Phase::Starting(age, Some(line)),
                 _ => Phase::Running,
             };
         }
     }
 
-    match age {
-        Some(age) if age < SILENT_START => Phase::Starting(age, None),
+    match process_age {
+        Some(age) if age < UNLOGGED_START_GRACE => Phase::Starting(age, None),
         _ => Phase::Running,
     }
 }
@@ -105,11 +105,11 @@ pub(super) fn unfinished_start<'a>(
         return None;
     }
 
-    let begun = log
+    let start_index = log
         .lines
         .iter()
         .rposition(|line| may_be_from(line, process) && line.is_engine_start())?;
-    let lines: Vec<&Line> = log.lines[begun..]
+    let lines: Vec<&Line> = log.lines[start_index..]
         .iter()
         .filter(|line| may_be_from(line, process))
         .collect();

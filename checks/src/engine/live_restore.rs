@@ -82,9 +82,14 @@ fn find_in_configuration(host: &Host) -> Option<Setting> {
     let in_file = find_in_daemon_json(host);
     let in_flags = find_in_flags(host);
 
+    // A source that could not be read is skipped here. `ensure_configuration_was_read` deals with that case.
     let mut evidence = Vec::new();
-    evidence.extend(in_file.clone().unwrap_or_default());
-    evidence.extend(in_flags.clone().unwrap_or_default());
+    if let Ok(Some(line_of_file)) = &in_file {
+        evidence.push(line_of_file.clone());
+    }
+    if let Ok(Some(flag)) = &in_flags {
+        evidence.push(flag.clone());
+    }
     if let Ok(info) = host.info.get()
         && info.live_restore
     {
@@ -138,18 +143,19 @@ fn find_in_log(host: &Host) -> Result<Option<Setting>, Gap> {
         return Ok(None);
     }
 
-    // `swarm-doctor run FILE` on a readable daemon.json asks only about that file.
+    // `swarm-doctor run FILE` examines a single file. If that file is a daemon.json, there is no log to search.
     let examines_file = host.vantage() == Vantage::File;
-    let daemon_json = find_in_daemon_json(host);
-    if examines_file && daemon_json.is_ok() {
+    let daemon_json_gap = find_in_daemon_json(host).err();
+    let examines_only_daemon_json = examines_file && daemon_json_gap.is_none();
+    if examines_only_daemon_json {
         return Ok(None);
     }
 
-    // If neither can be read, the reason for daemon.json is the one to show.
-    let log = match (host.log.get(), daemon_json) {
-        (Ok(log), _) => log,
-        (Err(_), Err(gap)) | (Err(gap), Ok(_)) => return Err(gap),
-    };
+    // If neither the log nor daemon.json can be read, the user is shown why daemon.json could not.
+    let log = host
+        .log
+        .get()
+        .map_err(|log_gap| daemon_json_gap.unwrap_or(log_gap))?;
     let Some(line) = find_refused_start(log) else {
         return Ok(None);
     };

@@ -24,9 +24,9 @@ check! {
     for each Host: run
 }
 
-/// dockerd is reported only if it uses at least this much memory,
+/// dockerd is reported only if it uses at least this much memory, and at least [`MIN_PERCENT`].
 const MIN_BYTES: u64 = 2 << 30;
-/// and at least this share of the host's memory.
+/// The smallest share of the host's memory that is reported.
 const MIN_PERCENT: u64 = 20;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {

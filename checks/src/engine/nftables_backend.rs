@@ -34,18 +34,19 @@ check! {
 }
 
 /// The message with which dockerd exits.
-const MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mode";
+const EXIT_MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mode";
 /// The feature that allows nftables in a swarm.
 const FEATURE: &str = "swarm-nftables";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get().ok();
-    let exempt = has_option_that_avoids_conflict(host, dockerd_process(host));
-    if exempt == Ok(true) {
+    let avoids_conflict = has_option_that_avoids_conflict(host, dockerd_process(host));
+    if avoids_conflict == Ok(true) {
         return Ok(());
     }
-    // An option that could not be read may avoid the conflict, so weaker signs count only if all were read.
-    let knows_options = exempt.is_ok();
+    // An option that could not be read may avoid the conflict. So the flag and the active driver alone prove a conflict only
+    // if all options were read.
+    let knows_options = avoids_conflict.is_ok();
 
     let mut evidence = Vec::new();
     evidence.extend(find_in_daemon_json(host));
@@ -74,7 +75,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     if evidence.is_empty() {
         // The check passes only if the options could be read.
-        exempt?;
+        avoids_conflict?;
         return Ok(());
     }
     report(host, evidence, out)
@@ -176,7 +177,7 @@ fn find_in_log(host: &Host) -> Option<Evidence> {
         return None;
     }
     let log = host.log.get().ok()?;
-    let line = exit_message(log).filter(|line| line.message.contains(MESSAGE))?;
+    let line = exit_message(log).filter(|line| line.message.contains(EXIT_MESSAGE))?;
     Some(Evidence::log(log, line))
 }
 

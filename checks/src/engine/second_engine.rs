@@ -77,7 +77,7 @@ fn find_running(
     let is_plain_package =
         !running.args.is_empty() && !is_snap(running) && running.flag("data-root").is_none();
 
-    let (second, evidence) = if let Some(rival) = rival
+    let (second_name, evidence) = if let Some(rival) = rival
         && serves_default_socket(running, now)
     {
         let label = if is_snap(rival) {
@@ -103,7 +103,7 @@ fn find_running(
     };
 
     let mut summary = format!(
-        "two engines run on this host: dockerd (pid {}) and {second}",
+        "two engines run on this host: dockerd (pid {}) and {second_name}",
         running.pid
     );
     if let Some(info) = info {
@@ -147,28 +147,28 @@ fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<
         .filter(|line| is_recent_engine_line(line, now))
         .collect();
 
-    let other = line_of_other_engine(&lines, running)?;
-    let pid = other
+    let other_line = line_of_other_engine(&lines, running)?;
+    let pid_note = other_line
         .pid
         .map(|pid| format!(" (pid {pid})"))
         .unwrap_or_default();
     let is_serving = lines
         .iter()
-        .any(|line| line.pid == other.pid && line.is_engine_ready());
+        .any(|line| line.pid == other_line.pid && line.is_engine_ready());
     let summary = if is_serving {
         format!(
-            "two engines run on this host: dockerd (pid {}) and a second dockerd{pid}",
+            "two engines run on this host: dockerd (pid {}) and a second dockerd{pid_note}",
             running.pid
         )
     } else {
         format!(
-            "a second dockerd{pid} is trying to start while dockerd (pid {}) is running",
+            "a second dockerd{pid_note} is trying to start while dockerd (pid {}) is running",
             running.pid
         )
     };
     Some(SecondEngine {
         summary,
-        evidence: Evidence::log(log, other),
+        evidence: Evidence::log(log, other_line),
         is_serving,
     })
 }
@@ -216,7 +216,8 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
         let mut overlaps = false;
         let mut was_stopped = false;
         for line in others.iter().filter(|line| line.pid == ready.pid) {
-            // At boot both start at once. An engine that is being replaced would not open its API any more.
+            // At boot both engines start within the handover time. The other one still counts if it opened its API after this
+            // one started, because an engine that is being replaced would not do that.
             overlaps |=
                 is_after_handover(line) || (line.is_engine_ready() && line.at > exact_start);
             was_stopped |= line.is_stop_signal();

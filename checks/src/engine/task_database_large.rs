@@ -38,12 +38,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
 
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);
-    let pending = host
+    let info_if_pending = host
         .info
         .get()
         .ok()
         .filter(|info| info.swarm.state == LocalState::Pending);
-    let effect = match pending {
+    let effect = match info_if_pending {
         Some(_) => "the swarm component is still pending at startup",
         None => "the node may stay Down after a restart of dockerd",
     };
@@ -57,7 +57,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         summary,
         Evidence::value(disk, format!("{path}: {size} MiB")),
     );
-    if let Some(info) = pending {
+    if let Some(info) = info_if_pending {
         finding
             .with(Evidence::value(info, "LocalNodeState: pending"))
             .severity(Severity::Error)

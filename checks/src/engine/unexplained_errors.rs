@@ -41,7 +41,7 @@ check! {
 /// How many times a line has to be written within [`REPEAT_WINDOW`] to count as repeated.
 const MIN_REPEATS: u32 = 3;
 const REPEAT_WINDOW: SignedDuration = SignedDuration::from_mins(30);
-/// How long a line has to be repeated: a race while services and networks change is over sooner.
+/// How long a line has to keep repeating to count as persistent. Races during changes to services and networks end sooner.
 const MIN_ERROR_SPAN: SignedDuration = SignedDuration::from_secs(60);
 /// A transient error is over this long after its last line. Connections and rejected tasks are retried every few seconds, so
 /// their errors repeat while the cause lasts. An error that is not repeated is usually a race while services change.
@@ -301,13 +301,13 @@ fn count_repeats(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String
     }
 }
 
-/// Reports the groups, if there are any. Any problem up to the `highest` layer may be their cause.
+/// Reports the groups, if there are any. Any problem up to `highest_layer` may be their cause.
 fn report(
     host: &Host,
     ctx: &CheckContext<'_>,
     log: &Sourced<Log>,
     mut groups: Vec<Group<'_>>,
-    highest: Layer,
+    highest_layer: Layer,
     out: &mut Findings<'_>,
 ) {
     // Fatal errors come first, then the most repeated ones.
@@ -320,14 +320,14 @@ fn report(
     });
     let Some(worst) = groups.first() else { return };
 
-    let lines: u32 = groups.iter().map(|group| group.count).sum();
+    let line_count: u32 = groups.iter().map(|group| group.count).sum();
     let kinds = match groups.len() {
         1 => "1 kind of error".to_owned(),
         count => format!("{count} kinds of errors"),
     };
-    let count = counted(lines, "line");
+    let lines = counted(line_count, "line");
     let summary = format!(
-        "dockerd logged {kinds} that no check explains ({count}): {}",
+        "dockerd logged {kinds} that no check explains ({lines}): {}",
         worst.last.text()
     );
 
@@ -358,9 +358,9 @@ fn report(
 
     finding.remedy(remedy!("engine/read-error-lines", host));
     finding.rests_on.extend(
-        Condition::ALL
-            .iter()
-            .filter(|condition| condition.layer() <= highest && **condition != Condition::Ipvs),
+        Condition::ALL.iter().filter(|condition| {
+            condition.layer() <= highest_layer && **condition != Condition::Ipvs
+        }),
     );
 }
 

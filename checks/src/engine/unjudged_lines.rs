@@ -21,13 +21,14 @@ pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &m
         };
         let evidence = Evidence::log(log, line);
 
-        // A check that explains nothing only shows a failure, and other checks read the log for its cause.
-        let misses_log =
-            !meta.needs.contains(&FactGroup::EngineLog) && !meta.role.explains.is_empty();
+        // A check that reads the log can judge the line itself.
+        let reads_log = meta.needs.contains(&FactGroup::EngineLog);
+        // If a check explains nothing, it only shows a failure, and other checks read the log for the cause.
+        let only_shows_failure = meta.role.explains.is_empty();
         let is_reported = found
             .iter()
             .any(|other| other.check == check || other.evidence().contains(&evidence));
-        if !misses_log || is_reported {
+        if reads_log || only_shows_failure || is_reported {
             continue;
         }
 

@@ -116,15 +116,15 @@ fn report_older_leader(
         .remedy(remedy!("engine/upgrade-leader", Target::from(&leader.name)));
 }
 
-/// The node with the oldest and the one with the newest engine, if they are at least this many releases apart.
+/// The node with the oldest and the one with the newest engine, if they are at least `limit` releases apart.
 fn find_skew<'a>(
     nodes: &[NodeVersion<'a>],
     limit: usize,
 ) -> Option<(NodeVersion<'a>, NodeVersion<'a>)> {
-    let oldest = nodes.iter().min_by_key(|(_, version)| *version)?;
-    let newest = nodes.iter().max_by_key(|(_, version)| *version)?;
-    let distance = release_index(newest.1)?.saturating_sub(release_index(oldest.1)?);
-    (distance >= limit).then_some((*oldest, *newest))
+    let &(oldest, old_version) = nodes.iter().min_by_key(|(_, version)| *version)?;
+    let &(newest, new_version) = nodes.iter().max_by_key(|(_, version)| *version)?;
+    let distance = release_index(new_version)?.saturating_sub(release_index(old_version)?);
+    (distance >= limit).then_some(((oldest, old_version), (newest, new_version)))
 }
 
 /// The position of a version among the releases.

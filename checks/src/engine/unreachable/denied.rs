@@ -28,7 +28,7 @@ pub(super) fn report_denied(
         finding.with(Evidence::value(engine, shown));
     }
 
-    // Without facts about the process this is a container, which has no sudo.
+    // If there are no facts about dockerd's process, the doctor runs in a container, which has no sudo.
     finding.remedy(if engine.is_some() {
         remedy!("engine/run-with-sudo", host)
     } else {

@@ -59,14 +59,14 @@ pub(super) fn report_failure(
     }
 
     let crash = own_containerd_crash(log, line);
-    let mut known = crash
+    let mut known_error = crash
         .and_then(|crash| containerd_cause(&log.lines, crash, host, ctx))
         .or_else(|| exit_cause(line.program, &messages, host, ctx));
-    if known.is_none() && line.program == Program::Containerd {
-        known = containerd_cause(&log.lines, line, host, ctx);
+    if known_error.is_none() && line.program == Program::Containerd {
+        known_error = containerd_cause(&log.lines, line, host, ctx);
     }
 
-    let summary = summarize_failure(line, known.as_ref());
+    let summary = summarize_failure(line, known_error.as_ref());
     let starts = count_failed_starts(log, line);
     let finding = report_exit(host, ping_failure, summary, log, line, out);
     if let Some(crash) = crash {
@@ -83,9 +83,9 @@ pub(super) fn report_failure(
         finding.rests_on(Condition::Modules);
     }
     finding
-        .known_error(&known)
+        .known_error(&known_error)
         .rests_on_those_of(ctx.errors.matching(ErrorSource::EngineExit, &messages));
-    finding.remedy(fix_and_start(host, known.as_ref()));
+    finding.remedy(fix_and_start(host, known_error.as_ref()));
 }
 
 /// If the running kernel's package was replaced, the modules for the storage driver and iptables may no longer load.
@@ -99,10 +99,10 @@ fn may_lack_kernel_module(exit_message: &str, host: &Host) -> bool {
             .is_ok_and(|os| os.kernel_replaced == Some(true))
 }
 
-fn summarize_failure(line: &Line, known: Option<&ErrorMatch>) -> String {
+fn summarize_failure(line: &Line, known_error: Option<&ErrorMatch>) -> String {
     let reporter = reported_by(line.program);
     let message = &line.message;
-    match known {
+    match known_error {
         Some(cause) => format!(
             "dockerd is not running{} ({reporter}: {message})",
             because(&cause.cause())
@@ -114,8 +114,8 @@ fn summarize_failure(line: &Line, known: Option<&ErrorMatch>) -> String {
     }
 }
 
-fn fix_and_start(host: &Host, known: Option<&ErrorMatch>) -> Remedy {
-    match known {
+fn fix_and_start(host: &Host, known_error: Option<&ErrorMatch>) -> Remedy {
+    match known_error {
         Some(cause) => {
             let steps = [cause.step(&host.name), Step::start_engine(&host.name)];
             remedy!(
@@ -157,7 +157,7 @@ pub(super) fn report_panic(
 
     let finding = report_exit(host, ping_failure, summary, log, line, out);
     finding.confidence(Confidence::Medium);
-    let target = match fixed_panic(&stack_frames(&log.lines, line), version.as_ref()) {
+    let upgrade_advice = match fixed_panic(&stack_frames(&log.lines, line), version.as_ref()) {
         Some((row, fixed_in)) => {
             finding.with(Evidence::value(
                 log,
@@ -169,7 +169,11 @@ pub(super) fn report_panic(
                  https://github.com/moby/moby/issues"
             .to_owned(),
     };
-    finding.remedy(remedy!("engine/upgrade-crashing", host, target));
+    finding.remedy(remedy!(
+        "engine/upgrade-crashing",
+        host,
+        target = upgrade_advice
+    ));
 }
 
 /// Reports a crash on a database file that `swarm/state-damaged` does not recognise from the stack trace.

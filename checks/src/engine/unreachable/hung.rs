@@ -48,18 +48,18 @@ pub(super) fn report_stuck_start(
     host: &Host,
     ping_failure: &Gap,
     pid: u32,
-    since: SignedDuration,
+    elapsed: SignedDuration,
     log: &Sourced<Log>,
-    last: &Line,
+    last_line: &Line,
     out: &mut Findings<'_>,
 ) {
     let summary = format!(
         "dockerd (pid {pid}) is still starting after {} min, and last message: {}",
-        since.as_mins(),
-        last.message
+        elapsed.as_mins(),
+        last_line.message
     );
     out.report(host, summary, Evidence::gap(ping_failure))
-        .with(Evidence::log(log, last))
+        .with(Evidence::log(log, last_line))
         .remedy(remedy!("engine/examine-start", host, pid));
 }
 
@@ -80,7 +80,7 @@ pub(super) fn report_missing_endpoint(
         .iter()
         .find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
 
-    let state = format!(
+    let symptom = format!(
         "dockerd (pid {pid}) is running but does not answer at {}",
         engine.endpoint
     );
@@ -89,21 +89,21 @@ pub(super) fn report_missing_endpoint(
     let (summary, remedy) = match elsewhere {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
             format!(
-                "{state}: it is configured to listen at {}",
+                "{symptom}: it is configured to listen at {}",
                 configured.join(" and ")
             ),
             remedy!("engine/use-endpoint", host, elsewhere),
         ),
         // The socket of dockerd, or the one that systemd holds for it, was removed while dockerd ran.
         _ if is_socket_removed => (
-            format!("{state}: its socket file was removed"),
+            format!("{symptom}: its socket file was removed"),
             remedy!(
                 "engine/create-socket",
                 host,
                 shell_restart = host.engine_service().restart_with_socket()
             ),
         ),
-        _ => (state, remedy!("engine/find-endpoint", host)),
+        _ => (symptom, remedy!("engine/find-endpoint", host)),
     };
 
     out.report(host, summary, Evidence::gap(ping_failure))

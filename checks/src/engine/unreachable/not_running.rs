@@ -79,7 +79,7 @@ pub(super) fn report_not_running(
     let log = host.log.get().ok();
     let reason = log.and_then(|log| find_exit_reason(log, engine));
     let subject = Subject::Node(host.name.clone());
-    let masked = engine
+    let masked_service = engine
         .and_then(|engine| engine.service.as_ref())
         .filter(|service| !service.masked.is_empty());
 
@@ -94,7 +94,7 @@ pub(super) fn report_not_running(
         _ => {
             let summary = if engine.is_none() {
                 format!("the engine does not answer: {}", ping_failure.why)
-            } else if let Some(service) = masked {
+            } else if let Some(service) = masked_service {
                 let list = service.masked.join(", ");
                 format!(
                     "dockerd is not running, and systemd does not start it because {list} is masked"
@@ -106,7 +106,7 @@ pub(super) fn report_not_running(
             if let (Some(log), Some(reason)) = (log, reason) {
                 finding.with(Evidence::log(log, reason.line()));
             }
-            finding.remedy(start_engine(host, engine, masked));
+            finding.remedy(start_engine(host, engine, masked_service));
         }
     }
 
@@ -116,7 +116,7 @@ pub(super) fn report_not_running(
     };
     if let Some(engine) = engine {
         finding.with(Evidence::absent(engine, "no process dockerd"));
-        if let Some(service) = masked {
+        if let Some(service) = masked_service {
             finding.with(Evidence::value(
                 engine,
                 format!("masked units: {}", service.masked.join(", ")),
@@ -166,13 +166,13 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
             )
         }
         Some(ExitReason::Stopped(line)) if start_limit(log).is_none() => {
-            let with = if stopped_with_containerd(log, line) {
+            let containerd_note = if stopped_with_containerd(log, line) {
                 ", together with containerd"
             } else {
                 ""
             };
             format!(
-                "it received a stop signal{}{with}",
+                "it received a stop signal{}{containerd_note}",
                 describe_time(line, host)
             )
         }
@@ -218,7 +218,7 @@ fn report_stopped_by_upgrade(
 fn start_engine(
     host: &Host,
     engine: Option<&Sourced<EngineProcess>>,
-    masked: Option<&EngineService>,
+    masked_service: Option<&EngineService>,
 ) -> Remedy {
     if host.vantage() == Vantage::Api {
         return remedy!(
@@ -228,7 +228,7 @@ fn start_engine(
         );
     }
 
-    let Some(service) = masked else {
+    let Some(service) = masked_service else {
         return if engine.is_some() {
             remedy!("engine/start", host)
         } else {
