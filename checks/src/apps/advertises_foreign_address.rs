@@ -40,6 +40,7 @@ struct ForeignAddress<'m> {
 
 /// Where a peer ends up when it connects to an advertised host.
 struct Destination {
+    /// Completes the sentence "advertises HOST, which is ...".
     description: String,
     confidence: Confidence,
 }
@@ -78,7 +79,7 @@ fn find_foreign_addresses<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
 ) -> Vec<ForeignAddress<'m>> {
-    // A ZooKeeper server lists its peers; no server reads its own entry.
+    // The addresses in a ZooKeeper server's list are those of its peers, so they are meant to lead to other tasks.
     if !member.is_clustered() || member.program.name == "zookeeper" {
         return Vec::new();
     }

@@ -115,8 +115,11 @@ fn option_to_add_argument(
 /// How an application picks the address that it advertises.
 struct AddressChoice<'a> {
     setting: &'a Setting,
+    /// Completes the sentence "PROGRAM in NAME ...".
     problem: String,
+    /// Completes the sentence "set ...".
     fix: &'static str,
+    /// The environment variables that apply the fix, with their values.
     variables: &'static [(&'static str, &'static str)],
     /// Whether the application always picks a wrong address.
     certain: bool,

@@ -1,3 +1,4 @@
+use super::NO_VARIABLES;
 use swarm_facts::app::Requirement;
 use swarm_model::apps::app_member::app_members;
 use swarm_model::phrase::joined;
@@ -65,7 +66,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let finding = out.report(member.subject(), summary, member.evidence(setting));
             let vips = joined(primary.vips.iter().map(|(_, vip)| vip));
             finding.with(member.shown(format!("{}: VIP {vips}", primary.name)));
-            finding.remedy(configure_app_address(member.service, "announces", fix, &[]));
+            finding.remedy(configure_app_address(
+                member.service,
+                "announces",
+                fix,
+                NO_VARIABLES,
+            ));
         }
     }
     Ok(())

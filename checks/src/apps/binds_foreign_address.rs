@@ -90,6 +90,8 @@ fn describe_foreign_host(
     }
 }
 
+/// Completes the sentence "..., which is ..." about `host`.
+///
 /// Java logs a socket address as `host/10.0.1.2:8080`, or as `host/<unresolved>:8080`.
 fn describe_host_in_bind_error(host: &str, line: &str) -> String {
     let Some((_, after_host)) = line.split_once(&format!("{host}/")) else {

@@ -147,15 +147,16 @@ fn find_namespaces<'v>(
     member: &Member<'_>,
     ctx: &CheckContext<'v>,
 ) -> impl Iterator<Item = Result<&'v Sourced<Netns>, Gap>> {
-    let container = member.app.map(|app| &app.container);
+    let container_id = member.app.map(|app| &app.container);
     ctx.snapshot.hosts.iter().filter_map(move |host| {
         let containers = match host.containers.get() {
             Ok(containers) => containers,
-            Err(gap) => return container.map(|_| Err(gap)),
+            // Unreadable containers matter only if the member has a container to look for.
+            Err(gap) => return container_id.map(|_| Err(gap)),
         };
         let container = containers
             .iter()
-            .find(|candidate| Some(&candidate.id) == container)?;
+            .find(|candidate| Some(&candidate.id) == container_id)?;
         Some(container.netns.get())
     })
 }

@@ -1,3 +1,4 @@
+use super::NO_VARIABLES;
 use std::net::IpAddr;
 use swarm_facts::app::{App, Endpoint};
 use swarm_facts::container::Container;
@@ -31,6 +32,7 @@ check! {
     for each Cluster: run
 }
 
+/// The advice for a program without a known option for its address. It completes the sentence "set ...".
 const GENERAL_FIX: &str = "the address at which it listens to the one in the subnet of the overlay network that its peers share. Do not \
     choose it by the name of an interface: their order is not fixed";
 
@@ -51,16 +53,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
         match find_unreachable_socket(member, app, host) {
             Ok(None) => {}
-            Ok(Some((summary, socket))) => {
+            Ok(Some((summary, evidence))) => {
                 reported.push(member.service);
                 let fix = member.config.addressing.option().unwrap_or(GENERAL_FIX);
-                out.report(member.subject(), summary, socket)
+                out.report(member.subject(), summary, evidence)
                     .with(member.addresses(app))
                     .remedy(configure_app_address(
                         member.service,
                         "listens at",
                         fix,
-                        &[],
+                        NO_VARIABLES,
                     ));
             }
             Err(gap) => out.inconclusive(member.subject(), gap),
@@ -90,11 +92,12 @@ fn find_unreachable_socket(
             continue;
         };
 
-        // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
         let is_unpublished = member
             .spec
             .is_some_and(|spec| spec.ports.iter().all(|port| port.target != socket.port));
         let network = match find_unshared_network(socket.addr, container, host)? {
+            // A port that is published with mode: host arrives over docker_gwbridge. The container lists such ports, so this
+            // case can be judged even on a worker, which has no service spec.
             Some(UnsharedNetwork::Bridge) if is_unpublished || app.published.is_empty() => {
                 "docker_gwbridge, which is local to each node"
             }
@@ -156,7 +159,7 @@ fn find_unshared_network(
         return Ok(is_ingress.then_some(UnsharedNetwork::Ingress));
     }
 
-    // A task on the network host may listen at the bridge on purpose, for the tasks of its node.
+    // A task on the `host` network has no attached address. It may listen at the bridge on purpose, for the tasks of its node.
     let is_attached = container
         .attachments
         .iter()

@@ -27,13 +27,14 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &app_members(ctx, out) {
-        let (Some(data), Some(spec)) = (data_folder_named_by_hostname(member), member.spec) else {
+        let (Some(data_folder), Some(spec)) = (data_folder_named_by_hostname(member), member.spec)
+        else {
             continue;
         };
         let mount = spec
             .mounts
             .iter()
-            .find(|mount| mount.target.starts_with(data));
+            .find(|mount| mount.target.starts_with(data_folder));
         let Some(mount) = mount else {
             continue;
         };

@@ -1,3 +1,4 @@
+use super::NO_VARIABLES;
 use swarm_model::apps::app_member::app_members;
 use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::vitals::membership::{Sign, Standing, last_sign, member_standing};
@@ -66,7 +67,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             member.service,
             "has in its cluster",
             &sign.remedy(),
-            &[],
+            NO_VARIABLES,
         ));
     }
     Ok(())

@@ -32,6 +32,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if members.is_empty() {
         return Ok(());
     }
+    // The addresses come from the task list, so the check cannot pass without it.
     ctx.snapshot.tasks.listed()?;
 
     for (member, first, rest) in
@@ -57,12 +58,12 @@ fn find_fixed_addresses<'m>(
     };
 
     let mut fixed: Vec<&HostSetting> = Vec::new();
-    for (_, host) in member.bound().chain(member.advertised()) {
-        if is_running_task_address(&host.host, spec, ctx)
-            && outlasts_task(host, member, spec)
-            && !fixed.contains(&host)
+    for (_, host_setting) in member.bound().chain(member.advertised()) {
+        if is_running_task_address(&host_setting.host, spec, ctx)
+            && outlasts_task(host_setting, member, spec)
+            && !fixed.contains(&host_setting)
         {
-            fixed.push(host);
+            fixed.push(host_setting);
         }
     }
     fixed
@@ -77,14 +78,14 @@ fn is_running_task_address(host: &str, spec: &Service, ctx: &CheckContext<'_>) -
 }
 
 /// Whether the next task gets the same setting, because it comes from the service or from a mounted file.
-fn outlasts_task(host: &HostSetting, member: &Member<'_>, spec: &Service) -> bool {
-    match &host.setting.origin {
+fn outlasts_task(host_setting: &HostSetting, member: &Member<'_>, spec: &Service) -> bool {
+    match &host_setting.setting.origin {
         Origin::File { path, .. } => {
             spec.mounts.iter().any(|mount| mount.target == *path)
                 || spec.configs.iter().any(|config| config.path == *path)
         }
         _ => member
-            .written(&host.setting.name)
-            .is_some_and(|value| value.contains(&host.host)),
+            .written(&host_setting.setting.name)
+            .is_some_and(|value| value.contains(&host_setting.host)),
     }
 }

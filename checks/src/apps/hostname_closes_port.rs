@@ -38,9 +38,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{}: port {} leads to {}, and no network interface is listed",
             member.service, port.published, port.target
         );
+        let no_wrong_settings = &[];
         out.report(member.subject(), summary, member.shown(shown))
             .confidence(Confidence::Medium)
-            .remedy(working_identity(member, &[], ctx));
+            .remedy(working_identity(member, no_wrong_settings, ctx));
     }
     Ok(())
 }
@@ -63,7 +64,8 @@ fn find_closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&
     }
 
     let binds_hostname = match (&web.bind, &web.advertise) {
-        (Some(host), _) => scope_inside(&host.host, member, ctx) == HostScope::Own,
+        (Some(bound), _) => scope_inside(&bound.host, member, ctx) == HostScope::Own,
+        // The official image binds the hostname unless a variable names another host.
         (None, None) => spec.image.contains("apache/nifi"),
         // NiFi is configured with a list of interfaces.
         (None, Some(_)) => false,

@@ -25,6 +25,9 @@ mod unshared_peer_address;
 
 use swarm_model::BuiltIn;
 
+/// Tells `configure_app_address` that no environment variable sets the address, so its remedy only gives advice.
+const NO_VARIABLES: &[(&str, &str)] = &[];
+
 /// Formats `host:port`, or only the host if the port is unknown.
 fn host_and_port(host: &str, port: Option<u16>) -> String {
     match port {

@@ -71,7 +71,7 @@ fn check_membership(
     members: &[Member<'_>],
     out: &mut Findings<'_>,
 ) {
-    let logged = logged_by_nifi(&app.log);
+    let logged_message = logged_by_nifi(&app.log);
     let is_connected = app
         .answer(NODE_LIST)
         .is_some_and(|(_, reply)| reply.status == 200);
@@ -82,7 +82,7 @@ fn check_membership(
     // The API's answer is newer than the log, so ignore the log of a connected node.
     let mut cause = None;
     if !is_connected
-        && let Some((message, line)) = &logged
+        && let Some((message, line)) = &logged_message
         && !is_normal_message(message, app)
     {
         cause = Some(message.clone().with("service", member.service));
@@ -94,7 +94,7 @@ fn check_membership(
 
     if !symptoms.is_empty() {
         report(member, app, symptoms, cause, out);
-    } else if !is_connected && !is_new(app) && logged.is_none() {
+    } else if !is_connected && !is_new(app) && logged_message.is_none() {
         let reason = "NiFi does not list its cluster without a login, and the last lines of its output have no heartbeat";
         out.inconclusive(member.subject(), member.undecidable(reason));
     }

@@ -122,7 +122,7 @@ fn find_broken_list<'m>(
             })
         }
         Requirement::OwnEntry { setting, hosts } => {
-            let own = hosts.iter().find(|host| member.goes_by(host))?;
+            let own_entry = hosts.iter().find(|host| member.goes_by(host))?;
             let lists_hostname = member
                 .hostname()
                 .is_some_and(|hostname| hosts.iter().any(|host| host == hostname));
@@ -131,14 +131,14 @@ fn find_broken_list<'m>(
             }
 
             let summary = format!(
-                "{title} in {} lists itself as {own}, which resolves to the VIP of its service and not to its \
+                "{title} in {} lists itself as {own_entry}, which resolves to the VIP of its service and not to its \
                  address",
                 member.name()
             );
             Some(BrokenList {
                 setting,
                 summary,
-                change: Some(ServiceChange::Hostname(own.clone())),
+                change: Some(ServiceChange::Hostname(own_entry.clone())),
             })
         }
         _ => None,

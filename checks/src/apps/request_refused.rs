@@ -29,15 +29,16 @@ check! {
     for each Cluster: run
 }
 
+/// Continues the sentence "let NiFi accept requests for HOST".
 const GENERATED_CERTIFICATE_NOTE: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
                          the generated keystore.p12 and truststore.p12 out of it, and blank nifi.security.keystorePasswd \
                          and nifi.security.truststorePasswd in its nifi.properties";
 
 /// The setting with the hosts that NiFi accepts.
-const PROXY_HOST: [&str; 2] = ["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"];
-const MISDIRECTED: u16 = 421;
+const PROXY_HOST_SETTING: [&str; 2] = ["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"];
+const HTTP_MISDIRECTED: u16 = 421;
 /// How many characters of the answer are quoted.
-const MAX_QUOTED: usize = 200;
+const MAX_QUOTED_CHARS: usize = 200;
 
 struct Refusal<'a> {
     probe: &'a HttpProbe,
@@ -63,14 +64,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             error.cause()
         );
         let body = Vec::from_iter(reply.body.lines().map(str::trim)).join(" ");
-        let quote: String = body.chars().take(MAX_QUOTED).collect();
+        let quote: String = body.chars().take(MAX_QUOTED_CHARS).collect();
         let finding = out.report(
             member.subject(),
             summary,
             member.shown(format!("GET {}: {quote}", probe.url)),
         );
 
-        let setting = member.app.and_then(|app| app.settings.first(&PROXY_HOST));
+        let setting = member
+            .app
+            .and_then(|app| app.settings.first(&PROXY_HOST_SETTING));
         let step =
             refusal.step_to_accept_host(member, setting.map_or("", |setting| &setting.value));
         finding.with_all(setting.map(|setting| member.evidence(setting)));
@@ -131,13 +134,16 @@ impl<'a> Refusal<'a> {
             return false;
         }
 
-        let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else {
+        let Some(accepted) = member
+            .app
+            .and_then(|app| app.settings.value(&PROXY_HOST_SETTING))
+        else {
             return true;
         };
 
         // With a list of accepted hosts, assume that browsers use one of them, so only a missing port matters.
         let port = self.host.rsplit(':').next().unwrap_or_default();
-        self.reply.status == MISDIRECTED && !accepted.value.contains(port)
+        self.reply.status == HTTP_MISDIRECTED && !accepted.value.contains(port)
     }
 
     /// `accepted` is the current comma-separated list of hosts, which may be empty.

@@ -1,3 +1,4 @@
+use super::NO_VARIABLES;
 use std::net::IpAddr;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::app::App;
@@ -7,7 +8,7 @@ use swarm_facts::{Gap, Sourced, TaskState};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
 use swarm_model::remedies::app_address::configure_app_address;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// A clustered application connects to a peer at an address of a network that tasks do not share.
@@ -39,6 +40,7 @@ check! {
 struct Peer<'a> {
     addr: IpAddr,
     network: &'static str,
+    /// Why a connection on that network fails.
     why: &'static str,
     /// The peer's service. Only an ingress address can be traced to one.
     service: Option<&'a str>,
@@ -69,14 +71,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{} in {} fails to connect to a peer at {} on {} because {}",
             member.program.title, app.name, peer.addr, peer.network, peer.why
         );
-        let fix = "the address that it advertises to its peers to a unique hostname of the task, or to the interface of the overlay \
-                   network that they share; or publish its ports with mode: host";
         out.report(subject, summary, member.shown(format!("its log: {line}")))
             .with(peer.evidence)
             .confidence(Confidence::Medium)
-            .remedy(configure_app_address(service, "advertises", fix, &[]));
+            .remedy(advertise_shared_address(service));
     }
     Ok(())
+}
+
+fn advertise_shared_address(service: &str) -> Remedy {
+    // The remedy's title ends with this verb, and its step reads "set {what_to_set}".
+    let verb = "advertises";
+    let what_to_set = "the address that it advertises to its peers to a unique hostname of the task, or to the interface of the overlay \
+                       network that they share; or publish its ports with mode: host";
+    configure_app_address(service, verb, what_to_set, NO_VARIABLES)
 }
 
 /// Finds the newest log line about a failed connection to the ingress network or to `docker_gwbridge`.
@@ -85,12 +93,12 @@ fn find_unreachable_peer<'a>(
     app: &'a App,
     ctx: &CheckContext<'a>,
 ) -> Result<Option<(&'a str, Peer<'a>)>, Gap> {
-    let failed: Vec<&String> = app
+    let failure_lines: Vec<&String> = app
         .log
         .iter()
         .filter(|line| shows(Kind::PeerUnreached, line))
         .collect();
-    if failed.is_empty() || !member.is_clustered() {
+    if failure_lines.is_empty() || !member.is_clustered() {
         return Ok(None);
     }
     let Some(host) = member.host(ctx) else {
@@ -100,7 +108,7 @@ fn find_unreachable_peer<'a>(
     let networks = host.networks.get()?;
     let tasks = ctx.snapshot.tasks.get();
     let is_own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
-    for line in failed.into_iter().rev() {
+    for line in failure_lines.into_iter().rev() {
         for addr in addresses(line).filter(|addr| !is_own(addr)) {
             let on_ingress = tasks
                 .as_ref()
