@@ -60,13 +60,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         && let Some(failure) = desktop_manager(manager.addr)
     {
         let summary = format!("{port}/tcp is not reachable, and {}", failure.story);
+        let unknown_state = None;
+        let no_manager_addr = None;
         out.report(
             super::link_to_manager(host, join),
             summary,
             Evidence::value(join, shown),
         )
         .known_error(&failure.error)
-        .remedy(retry_join(host, None, None, &failure));
+        .remedy(retry_join(host, unknown_state, no_manager_addr, &failure));
         return Ok(());
     }
 
@@ -82,6 +84,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 /// Compares the manager port with the gossip port, to tell a firewall from a worker or a stopped engine.
+/// The returned text completes the sentence "2377/tcp of ADDRESS is ...".
 fn explain_closed_port(host: &Host, manager: &Manager) -> (&'static str, Remedy) {
     let port = manager.addr.port();
     let gossip_answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });

@@ -47,7 +47,7 @@ fn tls_answer(join: &Sourced<Join>) -> Result<&TlsAnswer, Gap> {
     }
 }
 
-/// Skips a check whose precondition is missing. Another check reports that.
+/// The gap that skips a check whose precondition is missing, such as an answer from the manager.
 fn not_applicable(join: &Sourced<Join>, reason: &str) -> Gap {
     let reason = format!("{}: {reason}", join.target);
     join.not_applicable(reason)

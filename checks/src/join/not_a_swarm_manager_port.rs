@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 /// The first engine version that requires TLS ALPN of a manager.
-const REQUIRES_ALPN: u32 = 28;
+const FIRST_MAJOR_REQUIRING_ALPN: u32 = 28;
 
 check! {
     /// The manager selects no TLS ALPN protocol, and this engine requires one.
@@ -39,7 +39,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .split('.')
         .next()
         .and_then(|major| major.parse::<u32>().ok());
-    if major.is_none_or(|major| major < REQUIRES_ALPN) {
+    if major.is_none_or(|major| major < FIRST_MAJOR_REQUIRING_ALPN) {
         return Ok(());
     }
 

@@ -33,7 +33,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Err(super::not_applicable(join, "no token was given"));
     };
     let Token::Valid {
-        root_ca: expected, ..
+        root_ca: token_digest,
+        ..
     } = token
     else {
         return Ok(());
@@ -43,21 +44,22 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let RootCa::Returned { digest, .. } = &answer.root_ca else {
         return Err(super::not_applicable(join, "its root CA is not known"));
     };
-    if digest == expected {
+    if digest == token_digest {
         return Ok(());
     }
 
-    let swarm = answer
+    let swarm_note = answer
         .certificate
         .as_ref()
         .map(|certificate| format!(", which is in swarm {}", certificate.organisation))
         .unwrap_or_default();
     let summary = format!(
-        "the join token is not for the swarm of the manager at {}{swarm}",
+        "the join token is not for the swarm of the manager at {}{swarm_note}",
         join.target
     );
-    let shown =
-        format!("root CA digest in the token: sha256:{expected}; of the manager: sha256:{digest}");
+    let shown = format!(
+        "root CA digest in the token: sha256:{token_digest}; of the manager: sha256:{digest}"
+    );
 
     let mut remedy = print_token();
     remedy.title = format!("Print the join token on the manager {}", join.target).into();
