@@ -103,7 +103,7 @@ async fn advise_on_other_nodes(
     let nodes = context.get("/nodes").await?;
     let services = count(items(&context.get("/services").await?).count(), "service");
     let this_node = items(&nodes).find(|node| node["ID"] == info["Swarm"]["NodeID"]);
-    let raft = this_node
+    let raft_addr = this_node
         .map(|node| text(&node["ManagerStatus"]["Addr"]))
         .unwrap_or_default();
     let advertised = text(&info["Swarm"]["NodeAddr"]);
@@ -111,12 +111,12 @@ async fn advise_on_other_nodes(
     let mut paragraphs = vec![
         format!("The new cluster is led by {here} at {advertised} and has {services}.").into(),
     ];
-    let holds_raft_address = raft
+    let holds_raft_address = raft_addr
         .parse::<SocketAddr>()
         .is_ok_and(|addr| context.system.holds(addr.ip()));
     if !holds_raft_address {
         paragraphs.push(Advice::from(format!(
-            "The other nodes connect to this manager at {raft}. Unless that address leads to this host, add it before you \
+            "The other nodes connect to this manager at {raft_addr}. Unless that address leads to this host, add it before you \
              start another node: without it, workers have no overlay network and a second manager breaks the quorum."
         )));
     }
@@ -130,7 +130,7 @@ async fn advise_on_other_nodes(
             paragraphs.extend(advise_at_known_address(&managers, &workers, context))
         }
         LeaderAddress::Moved => {
-            paragraphs.extend(advise_after_move(&managers, &workers, raft, here));
+            paragraphs.extend(advise_after_move(&managers, &workers, raft_addr, here));
             for spec in items(&context.get("/services").await?).map(ServiceSpec::current) {
                 for node in managers.iter().chain(&workers) {
                     paragraphs.extend(advise_new_constraint(&spec, node, here));
@@ -270,9 +270,9 @@ fn label_flags(node: &Value) -> Vec<String> {
 /// A node gets a new ID when it joins again, so a constraint that names the old ID has to be replaced.
 fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
     let id = text(&node["ID"]);
-    let (old, start) = spec
+    let (old_constraint, before_id) = spec
         .constraints()
-        .find_map(|old| Some((old, old.strip_suffix(id)?)))?;
+        .find_map(|constraint| Some((constraint, constraint.strip_suffix(id)?)))?;
 
     let new_id = format!(
         "\"$(docker node inspect -f '{{{{.ID}}}}' {})\"",
@@ -280,8 +280,8 @@ fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> O
     );
     let options = format!(
         "--constraint-rm {} --constraint-add {}{new_id}",
-        shell_quote(old),
-        shell_quote(start)
+        shell_quote(old_constraint),
+        shell_quote(before_id)
     );
     Some(Advice {
         text: format!(

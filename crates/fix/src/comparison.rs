@@ -97,7 +97,8 @@ impl Comparison {
             return false;
         }
 
-        // If a plan edits a file along with a firewall rule or a service, the file only makes that change last.
+        // A firewall rule or a service update affects only a known part of the swarm. If the plan edits a file along with
+        // one of those, that edit only makes the change last, so it is not blamed for anything else.
         let is_narrow =
             |impact: &Impact| matches!(impact, Impact::EditFirewall(_) | Impact::UpdateService(_));
         let has_narrow_change = self.impacts.iter().any(is_narrow);
@@ -230,7 +231,8 @@ impl Comparison {
             .then(|| format!("{name} runs on {}, without {data}", new_node.name))
     }
 
-    /// Without a digest, a new task pulls its tag again. Image IDs are compared per node, because the same image can have another ID elsewhere.
+    /// Reports a service that now runs another build of its image. That can happen if the service names no digest, because
+    /// each new task then pulls the tag again. IDs are compared per node, because one image can have another ID elsewhere.
     fn describe_changed_image(
         &self,
         old: &Service,
@@ -265,7 +267,7 @@ impl Comparison {
         None
     }
 
-    /// Whether a service ran steadily until the fix restarted its node, or a server that it may use.
+    /// Whether a service ran steadily until the fix restarted its node, or updated a server that it may use.
     fn was_disturbed<'a>(
         &self,
         service: &'a Service,
@@ -311,7 +313,7 @@ impl Comparison {
             return None;
         }
 
-        let failed = newly_failed_tasks(old, before, after)
+        let failed_container_ids = newly_failed_tasks(old, before, after)
             .into_iter()
             .filter_map(|task| task.container.as_ref())
             .collect::<Vec<_>>();
@@ -323,7 +325,7 @@ impl Comparison {
             .filter_map(|host| host.inventory.peek())
             .flat_map(|inventory| &inventory.tasks);
         let mut mounts = containers
-            .filter(|container| failed.contains(&&container.id))
+            .filter(|container| failed_container_ids.contains(&&container.id))
             .flat_map(|container| &container.mounts);
         let volume = mounts.find(|mount| mount.kind == MountKind::Anonymous)?;
         Some(format!(
@@ -367,11 +369,11 @@ impl Comparison {
         let name = &old.name;
         let new = find_service(name, after.snapshot)?;
         let tasks_up: Vec<&Task> = after.tasks_of(new).filter(|task| is_up(task)).collect();
-        let up = tasks_up.len();
-        let had = before.state_of(old).running.len();
+        let up_now = tasks_up.len();
+        let up_before = before.state_of(old).running.len();
 
         let lacks_tasks = match old.replicas {
-            Some(wanted) => up < had.min(wanted as usize),
+            Some(wanted) => up_now < up_before.min(wanted as usize),
             // No other node takes over the task of a global service, so it has to be back on each restarted node.
             None => {
                 let up_on = nodes_of(tasks_up, after);
@@ -380,7 +382,7 @@ impl Comparison {
                     .any(|node| !up_on.contains(node))
             }
         };
-        lacks_tasks.then(|| format!("{name} runs {up} of the {had} tasks that it had"))
+        lacks_tasks.then(|| format!("{name} runs {up_now} of the {up_before} tasks that it had"))
     }
 
     /// A service that the plan has updated, if swarm is still replacing its tasks and the new ones work.

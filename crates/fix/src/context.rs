@@ -24,22 +24,22 @@ pub struct FixContext<'a> {
     /// The engine and the host as they were examined.
     pub(crate) identity: Identity,
     pub(crate) interrupts: Interrupts,
-    /// The key that unlocks a manager.
+    /// The unlock key for a manager or a backup that is locked now.
     pub key: Option<Secret>,
     /// The token with which the node joins a swarm.
     pub token: Option<Secret>,
-    /// The unlock key for a restart of this manager, once it is known to be right.
+    /// The unlock key for this manager, if a fix is going to restart it and so lock it. Set once the key is known to be right.
     pub(crate) restart_key: OnceCell<Secret>,
     /// `--manager`: the address of the manager to join.
-    pub(crate) manager: Option<String>,
+    pub(crate) manager_addr: Option<String>,
     /// `--lost`: the addresses of the managers that the user has declared lost.
-    pub(crate) lost: Vec<String>,
+    pub(crate) lost_addresses: Vec<String>,
     /// The hosts that were seen to have left the swarm.
     pub(crate) departed: Vec<std::net::IpAddr>,
     /// `--compare`: the bundles of other managers.
-    pub(crate) compare: Vec<PathBuf>,
+    pub(crate) bundles_to_compare: Vec<PathBuf>,
     /// `--advertise-addr`.
-    pub(crate) advertise: Option<String>,
+    pub(crate) advertise_addr: Option<String>,
     /// The services that had a task on this node before anything was changed. `None` if the engine was down.
     pub(crate) ran_here: Option<BTreeSet<String>>,
 }
@@ -58,11 +58,11 @@ impl<'a> FixContext<'a> {
             key: None,
             token: None,
             restart_key: OnceCell::new(),
-            manager: None,
-            lost: Vec::new(),
+            manager_addr: None,
+            lost_addresses: Vec::new(),
             departed: Vec::new(),
-            compare: Vec::new(),
-            advertise: None,
+            bundles_to_compare: Vec::new(),
+            advertise_addr: None,
             ran_here: None,
         };
         if context.identity.node_id.is_some() {

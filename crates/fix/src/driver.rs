@@ -65,11 +65,11 @@ pub fn fix<'a>(
             }
 
             let session = Session {
-                run: run.clone(),
+                run_options: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only_check.is_none(),
-                state: OnceCell::new(),
+                state_lock: OnceCell::new(),
                 unlock_key: OnceCell::new(),
-                fixing,
+                fix_options: fixing,
                 permission: Permission {
                     yes: fixing.yes,
                     level: allowed,
@@ -107,7 +107,8 @@ fn reject_destructive_fleet_fix(
     }
 
     let is_unattended = fixing.yes || !std::io::stdin().is_terminal();
-    // `--advertise-addr` moves the only manager. That happens on this node, and the workers only follow.
+    // These options each ask for one particular fix. `--advertise-addr` moves the only manager, which is this node, and
+    // the workers only follow it.
     let names_the_fix = matches!(scope, Scope::NewCluster)
         || fixing.advertise_addr.is_some()
         || !fixing.confirm.is_empty();
@@ -144,19 +145,19 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
         swarm.ask_for_new_cluster()?;
     }
 
-    let system = open_system(&session.run, &swarm)?;
+    let system = open_system(&session.run_options, &swarm)?;
     let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
     let mut context = session.context(&system, here, &swarm).await;
 
     if let Some((check, relocation)) = session.requested_move(&swarm.diagnosis, &context.here) {
         let comparison = Box::pin(session.move_swarm(relocation, check, &swarm, &context)).await?;
-        if is_preview_only(session.fixing) {
+        if is_preview_only(session.fix_options) {
             return Ok(Ended::without_changes(swarm.diagnosis));
         }
         context.renew(&swarm.diagnosis).await;
         return Box::pin(session.finish_move(check, comparison, &context)).await;
     }
-    if is_preview_only(session.fixing) {
+    if is_preview_only(session.fix_options) {
         session.show_plans(&swarm.diagnosis, &context).await?;
         return Ok(Ended::without_changes(swarm.diagnosis));
     }
@@ -187,7 +188,7 @@ pub(crate) async fn run_recorded(mut session: Session<'_>, replay: &Replay) -> E
     fix_and_summarize(&mut session, swarm, &mut context, Tally::default()).await
 }
 
-/// If this host is not a node of the swarm, only its files are used.
+/// Opens this host for changes. If it is not a node of the swarm, the result has no engine and can only edit files.
 fn open_system(run: &Run, swarm: &Swarm) -> Expected<RealSystem> {
     if swarm.here().is_none() {
         return Ok(RealSystem::of_files());
@@ -239,23 +240,27 @@ async fn fix_and_summarize(
     mut tally: Tally,
 ) -> Expected<Ended> {
     let causes = swarm.diagnosis.findings.iter();
-    tally.earlier = causes.map(|cause| cause.finding.clone()).collect();
+    tally.earlier_causes = causes.map(|cause| cause.finding.clone()).collect();
     let unseen_tasks = fix_each_cause(session, &mut swarm, context, &mut tally).await?;
 
-    // The user has agreed to one particular plan on another node, and that plan no longer came up.
-    if session.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed() == 0 {
+    // `agreed` is the digest of a plan that the user has confirmed on another node. If no fix was attempted, this node
+    // no longer arrives at that plan.
+    let has_attempted_no_fix = tally.applied.is_empty() && tally.failed() == 0;
+    if session.fix_options.agreed.is_some() && has_attempted_no_fix {
         let what = "the object of this fix".into();
         return Err(FixError::Changed { what }.into());
     }
 
-    // The report must not recommend the new cluster that has just been refused.
+    // `--force-new-cluster` has made a new cluster the remedy in the diagnosis. If that was refused, examine the swarm again,
+    // so that the report does not recommend it.
     if session.forces_cluster && !tally.refused.is_empty() {
         swarm = session.examine().await?;
     }
     Ok(session.summarize(swarm, &unseen_tasks, tally))
 }
 
-/// Returns the parts of the swarm that the last examination could not check.
+/// Holds a conversation about each root cause. Returns the tasks that the last examination could not see, because they are
+/// down or on other nodes.
 async fn fix_each_cause(
     session: &mut Session<'_>,
     swarm: &mut Swarm,
@@ -285,7 +290,7 @@ async fn fix_each_cause(
                 session.extend_to_all_nodes(swarm).await;
             }
             ConversationEnd::Tried => {
-                let lost = examine_after_fix(session, swarm, tally, context).await?;
+                let lost_tasks = examine_after_fix(session, swarm, tally, context).await?;
                 // A recording has only one repair.
                 if matches!(session.mode, Mode::Recorded(_)) {
                     break;
@@ -293,11 +298,11 @@ async fn fix_each_cause(
                 context.renew(&swarm.diagnosis).await;
 
                 // A fix that has gone wrong on one node is not repeated on the next.
-                if swarm.uses_ssh() && has_gone_wrong(session, &lost, tally) {
+                if swarm.uses_ssh() && has_gone_wrong(session, &lost_tasks, tally) {
                     session
                         .console
                         .say(MessageKind::Bad, "No further node is changed after that.");
-                    return Ok(lost);
+                    return Ok(lost_tasks);
                 }
             }
         }
@@ -338,16 +343,16 @@ async fn examine_after_fix(
         after.drop_new_unexplained_errors(&swarm.diagnosis);
     }
 
-    let lost = UnseenTasks::between(&swarm.diagnosis, &after.diagnosis);
+    let lost_tasks = UnseenTasks::between(&swarm.diagnosis, &after.diagnosis);
     *swarm = after;
-    Ok(lost)
+    Ok(lost_tasks)
 }
 
 /// An unattended run stops after any outage or failed fix. At a terminal, only an outage after a restart of dockerd stops it.
-fn has_gone_wrong(session: &Session<'_>, lost: &UnseenTasks, tally: &Tally) -> bool {
+fn has_gone_wrong(session: &Session<'_>, lost_tasks: &UnseenTasks, tally: &Tally) -> bool {
     if session.permission.yes {
-        lost.has_outage() || tally.failed() > 0
+        lost_tasks.has_outage() || tally.failed() > 0
     } else {
-        lost.has_outage() && tally.engine_restarted_at.is_some()
+        lost_tasks.has_outage() && tally.engine_restarted_at.is_some()
     }
 }

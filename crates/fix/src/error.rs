@@ -74,7 +74,7 @@ pub enum CommandFailure {
     Exit {
         /// The exit status; none after a signal.
         status: Option<i32>,
-        /// The end of its output.
+        /// Its standard error, or its standard output if that is all it printed.
         output: String,
     },
 }

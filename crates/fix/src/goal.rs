@@ -53,15 +53,38 @@ impl Verification {
     }
 }
 
-/// A verdict, and how much longer than the operations' own time it may take to improve. `None` if waiting will not help.
-type Judgement = (Verification, Option<Duration>);
+/// A verdict, and whether waiting may improve it.
+pub(crate) struct Judgement {
+    pub(crate) verification: Verification,
+    /// How long to keep checking after the operations' own time limit. `None` if waiting will not help at all.
+    pub(crate) grace: Option<Duration>,
+}
+
+impl Judgement {
+    /// A verdict that waiting will not change.
+    fn conclusive(verification: Verification) -> Self {
+        Self {
+            verification,
+            grace: None,
+        }
+    }
+
+    /// A verdict that may improve until the operations' own time limit, and for `grace` after that.
+    fn provisional(verification: Verification, grace: Duration) -> Self {
+        Self {
+            verification,
+            grace: Some(grace),
+        }
+    }
+}
 
 /// The conditions under which a fix counts as successful.
 pub(crate) struct Goal {
     pub(crate) problem: Problem,
     /// The broken vitals that the problem explains.
     vitals_to_restore: BTreeSet<Part>,
-    /// The services of which every vital counts, because a new task or address renames their vitals.
+    /// The services that the fix is about or changes. All their vitals count, because a new task or address gives a vital
+    /// a new [`Part`], which `vitals_to_restore` would not have.
     services: BTreeSet<Subject>,
     /// The vitals that held before the fix.
     working_before: BTreeSet<Part>,
@@ -165,17 +188,17 @@ impl Goal {
     /// 6. Otherwise the problem is fixed.
     pub(crate) fn judge(&self, after: &Diagnosis, facts: &Snapshot) -> Judgement {
         if let Some(loss) = &self.unexpected_loss {
-            return (Verification::Harmed(format!("since the fix, {loss}")), None);
+            return Judgement::conclusive(Verification::Harmed(format!("since the fix, {loss}")));
         }
-        // The old tasks have the problem until it is their turn, and an update's delay can be minutes.
+        // Tasks that the update has not replaced yet still have the problem, and swarm may wait minutes between two tasks.
         if let Some(service) = self.comparison.update_under_way(facts) {
             let why = format!(
                 "swarm is still updating {service}; `swarm-doctor why {service} --wait 30m` follows that"
             );
-            return (Verification::Unknown(why), Some(Duration::ZERO));
+            return Judgement::provisional(Verification::Unknown(why), Duration::ZERO);
         }
         if let Some(why) = self.find_remaining_problem(after) {
-            return (Verification::Failed(why), Some(Duration::ZERO));
+            return Judgement::provisional(Verification::Failed(why), Duration::ZERO);
         }
 
         let relevant: Vec<&Vital> = after
@@ -186,7 +209,7 @@ impl Goal {
         self.judge_broken(&relevant, after)
             .or_else(|| self.judge_pending(&relevant, after))
             .or_else(|| self.judge_unproven(&relevant, after))
-            .unwrap_or((Verification::Fixed, None))
+            .unwrap_or(Judgement::conclusive(Verification::Fixed))
     }
 
     /// Whether the fix should restore this vital, may have broken it, or has to wait for it.
@@ -209,17 +232,20 @@ impl Goal {
             .find(|vital| self.working_before.contains(&vital.part))
         {
             let why = format!("since the fix, {}", vital.part.failure());
-            return Some((Verification::Harmed(why), Some(RECOVERY_GRACE)));
+            return Some(Judgement::provisional(
+                Verification::Harmed(why),
+                RECOVERY_GRACE,
+            ));
         }
         if let Some(vital) = unexplained.first() {
-            return Some((not_enough(vital), Some(RECOVERY_GRACE)));
+            return Some(Judgement::provisional(not_enough(vital), RECOVERY_GRACE));
         }
 
         // Another root cause keeps these vitals broken, so waiting will not help.
         let vital = with_other_cause
             .iter()
             .find(|vital| self.vitals_to_restore.contains(&vital.part))?;
-        Some((not_enough(vital), None))
+        Some(Judgement::conclusive(not_enough(vital)))
     }
 
     /// The verdict if a vital is still awaited or lacks facts (has a gap), or if the check of the problem could not run.
@@ -229,7 +255,10 @@ impl Goal {
             .filter(|vital| vital.gap().is_some() || (self.is_target(vital) && vital.is_awaited()));
         if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
             let why = vital.evidence.clone();
-            return Some((Verification::Unknown(why), Some(grace_for(vital))));
+            return Some(Judgement::provisional(
+                Verification::Unknown(why),
+                grace_for(vital),
+            ));
         }
 
         let why = self.problem.why_unchecked(after)?;
@@ -238,7 +267,7 @@ impl Goal {
         } else {
             Duration::ZERO
         };
-        Some((Verification::Unknown(why), Some(grace)))
+        Some(Judgement::provisional(Verification::Unknown(why), grace))
     }
 
     fn judge_unproven(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
@@ -252,10 +281,10 @@ impl Goal {
             vital.evidence
         );
         let may_improve = vital.failed_hops().next().is_some();
-        Some((
-            Verification::Unknown(why),
-            may_improve.then_some(Duration::ZERO),
-        ))
+        Some(Judgement {
+            verification: Verification::Unknown(why),
+            grace: may_improve.then_some(Duration::ZERO),
+        })
     }
 
     /// A clause that names something that was broken and works now. The last vital is chosen, because it is the closest to users.
@@ -335,10 +364,10 @@ impl Goal {
         let is_essential = self.vitals_to_restore.contains(&vital.part)
             || (self.is_target(vital)
                 && matches!(vital.part, Part::Service(_) | Part::Member { .. }));
-        // A worker cannot ask whether it is Ready, so it goes by its own engine.
-        let is_seen_from_inside =
+        // A worker cannot read the node list to see that it is Ready. So a node needs no proof as long as none of its hops fails.
+        let is_node_without_failure =
             matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
-        is_essential && vital.state() == State::Unknown && !is_seen_from_inside
+        is_essential && vital.state() == State::Unknown && !is_node_without_failure
     }
 }
 
@@ -387,9 +416,8 @@ mod tests {
             env!("CARGO_MANIFEST_DIR"),
             "/../../fixtures/nifi-not-certified.tar.zst"
         );
-        swarm_diagnosis::offline(&[path.into()], &Default::default())
-            .unwrap()
-            .1
+        let (_, diagnosis) = swarm_diagnosis::offline(&[path.into()], &Default::default()).unwrap();
+        diagnosis
     }
 
     #[test]
@@ -398,13 +426,13 @@ mod tests {
         let goal = Goal::new(&diagnosis.findings[0], [], &diagnosis);
         assert!(matches!(
             goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
-                .0,
+                .verification,
             Verification::Failed(_)
         ));
         diagnosis.findings.clear();
         assert!(matches!(
             goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
-                .0,
+                .verification,
             Verification::NotEnough(_)
         ));
     }
@@ -418,7 +446,7 @@ mod tests {
         diagnosis.findings[0].finding.of_object("second");
         assert_eq!(
             goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
-                .0,
+                .verification,
             Verification::Fixed
         );
     }

@@ -119,7 +119,8 @@ async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result
     Ok(!digests.iter().any(|local| local.ends_with(digest)))
 }
 
-/// The containerd store gives a digest also to an image that was built or loaded here. That digest is the image's ID.
+/// Whether an image came from a registry. Having a digest does not prove that: the containerd store also gives one to an image
+/// that was built or loaded here, but that digest equals the image's ID.
 fn was_pulled(image: &Value, name: &str) -> bool {
     let id = text(&image["Id"]);
     let has_foreign_digest = items(&image["RepoDigests"]).any(|digest| !text(digest).ends_with(id));
@@ -130,7 +131,8 @@ fn was_pulled(image: &Value, name: &str) -> bool {
     has_foreign_digest || names_registry || image["Identity"]["Pull"].is_array()
 }
 
-/// Whether a task's pull would fail in the same way. A task may have credentials that we lack, so that error does not count.
+/// Whether a task's pull would fail in the same way as our lookup. A refused login does not count, because a task may have
+/// credentials that we lack.
 fn fails_for_tasks_too(error: &FixError) -> bool {
     let FixError::Api {
         why: GapReason::Refused { status, what },

@@ -65,7 +65,7 @@ pub(crate) enum Order {
 
 impl Order {
     pub(crate) async fn send<T: DeserializeOwned>(&self, login: &Login) -> Result<T> {
-        // An undo needs the program on the node.
+        // After any order but a preview, swarm-doctor stays on the node, because an undo needs it there.
         let keeps_program = !matches!(self, Self::Preview(_));
         let command = ["fix", "order", "--order", FROM_STDIN];
         let output = login
@@ -109,7 +109,7 @@ impl Order {
                 outcome,
                 is_interrupted,
             } => {
-                // Without an outcome, the receipt is rolled back.
+                // An error makes `close` roll the receipt back. `is_fixed` without an outcome comes from version 1.0.0.
                 let outcome_or_failure = match outcome {
                     Some(outcome) => Ok(outcome),
                     None if is_fixed => Ok(Outcome::Fixed),
@@ -153,19 +153,19 @@ impl Order {
         interrupts: &Interrupts,
         run: &Run,
     ) -> Result<Value> {
-        let state = StateLock::lock(&run.fixing.receipts.state_dir)?;
+        let lock = StateLock::lock(&run.fixing.receipts.state_dir)?;
         let mut context = FixContext::new(system, system.hostname(), interrupts.clone()).await;
         if let Self::Preview(work) | Self::Apply { work, .. } = &self
             && let Some(rejoin) = &work.rejoin
         {
             context.token = Some(Secret(rejoin.token.clone()));
-            context.manager = Some(rejoin.manager.clone());
+            context.manager_addr = Some(rejoin.manager.clone());
         }
 
         let console = &Console::new(Terminal::PLAIN, Stream::Discard);
         let executor = LocalExecutor {
             context: &context,
-            receipts: &state.receipts,
+            receipts: &lock.receipts,
             console,
         };
         Box::pin(self.carry_out(&executor, run)).await

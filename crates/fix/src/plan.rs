@@ -16,7 +16,7 @@ pub struct Plan {
     pub here: Vec<Step>,
     /// The steps that are left to other nodes or to the user.
     pub rest: Vec<Step>,
-    /// Why the evidence is too weak to apply a destructive remedy automatically.
+    /// Set if a destructive remedy is left to the user because its evidence is too weak. The text says what is lacking.
     pub too_weak: Option<&'static str>,
 }
 
@@ -26,7 +26,7 @@ pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> us
     let mut unfinished = 0;
     for plan in applied {
         let mut open = plan.open_steps();
-        // The fix of another node may have done it.
+        // A step that this plan left to another node may have been applied there by another plan.
         open.retain(|step| !applied.iter().any(|other| other.here.contains(step)));
         if !open.is_empty() && Problem::of(&plan.finding).find(diagnosis).is_none() {
             diagnosis.open_steps.extend(open);
@@ -204,7 +204,8 @@ impl Plan {
         self.rest
             .iter()
             .filter(|step| !step.is_alternative() && step.effect() != Effect::Reads)
-            // Whether other nodes have the same fault is a guess. If they do, the links to them still fail.
+            // A step for every other node only guesses that they have the same fault. If they do, their links still fail and
+            // show it.
             .filter(|step| *step.target() != Target::EachOtherNode)
             .cloned()
             .collect()

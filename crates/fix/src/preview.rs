@@ -36,7 +36,7 @@ pub struct Preview {
     pub(crate) digest: String,
 }
 
-/// Whether a plan can be undone. The operation with the greatest value decides.
+/// Whether a plan can be undone. The variants are ordered, so that the value for a plan is the maximum over its operations.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Undo {
     Unneeded,

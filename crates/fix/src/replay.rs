@@ -28,8 +28,8 @@ pub async fn replay(
     let interrupts = Interrupts::default();
 
     let session = Session {
-        run: run.clone(),
-        fixing: &run.fixing,
+        run_options: run.clone(),
+        fix_options: &run.fixing,
         permission: Permission {
             yes: false,
             level: Some(Level::Destructive),
@@ -43,7 +43,7 @@ pub async fn replay(
         interrupts: interrupts.clone(),
         may_offer_ssh: false,
         stack_file: None,
-        state: OnceCell::new(),
+        state_lock: OnceCell::new(),
         unlock_key: OnceCell::new(),
     };
     let ended = interrupts

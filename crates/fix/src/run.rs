@@ -77,7 +77,7 @@ pub(super) async fn revert_all(
     let record = receipt.record()?;
     let mut outcome = Outcome::RolledBack;
     // The first error of the journal. It is reported at the end, because the rollback has to go on.
-    let mut journal = Ok(());
+    let mut journal_result = Ok(());
     let mut engine_started = false;
 
     for (index, step) in revert_order(&record) {
@@ -94,7 +94,7 @@ pub(super) async fn revert_all(
         engine_started |= reversal == Reversal::RevertLast;
 
         match result {
-            Ok(()) => journal = journal.and(receipt.note(&Event::Reverted { index })),
+            Ok(()) => journal_result = journal_result.and(receipt.note(&Event::Reverted { index })),
             Err(error) => {
                 console.say(
                     MessageKind::Bad,
@@ -106,7 +106,7 @@ pub(super) async fn revert_all(
     }
 
     comeback::unlock_and_start_containers(containers, context, console).await;
-    if let Err(error) = journal.and(receipt.close(outcome).await) {
+    if let Err(error) = journal_result.and(receipt.close(outcome).await) {
         console.say(
             MessageKind::Bad,
             &format!("The journal of {} is incomplete: {error}", receipt.id),
@@ -126,11 +126,11 @@ fn revert_order(record: &Record) -> Vec<(usize, &RecordedStep)> {
 
 /// Says what is still down. A rollback restores files and settings, but not the tasks that were stopped.
 async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Console) {
-    let begun = || record.unreverted_steps().map(|step| &step.operation);
-    let outage = if begun().any(Operation::cycles_engine) {
+    let operations = || record.unreverted_steps().map(|step| &step.operation);
+    let outage = if operations().any(Operation::cycles_engine) {
         console.say(MessageKind::Plain, "... wait for the tasks");
         workload::wait(context).await
-    } else if begun().any(|operation| operation.level() > Level::Safe) {
+    } else if operations().any(|operation| operation.level() > Level::Safe) {
         workload::outage(context).await
     } else {
         None
@@ -227,7 +227,8 @@ pub(super) async fn recover(
             .any(|step| step.operation.reversal() == Reversal::RevertLast);
 
     if may_have_stopped_engine && record.may_be_irreversible() {
-        // Only the engine knows whether the operation took effect. If the engine does not start, it counts as applied.
+        // Only a running engine shows whether the irreversible operation took effect. If the engine does not start, we assume
+        // that it did.
         let _ = start_engine(context).await;
     }
 
@@ -303,7 +304,7 @@ fn find_mismatch(record: &Record, recorded: &Identity, now: &Identity) -> Option
         return None;
     }
 
-    // A swarm state must not be replaced without knowing what it is.
+    // The undo may replace the swarm state, so it needs to know which swarm the node is in now.
     if now.node_id.is_none() {
         return Some("the engine does not answer, so its swarm membership is unknown");
     }

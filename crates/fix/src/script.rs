@@ -110,8 +110,8 @@ fn plan_lines(
         .filter(|step| !step.is_manual())
         .map(|step| Level::of(step))
         .fold(plan.minimum_level(), Level::max);
-    let reason = why_not_run(plan, steps, level, allowed);
-    if let Some(reason) = &reason {
+    let reason_not_to_run = why_not_run(plan, steps, level, allowed);
+    if let Some(reason) = &reason_not_to_run {
         lines.push(format!("# Not run: {reason}"));
     }
 
@@ -123,7 +123,7 @@ fn plan_lines(
     let is_applied_by_doctor = steps.iter().any(|step| needs_doctor(step));
     for (index, step) in steps.iter().enumerate() {
         lines.push(format!("# {}", one_line(&step.text())));
-        let runs = reason.is_none() && index < first_manual && !has_placeholder(step);
+        let runs = reason_not_to_run.is_none() && index < first_manual && !has_placeholder(step);
         if !runs {
             lines.extend(step.commands().iter().map(|command| comment_out(command)));
         } else if !is_applied_by_doctor {

@@ -46,9 +46,9 @@ pub(crate) const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// One run of `--fix`.
 pub(super) struct Session<'a> {
-    /// The options of the run. They gain `--all-nodes` if the user agrees to follow a cause to another node.
-    pub(super) run: Run,
-    pub(super) fixing: &'a Fixing,
+    /// The options that say what to examine. They gain `--all-nodes` if the user agrees to follow a cause to another node.
+    pub(super) run_options: Run,
+    pub(super) fix_options: &'a Fixing,
     pub(super) permission: Permission<'a>,
     /// The ID of the only check whose findings are fixed.
     pub(super) only_check: Option<&'a str>,
@@ -62,8 +62,8 @@ pub(super) struct Session<'a> {
     pub(super) may_offer_ssh: bool,
     pub(super) stack_file: Option<StackFile>,
     /// The lock on the receipts, taken on first use. A host that is not a node needs it only to edit a stack file.
-    pub(super) state: OnceCell<StateLock>,
-    /// The unlock key, once the user has been asked for it.
+    pub(super) state_lock: OnceCell<StateLock>,
+    /// Set once the user has been asked for the unlock key. It holds `None` if they gave no key.
     pub(super) unlock_key: OnceCell<Option<swarm_collect::Secret>>,
 }
 
@@ -81,7 +81,10 @@ pub(super) struct StackFile {
     /// The path with its links resolved.
     pub(super) path: PathBuf,
     pub(super) text: String,
-    /// The stack of the file. This is worked out before the first repair, which would make one of two equal stacks differ.
+    /// The stack that was deployed from this file, found by comparing the file with the running services.
+    ///
+    /// It is worked out only once, before the first repair. If two stacks match the file and one of them is then repaired,
+    /// a second comparison would match only the other one.
     pub(super) origin: OnceCell<Origin>,
     /// The stack that the user has confirmed, if the origin was in doubt.
     pub(super) confirmed: OnceCell<String>,
@@ -122,22 +125,23 @@ impl Session<'_> {
     ) -> FixContext<'s> {
         FixContext {
             cluster: swarm.diagnosis.header.cluster_id.clone(),
-            manager: self.fixing.manager.clone(),
-            lost: self.fixing.lost.clone(),
-            compare: self.fixing.compare.clone(),
-            advertise: self.fixing.advertise_addr.clone(),
+            manager_addr: self.fix_options.manager.clone(),
+            lost_addresses: self.fix_options.lost.clone(),
+            bundles_to_compare: self.fix_options.compare.clone(),
+            advertise_addr: self.fix_options.advertise_addr.clone(),
             ..FixContext::new(system, here, self.interrupts.clone()).await
         }
     }
 
-    /// Goes on with all nodes, if ssh reaches any other.
+    /// Switches the run to `--all-nodes` and replaces `swarm` with a new examination, provided that ssh reaches another host.
     pub(crate) async fn extend_to_all_nodes(&mut self, swarm: &mut Swarm) {
         self.may_offer_ssh = false;
-        self.run.fleet.all_nodes = true;
-        self.run.fleet.via = Via::Ssh;
+        self.run_options.fleet.all_nodes = true;
+        self.run_options.fleet.via = Via::Ssh;
 
         let why = match self.examine().await {
-            // A host that has joined another swarm takes no fix, but it is still worth examining, because it shows that it has left.
+            // ssh may have reached only hosts that now belong to another swarm. No fix is applied on those, but their facts
+            // are kept, because they prove that these hosts have left our swarm.
             Ok(fleet) if fleet.uses_ssh() || fleet.snapshot.hosts.len() > 1 => {
                 *swarm = fleet;
                 return;
@@ -149,7 +153,7 @@ impl Session<'_> {
             MessageKind::Bad,
             &format!("ssh reaches no other node: {why}."),
         );
-        self.run.fleet.all_nodes = false;
+        self.run_options.fleet.all_nodes = false;
     }
 
     pub(crate) fn consent(&self, level: Level, check: &str, context: &FixContext<'_>) -> Consent {
@@ -164,27 +168,27 @@ impl Session<'_> {
 
     /// The executor that changes this host. The first call takes the lock.
     pub(crate) fn executor<'w>(&'w self, context: &'w FixContext<'w>) -> Result<LocalExecutor<'w>> {
-        let state = match self.state.get() {
-            Some(state) => state,
+        let lock = match self.state_lock.get() {
+            Some(lock) => lock,
             None => {
-                let locked = StateLock::lock(&self.fixing.receipts.state_dir)?;
-                self.state.get_or_init(|| locked)
+                let locked = StateLock::lock(&self.fix_options.receipts.state_dir)?;
+                self.state_lock.get_or_init(|| locked)
             }
         };
         Ok(LocalExecutor {
             context,
-            receipts: &state.receipts,
+            receipts: &lock.receipts,
             console: self.console,
         })
     }
 
     /// Plans work for this host. A dry run takes no lock, because that would create the state directory.
     pub(crate) async fn plan_here(&self, work: &Work, context: &FixContext<'_>) -> Result<Planned> {
-        if !self.fixing.dry_run && matches!(self.mode, Mode::Live) {
+        if !self.fix_options.dry_run && matches!(self.mode, Mode::Live) {
             return self.executor(context)?.plan(work).await;
         }
 
-        let receipts = &self.fixing.receipts.state_dir.join("receipts");
+        let receipts = &self.fix_options.receipts.state_dir.join("receipts");
         let executor = LocalExecutor {
             context,
             receipts,
@@ -199,11 +203,11 @@ impl Session<'_> {
         diagnosis: &'d Diagnosis,
         here: &NodeName,
     ) -> Option<(&'d str, &'d Relocation)> {
-        if self.fixing.emit_script.is_some() {
+        if self.fix_options.emit_script.is_some() {
             return None;
         }
 
-        let addr = self.fixing.advertise_addr.as_ref()?;
+        let addr = self.fix_options.advertise_addr.as_ref()?;
         diagnosis.all_findings().find_map(|finding| {
             let offer = finding.remedy.as_ref()?.relocation.as_ref()?;
             let is_requested = self.is_in_scope(finding)

@@ -49,9 +49,9 @@ pub fn undo<'a>(
         let work = async {
             let system = RealSystem::new(options(source, ExtraFacts::default())?);
             system.ensure_is_engine_host()?;
-            let state = StateLock::lock(&receipts.state_dir)?;
+            let lock = StateLock::lock(&receipts.state_dir)?;
             let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-            undo_receipt(id, &state.receipts, confirmation, &context, console).await
+            undo_receipt(id, &lock.receipts, confirmation, &context, console).await
         };
         interrupts
             .during(work)
@@ -225,7 +225,7 @@ async fn get_consent(
     console: &Console,
 ) -> Result<Option<Cleared<Record>>> {
     let has_terminal = std::io::stdin().is_terminal();
-    // A script that names the receipt has confirmed an undo that restarts nothing.
+    // A script needs no `--yes` for a safe undo. Naming the receipt is confirmation enough.
     let yes = confirmation.yes || (level == Level::Safe && !has_terminal);
     let permission = Permission {
         yes,

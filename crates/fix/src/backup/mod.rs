@@ -136,11 +136,11 @@ pub(crate) async fn agree(
 
 /// Finishes or rolls back each interrupted fix.
 async fn recover_interrupted(
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<()> {
-    for (id, record) in journal::records(&state.receipts, context.system)? {
+    for (id, record) in journal::records(&lock.receipts, context.system)? {
         let record = record?;
         if record.outcome.is_some() {
             continue;
@@ -151,22 +151,23 @@ async fn recover_interrupted(
             &format!("An earlier change was interrupted: {id}"),
         );
         run::ensure_same_host(&record, context).await?;
-        let recovered = run::recover(&state.receipts, &record, context, console).await?;
+        let recovered = run::recover(&lock.receipts, &record, context, console).await?;
         if recovered == run::Interrupted::ToVerify {
-            run::close(&state.receipts, &record, Outcome::Unverified, context).await?;
-            show_aftermath(&record, &state.receipts, context, console).await;
+            run::close(&lock.receipts, &record, Outcome::Unverified, context).await?;
+            show_aftermath(&record, &lock.receipts, context, console).await;
         }
     }
     Ok(())
 }
 
-/// Applies operations through the journal, and rolls them back if one fails. `containers` are those that the caller has stopped.
+/// Applies operations through the journal, and rolls them back if one fails. `stopped_containers` are the plain
+/// containers that the caller has already stopped, and that have to be started again.
 async fn apply<'a>(
     command: &str,
     title: &str,
     planned: &Cleared<Planned>,
-    mut containers: Vec<String>,
-    state: &StateLock,
+    mut stopped_containers: Vec<String>,
+    lock: &StateLock,
     context: &FixContext<'a>,
     console: &Console,
 ) -> Expected<Receipt<'a>> {
@@ -180,9 +181,9 @@ async fn apply<'a>(
         identity,
         context,
     );
-    containers.extend(comeback::plain_containers(&planned.operations, context).await);
-    header.containers = containers;
-    let mut receipt = Receipt::begin(&state.receipts, header, context.system)?;
+    stopped_containers.extend(comeback::plain_containers(&planned.operations, context).await);
+    header.containers = stopped_containers;
+    let mut receipt = Receipt::begin(&lock.receipts, header, context.system)?;
 
     let applied = run::apply_all(planned, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {

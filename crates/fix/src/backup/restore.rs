@@ -70,17 +70,17 @@ async fn restore_here(
     mut context: FixContext<'_>,
     console: &Console,
 ) -> Expected<ExitCode> {
-    context.lost = restore.lost.clone();
-    context.advertise = restore.advertise_addr.clone();
+    context.lost_addresses = restore.lost.clone();
+    context.advertise_addr = restore.advertise_addr.clone();
     context.key = moved.as_ref().and_then(|moved| moved.key.clone());
 
     let scratch = &restore.receipts.state_dir;
-    let state = StateLock::lock(scratch)?;
+    let lock = StateLock::lock(scratch)?;
     let unreadable = |error| describe_read_error(&error, restore);
     let file = File::open(&restore.file).map_err(unreadable)?;
     let backup = Unpacked::read(file, scratch).map_err(unreadable)?;
     if !restore.dry_run {
-        recover_interrupted(&state, &context, console).await?;
+        recover_interrupted(&lock, &context, console).await?;
     }
 
     let saved_state = backup.state();
@@ -88,14 +88,15 @@ async fn restore_here(
     let key_file = unlock(key_file, restore, &mut context, console).await?;
     let saved = SavedManager::read(&saved_state, &key_file).map_err(unreadable)?;
     show_contents(&saved, restore, console);
-    let verified = describe_verification(&saved);
+    let verification_note = describe_verification(&saved);
 
     let planner = RestorePlanner::new(saved_state, saved, &context)?;
-    let (mut planned, target) = plan_restore(&planner, restore, &state, &context).await?;
-    // Only a running dockerd shows a data root that a flag sets. It is not started if it would then return to a swarm.
+    let (mut planned, replaced_state) = plan_restore(&planner, restore, &lock, &context).await?;
+    // If a flag of dockerd sets the data root, only the running engine reports it, so a stopped engine is started first.
+    // That is not done if the host has a node key, because the engine would then return to its old swarm.
     let starts_engine_first = context.system.engine_pid().is_none()
         && restore.data_root.is_none()
-        && !target.join(node_key::PATH).exists();
+        && !replaced_state.join(node_key::PATH).exists();
     if starts_engine_first {
         planned.notes.push(STARTS_ENGINE_NOTE.to_owned());
     }
@@ -119,20 +120,17 @@ async fn restore_here(
     if starts_engine_first {
         // The running engine may report another data root, so plan again.
         start_engine(&context).await?;
-        (planned, _) = plan_restore(&planner, restore, &state, &context).await?;
+        (planned, _) = plan_restore(&planner, restore, &lock, &context).await?;
         clearance = clearance.renew(assess(&planned, &context).await?)?;
     }
 
     planner.prepare(&key_file)?;
     let stopped = moved.map(|moved| moved.containers).unwrap_or_default();
     let cleared = clearance.admit(planned)?;
-    let receipt = apply(
-        COMMAND, &title, &cleared, stopped, &state, &context, console,
-    )
-    .await?;
+    let receipt = apply(COMMAND, &title, &cleared, stopped, &lock, &context, console).await?;
 
-    console.say(MessageKind::Good, &format!("Restored. {verified}"));
-    show_next_steps(&receipt, &state, &context, console).await?;
+    console.say(MessageKind::Good, &format!("Restored. {verification_note}"));
+    show_next_steps(&receipt, &lock, &context, console).await?;
     Ok(ExitCode::Healthy)
 }
 
@@ -167,7 +165,7 @@ fn describe_verification(saved: &SavedManager) -> &'static str {
 async fn plan_restore(
     planner: &RestorePlanner,
     restore: &Restore,
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
 ) -> Expected<(Planned, PathBuf)> {
     let info = engine_info(&restore.source, restore.data_root.as_deref(), context).await?;
@@ -175,7 +173,7 @@ async fn plan_restore(
         .interrupts
         .unless_interrupted(planner.plan(&info, context))
         .await??;
-    planned.ensure_room(&state.receipts, context)?;
+    planned.ensure_room(&lock.receipts, context)?;
     Ok((planned, swarm_state(&info)))
 }
 
@@ -201,7 +199,7 @@ async fn get_consent(
 
 async fn show_next_steps(
     receipt: &Receipt<'_>,
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<()> {
@@ -215,7 +213,7 @@ async fn show_next_steps(
     if let Some(outage) = workload::outage(context).await {
         console.say(MessageKind::Plain, &format!("For now, {outage}."));
     }
-    show_aftermath(&receipt.record()?, &state.receipts, context, console).await;
+    show_aftermath(&receipt.record()?, &lock.receipts, context, console).await;
     Ok(())
 }
 
@@ -252,8 +250,8 @@ async fn unlock(
         refused("the backup needs its unlock key; --key-stdin reads it from standard input")
     })?;
 
-    let open = node_key::decrypt(&key_file, &key)
+    let decrypted = node_key::decrypt(&key_file, &key)
         .ok_or_else(|| refused("this is not the unlock key from the time of the backup"))?;
     context.key = Some(Secret(key));
-    Ok(open.into())
+    Ok(decrypted.into())
 }

@@ -30,7 +30,7 @@ use tempfile::NamedTempFile;
 /// The command, as receipts name it.
 const COMMAND: &str = "backup";
 const STOP_TITLE: &str = "Copy the swarm state while dockerd is stopped";
-/// How often the state is read before it counts as damaged, and the pause in between.
+/// How often the swarm state is read before it counts as damaged.
 const TRIES: u32 = 6;
 const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 
@@ -45,11 +45,11 @@ pub fn save<'a>(
     Box::pin(async move {
         on_this_host(&backup.source, async |context| {
             let path = target_path(backup, &context)?;
-            let state = StateLock::lock(&backup.receipts.state_dir)?;
-            recover_interrupted(&state, &context, console).await?;
+            let lock = StateLock::lock(&backup.receipts.state_dir)?;
+            recover_interrupted(&lock, &context, console).await?;
 
-            let saved = save_to(&path, backup, &state, &context, console).await;
-            if let Err(error) = remove_copies(&state, &context) {
+            let saved = save_to(&path, backup, &lock, &context, console).await;
+            if let Err(error) = remove_copies(&lock, &context) {
                 console.say(
                     MessageKind::Bad,
                     &format!("A copy of the swarm's keys is left behind: {error}"),
@@ -85,7 +85,7 @@ fn target_path(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
 async fn save_to(
     path: &Path,
     backup: &Backup,
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<ExitCode> {
@@ -104,9 +104,9 @@ async fn save_to(
         .read(&live_state.join(node_key::PATH))?
         .is_some_and(|key| node_key::is_locked(&key));
 
-    let mut stop = None;
+    let mut stop_plan = None;
     if backup.stop && context.system.engine_pid().is_some() {
-        stop = Some(plan_and_confirm_stop(backup, &info, state, context, console).await?);
+        stop_plan = Some(plan_and_confirm_stop(backup, &info, lock, context, console).await?);
     }
     let freshness_error = check_freshness(path, &live_state, &info, context).await?;
 
@@ -115,8 +115,8 @@ async fn save_to(
     } else {
         None
     };
-    let from = match stop {
-        Some(planned) => copy_while_stopped(&planned, state, context, console).await?,
+    let from = match stop_plan {
+        Some(planned) => copy_while_stopped(&planned, lock, context, console).await?,
         None => live_state.clone(),
     };
 
@@ -175,19 +175,20 @@ async fn check_freshness(
     }
 }
 
-/// Returns the folder of the copy.
+/// Stops dockerd, copies the swarm state and starts dockerd again. Returns the folder of the copy.
 async fn copy_while_stopped(
     planned: &Cleared<Planned>,
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<PathBuf> {
+    let stopped_containers = Vec::new();
     let receipt = apply(
         COMMAND,
         STOP_TITLE,
         planned,
-        Vec::new(),
-        state,
+        stopped_containers,
+        lock,
         context,
         console,
     )
@@ -228,12 +229,12 @@ fn report_saved(
 async fn plan_and_confirm_stop(
     backup: &Backup,
     info: &serde_json::Value,
-    state: &StateLock,
+    lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Cleared<Planned>> {
     let planned = Planned::state_copy(info, context)?;
-    planned.ensure_room(&state.receipts, context)?;
+    planned.ensure_room(&lock.receipts, context)?;
     let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
 
     // A backup is never worth the quorum, since it also works without a stop.
@@ -340,13 +341,16 @@ impl Draft<'_> {
     /// Creates the temporary file. Its name is derived from the lock that this run holds, so no concurrent run uses it, and
     /// the next run removes the file of a killed one.
     fn create(&self) -> io::Result<NamedTempFile> {
-        let lock = format!(
+        let lock_identity = format!(
             "{} {} {}",
             self.origin.host,
             self.node_id,
             self.scratch.canonicalize()?.display()
         );
-        let name = format!(".swarm-backup-{:.16}.partial", sha256::of(lock.as_bytes()));
+        let name = format!(
+            ".swarm-backup-{:.16}.partial",
+            sha256::of(lock_identity.as_bytes())
+        );
         let _ = fs::remove_file(parent_folder(self.path).join(&name));
         tempfile::Builder::new()
             .prefix(&name)
@@ -363,8 +367,8 @@ impl Draft<'_> {
             let Some(key) = &self.unlock_key else {
                 return Ok(unpacked.manifest.raft);
             };
-            let open = node_key::decrypt(&key_file, key);
-            key_file = open
+            let decrypted = node_key::decrypt(&key_file, key);
+            key_file = decrypted
                 .ok_or_else(|| damaged("the unlock key of the swarm does not open swarm-node.key"))?
                 .into();
         }
@@ -388,14 +392,14 @@ fn publish(file: NamedTempFile, path: &Path, may_replace: bool) -> io::Result<()
 }
 
 /// Removes the copies that `--stop` made beside its receipts, also those of earlier runs.
-fn remove_copies(state: &StateLock, context: &FixContext<'_>) -> Result<()> {
-    for (id, record) in journal::records(&state.receipts, context.system)? {
+fn remove_copies(lock: &StateLock, context: &FixContext<'_>) -> Result<()> {
+    for (id, record) in journal::records(&lock.receipts, context.system)? {
         let is_of_backup = record.is_ok_and(|record| record.begun.check == COMMAND);
         if !is_of_backup {
             continue;
         }
 
-        let copy = state.receipts.join(id).join(STATE_COPY_DIR);
+        let copy = lock.receipts.join(id).join(STATE_COPY_DIR);
         for folder in [copy.with_extension("partial"), copy] {
             if folder.exists() {
                 fs::remove_dir_all(&folder).map_err(FixError::io("remove", &folder))?;

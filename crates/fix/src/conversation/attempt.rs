@@ -47,23 +47,23 @@ impl Conversation<'_> {
         let lost_managers = plan.lost_managers().unwrap_or_default();
         goal.give_up(&self.swarm.with_hostnames(lost_managers));
 
-        let applied = self.apply(&mut proposal, &plan, &clearance).await;
+        let apply_result = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {
             tally.engine_restarted_at = Some(self.context.system.uptime());
         }
 
-        let verified = match applied {
+        let verified = match apply_result {
             Ok(()) if plan.is_shared() => Ok(Verification::NotEnough(
                 "it is done on this node, and the other nodes still need their steps".into(),
             )),
             Ok(()) => self.verify(&mut goal, &proposal).await,
             Err(EarlyExit::Error(error)) => Err(error),
-            Err(halt) => {
+            Err(declined_or_quit) => {
                 let failure = Verification::Failed("a step by hand was left out".into());
                 for remark in self.close_receipts(&proposal, &failure).await {
                     self.say(&remark);
                 }
-                return Err(halt);
+                return Err(declined_or_quit);
             }
         };
 
@@ -102,20 +102,21 @@ impl Conversation<'_> {
             clearance = clearance.renew(Assessment::of_jobs(&proposal.jobs, &facts))?;
         }
 
-        let changed = proposal
+        let changed_services = proposal
             .jobs
             .iter()
             .flat_map(|job| &job.work.repairs)
             .filter_map(Repair::service);
-        let mut goal = Goal::new(self.cause, changed, &self.swarm.diagnosis);
+        let mut goal = Goal::new(self.cause, changed_services, &self.swarm.diagnosis);
         goal.start_from(&now.diagnosis);
         goal.comparison = Comparison::of_jobs(&proposal.jobs, facts, clearance.accepted());
 
-        // Only a restart of dockerd is called off. The problem of a task comes and goes as the task restarts.
-        let is_gone = proposal.cycles_engine()
+        // If the problem has gone in the meantime, a restart of dockerd is called off. Any other fix still goes ahead,
+        // because the problem of a task comes and goes as the task restarts.
+        let is_restart_needless = proposal.cycles_engine()
             && goal.problem.find(&now.diagnosis).is_none()
             && goal.problem.why_unchecked(&now.diagnosis).is_none();
-        if is_gone {
+        if is_restart_needless {
             return Ok(None);
         }
         Ok(Some((goal, clearance)))
@@ -141,7 +142,8 @@ impl Conversation<'_> {
         self.session
             .console
             .write(|writer| swarm_terminal::steps(writer, 0, steps));
-        self.confirm("Have you done that?", "when you have").await
+        self.confirm("Have you done that?", "Type y when you have")
+            .await
     }
 
     async fn verify(&self, goal: &mut Goal, proposal: &Proposal) -> Result<Verification> {
@@ -158,7 +160,7 @@ impl Conversation<'_> {
                 .await?;
         }
 
-        // A rollback brings back neither what was lost nor what a restart has stopped, so it is not offered for those.
+        // No rollback is offered after a loss or after a restart of dockerd, because it would not repair either harm.
         if let Some(loss) = &goal.unexpected_loss {
             return Ok(Verification::Harmed(format!("since the fix, {loss}")));
         }
@@ -171,7 +173,8 @@ impl Conversation<'_> {
         Ok(verification)
     }
 
-    /// No probe shows whether Traefik has read a change, because only `--sites` sends it a request.
+    /// Waits a fixed time if an updated service has Traefik labels. We cannot see when Traefik has read the change, because
+    /// we send it requests only with `--sites`.
     async fn wait_for_traefik(&self, proposal: &Proposal) -> Result<()> {
         let updated: Vec<&str> = proposal
             .jobs
@@ -191,7 +194,8 @@ impl Conversation<'_> {
         Ok(())
     }
 
-    /// A rollback would bring the first problem back, so a person chooses between the two. With `--yes`, the fix is rolled back.
+    /// Lets the user choose between the harm that the fix has done and the original problem, which a rollback brings back.
+    /// With `--yes`, the fix is rolled back.
     async fn wants_rollback(&self, why: &str) -> bool {
         if self.session.permission.yes {
             return true;
@@ -200,9 +204,12 @@ impl Conversation<'_> {
             MessageKind::Bad,
             &format!("The problem is gone, but {why}."),
         );
-        self.says_yes("Roll this fix back?", "to bring the first problem back")
-            .await
-            .unwrap_or(false)
+        self.says_yes(
+            "Roll this fix back?",
+            "Type y to bring the first problem back",
+        )
+        .await
+        .unwrap_or(false)
     }
 
     fn time_limit(&self, proposal: &Proposal) -> Duration {
@@ -214,7 +221,8 @@ impl Conversation<'_> {
         }
     }
 
-    /// Closes the receipts, or rolls them back. Returns a sentence for each one that was rolled back or is still open.
+    /// Closes the receipts, or rolls them back, the last job first. Returns a sentence for each one that was rolled back or is
+    /// still open.
     async fn close_receipts(
         &self,
         proposal: &Proposal,
@@ -255,7 +263,7 @@ impl Conversation<'_> {
         goal: Goal,
         verification: Verification,
     ) -> Applied {
-        // The closing report says where these lines belong.
+        // Print the lines to paste now. The closing report names the place for them, in the steps that are added below.
         for expiry in proposal
             .expiries
             .iter()
@@ -298,7 +306,10 @@ fn node_of_expiry(expiry: &Expiry, jobs: &[Job]) -> Target {
     }
 }
 
-/// `averted_expiries` are those that the edit of the stack file prevents. They come back if a job is cut off before that edit.
+/// Describes a job for its receipt.
+///
+/// `averted_expiries` are those that the edit of the stack file prevents. If another job makes that edit, this receipt records
+/// them, because they apply after all if the run is interrupted before the edit.
 fn receipt_heading(
     job: &Job,
     plan: &Plan,

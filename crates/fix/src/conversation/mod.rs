@@ -29,7 +29,7 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::writer::{Indent, Span};
 use swarm_terminal::{MessageKind, risk_line};
 
-/// How long the effect of steps by hand may take to show. The user can ask again.
+/// How long the effect of manual steps may take to show. If it takes longer, the user can ask for another check.
 const MANUAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct Conversation<'a> {
@@ -76,9 +76,9 @@ impl From<Signal> for EarlyExit {
 impl Conversation<'_> {
     /// Holds the whole conversation. `plan` has the steps that need no input from the user.
     pub(crate) async fn hold(&self, plan: Plan, tally: &mut Tally) -> Expected<ConversationEnd> {
-        let failed_before = tally.failures.len();
-        let turn = match self.discuss(plan, tally).await {
-            Ok(turn) => turn,
+        let earlier_failure_count = tally.failures.len();
+        let end = match self.discuss(plan, tally).await {
+            Ok(end) => end,
             Err(EarlyExit::Declined) => ConversationEnd::Left,
             Err(EarlyExit::Quit | EarlyExit::Error(FixError::Interrupted(_))) => {
                 ConversationEnd::Quit
@@ -95,9 +95,9 @@ impl Conversation<'_> {
         };
 
         let Some(signal) = self.session.interrupts.caught() else {
-            return Ok(turn);
+            return Ok(end);
         };
-        let failure_note = match tally.failures.get(failed_before) {
+        let failure_note = match tally.failures.get(earlier_failure_count) {
             Some((_, why)) => format!(" ({why})"),
             None => String::new(),
         };
@@ -128,7 +128,7 @@ impl Conversation<'_> {
         }
 
         show::title(console, &plan, &remedy);
-        if !self.session.permission.yes && self.node_for_host_steps(&plan).is_none() {
+        if self.may_choose_way(&plan) {
             plan.here = self.choose_way(&remedy).await?;
             plan.rest.clear();
         }
@@ -145,6 +145,12 @@ impl Conversation<'_> {
         let clearance = self.decide(assessment, &proposal, &plan).await?;
         Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await?;
         Ok(ConversationEnd::Tried)
+    }
+
+    /// Whether the user picks the steps to apply, among the main steps of the remedy and its alternatives. That needs a user
+    /// at the terminal. A plan that changes a host is never replaced, because its steps are applied together or not at all.
+    fn may_choose_way(&self, plan: &Plan) -> bool {
+        !self.session.permission.yes && self.node_for_host_steps(plan).is_none()
     }
 
     /// A plan with automatic steps is always offered. Any other needs a user at the terminal, and a problem that is serious enough.
@@ -168,22 +174,29 @@ impl Conversation<'_> {
 
     /// The reason to refuse a plan before it is prepared, if there is one.
     fn find_refusal(&self, plan: &Plan) -> Option<FixError> {
-        let host = self.node_for_host_steps(plan);
-        let why = match host {
-            None => plan.too_weak?.to_owned(),
+        match self.node_for_host_steps(plan) {
+            // `too_weak` holds a reason if a destructive remedy was withheld for lack of evidence.
+            None => plan
+                .too_weak
+                .map(|reason| self.refuse_destructive_plan(reason.to_owned())),
             Some((node, Reach::Ssh(_))) if plan.level() == Level::Destructive => {
-                format!("it is destructive, so run `swarm-doctor run --fix` on {node}")
+                let why = format!("it is destructive, so run `swarm-doctor run --fix` on {node}");
+                Some(self.refuse_destructive_plan(why))
             }
-            Some(_) => return self.terms(plan.level(), plan).ensure_level().err(),
-        };
+            Some(_) => self.terms(plan.level(), plan).ensure_level().err(),
+        }
+    }
 
-        // Only `Refused` is counted as a refusal, so it is used only if the command line allows every level.
-        let allows_every_level = self.session.permission.limit() == Level::Destructive;
-        Some(if allows_every_level {
+    /// The error for a destructive plan that cannot be applied.
+    ///
+    /// `Refused` is listed in the summary and changes the exit code. If the command line does not allow destructive fixes,
+    /// the plan would have been skipped anyway, so the error is `AboveLevel`, which does neither.
+    fn refuse_destructive_plan(&self, why: String) -> FixError {
+        if self.session.permission.limit() == Level::Destructive {
             FixError::Refused(why)
         } else {
             FixError::AboveLevel(why)
-        })
+        }
     }
 
     fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> Terms<'t> {
@@ -208,7 +221,7 @@ impl Conversation<'_> {
         plan: &Plan,
     ) -> Reply<Clearance> {
         // A node with version 1.0.0 sends the digest of the plan that the user agreed to. Any other plan is declined.
-        if let Some(agreed) = &self.session.fixing.agreed
+        if let Some(agreed) = &self.session.fix_options.agreed
             && proposal
                 .jobs
                 .iter()
@@ -218,8 +231,8 @@ impl Conversation<'_> {
         }
 
         let nodes = BTreeSet::from_iter(proposal.jobs.iter().map(|job| &job.node));
-        let nodes = join_names(&Vec::from_iter(nodes));
-        let ask = async |name: Option<&str>| self.agree(plan, &nodes, name).await;
+        let node_names = join_names(&Vec::from_iter(nodes));
+        let ask = async |name: Option<&str>| self.agree(plan, &node_names, name).await;
         assessment
             .decide(&self.terms(proposal.level, plan), ask)
             .await
@@ -239,7 +252,7 @@ impl Conversation<'_> {
         loop {
             self.confirm(
                 "Do that in another terminal. Check again now?",
-                "when you are done",
+                "Type y when you are done",
             )
             .await?;
             let verification = self

@@ -267,7 +267,10 @@ impl Conversation<'_> {
 
     /// A remedy states the impact of its main steps only, so the impact of an alternative is derived from its steps.
     fn describe_impact(&self, remedy: &Remedy, plan: &Plan) -> String {
-        if plan.here.first() == remedy.steps.first() || plan.lost_managers().is_some() {
+        let applies_main_steps = plan.here.first() == remedy.steps.first();
+        // For a forced cluster, `Plan::of` has put the right impact into the remedy.
+        let forces_cluster = plan.lost_managers().is_some();
+        if applies_main_steps || forces_cluster {
             return sentence(&remedy.impact);
         }
 

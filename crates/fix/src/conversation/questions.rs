@@ -37,21 +37,20 @@ impl Conversation<'_> {
         }
     }
 
-    pub(super) async fn confirm(&self, question: &str, meaning: &str) -> Reply {
-        self.choose(
-            &format!("{question} [y/n/s/q/?]"),
-            &format!("Type y {meaning}"),
-            |answer| matches!(answer, "y" | "yes").then_some(()),
-        )
+    /// Asks a question whose "no" ends the conversation. `help` is printed after an answer that is not valid.
+    pub(super) async fn confirm(&self, question: &str, help: &str) -> Reply {
+        self.choose(&format!("{question} [y/n/s/q/?]"), help, |answer| {
+            matches!(answer, "y" | "yes").then_some(())
+        })
         .await
     }
 
     /// Asks a question whose "no" does not end the conversation. Unattended, the answer is no.
-    pub(super) async fn says_yes(&self, question: &str, meaning: &str) -> Reply<bool> {
+    pub(super) async fn says_yes(&self, question: &str, help: &str) -> Reply<bool> {
         if self.session.permission.yes {
             return Ok(false);
         }
-        match self.confirm(question, meaning).await {
+        match self.confirm(question, help).await {
             Err(EarlyExit::Declined) => Ok(false),
             answer => answer.map(|()| true),
         }
@@ -80,7 +79,7 @@ impl Conversation<'_> {
         }
 
         let Some(name) = name else {
-            return self.confirm(&question, "to apply it").await;
+            return self.confirm(&question, "Type y to apply it").await;
         };
         let question = format!("{question} Type {name} to confirm [n/s/q/?]");
         let help = format!("It is destructive, so type {name} to apply it");
@@ -94,7 +93,7 @@ impl Conversation<'_> {
             Some(node) if self.session.may_offer_ssh => {
                 self.says_yes(
                     &format!("The next step is on {node}. Go on with all nodes, over ssh?"),
-                    "to log in there",
+                    "Type y to log in there",
                 )
                 .await
             }

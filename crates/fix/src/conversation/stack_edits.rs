@@ -69,7 +69,7 @@ impl Conversation<'_> {
             Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items())
         });
 
-        // This only plans the edit, on a plan that is thrown away, to learn whether the file can take it.
+        // Try the edit on a throwaway plan, to learn whether the file can take it. Nothing is written.
         if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
             return Ok(Some(format!("{why}.")));
         }
@@ -89,7 +89,7 @@ impl Conversation<'_> {
         }
 
         let question = format!("Is {path} the file of the stack {name}?");
-        if self.says_yes(&question, "if it is").await? {
+        if self.says_yes(&question, "Type y if it is").await? {
             file.confirmed.get_or_init(|| name.clone());
             return Ok(None);
         }

@@ -34,7 +34,7 @@ pub(super) enum Event {
     Applied,
     /// The last operation failed.
     Failed { why: String },
-    /// A later run has found the receipt open, and cannot tell what became of the other receipts of this fix.
+    /// A later run has found the receipt open. The edit of the stack file, which has its own receipt, may never have been made.
     CutOff,
     /// An undo begins, which opens the receipt again.
     Undoing,
@@ -104,7 +104,7 @@ pub enum Outcome {
     DoneHere,
     /// All operations were applied, and their effect could not be seen.
     Unverified,
-    /// The fix cannot be rolled back, and the check still finds the problem.
+    /// The change stays in place, although it has done harm, or although the problem remains and no rollback is possible.
     NotFixed,
     /// Everything was rolled back.
     RolledBack,

@@ -54,7 +54,7 @@ pub(crate) fn undo_notes(operations: &[&Operation]) -> Vec<String> {
     for operation in operations {
         let note = match operation {
             Operation::Service(edit) => {
-                service::side_effects(&edit.name, edit.job, "revert this undo")
+                service::side_effects(&edit.name, edit.job, service::UpdatePurpose::Undo)
             }
             Operation::MeshPorts(ports) => ports.side_effects(),
             _ => continue,

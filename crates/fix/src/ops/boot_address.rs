@@ -1,6 +1,6 @@
 //! Keeps a second address across reboots, if systemd-networkd or NetworkManager configures the interface.
 //!
-//! Neither is made to reload, because that can cut off the operator.
+//! The configuration is only saved. Neither program is asked to reload it, because that can cut the operator's connection.
 
 use super::address::AddressAdd;
 use super::{Change, Operation, Planned, command_line, file, folder, to_argv};

@@ -192,7 +192,7 @@ fn find_iptables_chain_start(lines: &[&str], table: &str, chain: &str) -> Option
         return None;
     }
 
-    // With counters, indentation or inserted rules, the first `-A` line may not be the first rule.
+    // Give up if a line starts with counters, is indented or inserts a rule. The first `-A` line may then not be the first rule.
     if table_lines
         .iter()
         .any(|line| line.starts_with(['[', ' ']) || line.starts_with("-I"))

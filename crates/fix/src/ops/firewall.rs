@@ -125,7 +125,7 @@ impl Inverse {
             };
         }
 
-        // An interface goes back to the zone that it is taken from, if it has one.
+        // If the change takes an interface out of a zone, the inverse puts it back there.
         if let FirewallChange::FirewalldInterface {
             interface,
             permanent,
@@ -309,6 +309,7 @@ fn with_listed_spelling(change: &FirewallChange, context: &FixContext<'_>) -> Fi
     };
 
     let argv = to_argv(&[program, "-t", table, "-S", chain, &number.to_string()]);
+    // If the rule cannot be listed, nothing matches below, and the deletion keeps its own spelling.
     let output = run(&argv, context).unwrap_or_default();
     let words = shlex::split(output.trim()).unwrap_or_default();
     // The first two words are `-A CHAIN`.

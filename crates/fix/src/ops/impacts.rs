@@ -75,7 +75,7 @@ impl Operation {
             Self::Join(join) => vec![Impact::Join {
                 availability: text(&join.request["Availability"]).to_owned(),
             }],
-            // These restart dockerd if it keeps a port, or leaves the networks dead.
+            // Leaving restarts dockerd if the engine does not release the gossip port.
             Self::Leave(_) => vec![Impact::RestartEngine, Impact::Leave],
             Self::NewCluster(_) => forced_cluster_impacts(context).await?,
             Self::Forget(_) | Self::Init(_) | Self::StateInstall(_) => vec![Impact::ReplaceState],
@@ -223,6 +223,7 @@ async fn declared_volumes(image: &str, context: &FixContext<'_>) -> Option<Vec<S
 
 /// The impacts of `--force-new-cluster`, which strands the data that services keep on the other managers.
 async fn forced_cluster_impacts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
+    // dockerd is restarted if the overlay networks do not work afterwards.
     let mut impacts = vec![Impact::RestartEngine];
     let state = swarm_state(&context.get("/info").await?);
     let stranded = match context.system.data_on_other_managers(&state) {

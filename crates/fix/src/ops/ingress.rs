@@ -98,7 +98,8 @@ impl Change for IngressRemove {
     }
 
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
-        // Failing keeps this step open. Otherwise a later undo would remove the other network and create none.
+        // If another ingress network exists, fail, so that this step is not recorded as reverted. Otherwise a later undo
+        // would remove that network and not create the old one.
         if find_ingress(context)
             .await?
             .is_some_and(|network| !matches_request(&network, &self.network))
@@ -176,7 +177,8 @@ pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
         match context.change(Method::DELETE, &path, &Value::Null).await {
-            // The manager counts a service as a user until its last task is gone. If a new port is published, waiting will not help.
+            // The manager refuses until the last task that used the network is gone, so try again. Give up at once if a
+            // service has published a new port in the meantime.
             Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
                 ensure_unused(&BTreeSet::new(), context).await?;
             }

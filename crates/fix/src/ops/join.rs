@@ -77,7 +77,7 @@ pub(super) async fn plan_join(
 }
 
 impl Planned {
-    /// Lets the worker with this ID leave, and join the manager of the context.
+    /// Plans to let this node, which must be the worker `id`, leave and then join the manager at `context.manager_addr`.
     pub(crate) async fn rejoin(
         &mut self,
         id: &str,
@@ -101,8 +101,9 @@ impl Planned {
 
         let force = false;
         plan_leave(self, force, context).await?;
+        let advertise = None;
         let as_manager = false;
-        plan_join(self, None, as_manager, availability, context).await
+        plan_join(self, advertise, as_manager, availability, context).await
     }
 }
 
@@ -131,7 +132,7 @@ async fn find_manager_for_token(
     context: &FixContext<'_>,
 ) -> Result<SocketAddr> {
     let mut why = "this node knows no other manager; name one with --manager ADDRESS".to_owned();
-    let known = match &context.manager {
+    let known = match &context.manager_addr {
         Some(named) => vec![named.clone()],
         None => known_managers(info, context),
     };

@@ -39,7 +39,8 @@ pub(super) async fn plan_leave(
     let state = swarm_state(&info);
     // A manager's state is copied while dockerd is stopped. A worker has no raft log, so its dockerd can keep running.
     if context.system.is_directory(&state.join("raft")) {
-        plan_backup(planned, &info, None, context)?;
+        let while_stopped = None;
+        plan_backup(planned, &info, while_stopped, context)?;
     } else {
         // A rollback has to stop dockerd, so refuse now if this host has no command for that.
         engine::command_for(engine::Action::Stop, context)?;
@@ -60,7 +61,8 @@ pub(super) fn forget_swarm(info: &Value) -> Operation {
     })
 }
 
-/// Waits until the engine has released the gossip port after leaving. If it joined earlier, it would have no swarm networks.
+/// Waits until the engine has released the gossip port after leaving. An engine that joins again before that has no swarm
+/// networks.
 async fn wait_for_gossip_port(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + PORT_RELEASE_TIMEOUT;
     while context.system.uptime() < deadline {

@@ -107,7 +107,7 @@ fn ensure_lost(
         ));
     }
 
-    if !context.lost.contains(&name) {
+    if !context.lost_addresses.contains(&name) {
         return Err(FixError::Refused(format!(
             "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
              {name} once it is switched off or wiped. With --all-nodes, the doctor asks it whether it has left"

@@ -3,7 +3,7 @@
 //! Only these ports are compared and written, so they can be given back even if a deploy has changed the service meanwhile.
 
 use super::Change;
-use super::service::{find, side_effects, update, wait_for_rollout};
+use super::service::{UpdatePurpose, find, side_effects, update, wait_for_rollout};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -53,7 +53,7 @@ impl MeshPorts {
 
     /// Describes the side effects of taking the ports and giving them back.
     pub(super) fn side_effects(&self) -> String {
-        let mut note = side_effects(&self.name, self.job, "remove its published ports");
+        let mut note = side_effects(&self.name, self.job, UpdatePurpose::RepublishPorts);
         if self
             .mesh_ports()
             .any(|port| port["PublishedPort"].is_null())
@@ -209,6 +209,7 @@ impl Change for MeshPorts {
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let has_changed = match self.inverse().update_ports(context).await {
             Ok(has_changed) => has_changed,
+            // The ports could not be removed, so the service still has them.
             Err(error) if self.publish => return Err(error),
             // The ports could not be given back, and no later operation tries again, so tell the user how to do it.
             Err(error) => return Err(self.ports_lost_error(&error)),

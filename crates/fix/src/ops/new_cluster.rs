@@ -45,8 +45,8 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
         ));
     }
 
-    let lost_managers = ensure_no_live_manager(&info, context).await?;
-    planned.notes.extend(lost_managers);
+    let lost_manager_notes = ensure_no_live_manager(&info, context).await?;
+    planned.notes.extend(lost_manager_notes);
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(AUTOLOCK_REFUSAL.into()));
     }
@@ -55,18 +55,18 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
         "If {} is the one that is cut off, the others still work. First try `docker node ls` on one of them.",
         context.here
     ));
-    let raft_logs = raft_compare::ensure_newest(&info, context).await?;
-    planned.notes.push(raft_logs);
+    let raft_log_note = raft_compare::ensure_newest(&info, context).await?;
+    planned.notes.push(raft_log_note);
     planned.notes.extend(root_ca_warning(&info, context));
 
     // Refuse now, rather than halfway, if the request or a restart of dockerd is impossible.
     init_request(&info, context)?;
-    if let Some(advertise) = &context.advertise {
+    if let Some(advertise) = &context.advertise_addr {
         ensure_advertisable(advertise, context)?;
     }
     engine::command_for(engine::Action::Restart, context)?;
 
-    // Without a leader no task would start again, so dockerd keeps running during the copy.
+    // dockerd keeps running during the copy. If it were stopped, its tasks would not start again without a leader.
     planned.push(live_state_copy(&info));
     planned.notes.push(
         "dockerd is restarted if the command fails, or if the overlay networks do not work afterwards."
@@ -143,7 +143,8 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
         ));
     }
 
-    // Any other count than the swarm's own starts a rotation of the root CA. The plan warns if the count is unknown.
+    // The request has to repeat the swarm's count of forced rotations, or the engine rotates the root CA. If the count
+    // cannot be read, `root_ca_warning` puts a warning into the plan.
     let rotations = context
         .system
         .forced_rotations(&swarm_state(info))
@@ -207,7 +208,7 @@ impl Change for NewCluster {
         ensure_no_live_manager(&info, context).await?;
 
         let mut body = init_request(&info, context)?;
-        if let Some(advertise) = &context.advertise {
+        if let Some(advertise) = &context.advertise_addr {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
 
@@ -215,7 +216,8 @@ impl Change for NewCluster {
         if self.send_init(&body, context).await.is_err() {
             // The engine gives up if its tasks take over 15 s to stop. After a restart it has none (moby `noderunner.go`).
             engine::restart(context).await?;
-            // The tasks are down by now, so a refusal has to count as a failure.
+            // `Refused` would tell the caller that nothing was changed and no rollback is needed. The tasks are down by now,
+            // so it becomes `Failed`.
             ensure_no_live_manager(&info, context)
                 .await
                 .map_err(|error| FixError::Failed(error.to_string()))?;
@@ -247,7 +249,7 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
         return Ok(());
     }
 
-    // The cluster exists by now, so no error from here on may count as a refusal.
+    // The cluster exists by now, so every error becomes `Failed`. `Refused` would mean that nothing was changed.
     let failed = |error| {
         FixError::Failed(format!(
             "the new cluster exists, and dockerd had to be restarted: {error}"

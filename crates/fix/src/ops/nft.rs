@@ -28,10 +28,11 @@ impl NftRule {
         let Some(index) = rules.iter().position(|(_, number)| *number == handle) else {
             return Ok(None);
         };
+        let (rule, _) = &rules[index];
         let next = rules.get(index + 1).map(|(_, number)| *number);
         Ok(Some(Self {
             chain: chain.clone(),
-            rule: rules[index].0.clone(),
+            rule: rule.clone(),
             next,
         }))
     }

@@ -9,18 +9,19 @@ use std::collections::BTreeSet;
 use swarm_model::FirewallChange;
 use swarm_model::phrase::join_names;
 
-/// A forwarding rule matches only the port inside the container, so it opens every published port that leads to `inside`.
+/// Plans a forwarding rule, with a note on the ports that it opens. Such a rule matches only the port inside the container,
+/// so it opens every published port that leads to `container_port`.
 pub(super) async fn plan(
     planned: &mut Planned,
     change: FirewallChange,
     protocol: &str,
-    inside: u16,
+    container_port: u16,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let containers = context.get("/containers/json").await?;
-    let mut opened = describe_published_ports(&containers, protocol, inside);
+    let mut opened = describe_published_ports(&containers, protocol, container_port);
     opened.push(format!(
-        "any other published port that leads to {inside}/{protocol}, now or later"
+        "any other published port that leads to {container_port}/{protocol}, now or later"
     ));
     planned
         .notes
@@ -29,14 +30,18 @@ pub(super) async fn plan(
     firewall::plan(planned, &[change], context)
 }
 
-fn describe_published_ports(containers: &Value, protocol: &str, inside: u16) -> Vec<String> {
+fn describe_published_ports(
+    containers: &Value,
+    protocol: &str,
+    container_port: u16,
+) -> Vec<String> {
     let mut descriptions = BTreeSet::new();
     for container in items(containers) {
         let service = container["Labels"]["com.docker.swarm.service.name"].as_str();
         let name = service.unwrap_or(text(&container["Names"][0]).trim_start_matches('/'));
 
         for port in items(&container["Ports"]) {
-            if port["PrivatePort"] == inside
+            if port["PrivatePort"] == container_port
                 && port["Type"] == protocol
                 && let Some(published) = port["PublicPort"].as_u64()
             {

@@ -48,7 +48,8 @@ impl Planned {
         }
     }
 
-    /// Pins the services that no edit has pinned, before any other operation stops their tasks.
+    /// Adds an operation for each pin that is not part of a service edit yet. These go to the front of the plan, so that the
+    /// services are pinned before any other operation stops their tasks.
     pub(crate) async fn put_other_pins_first(&mut self, context: &FixContext<'_>) -> Result<()> {
         let later = std::mem::take(&mut self.operations);
         for pin in self.pins.clone() {

@@ -20,16 +20,16 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
     let local_end = context.system.raft_log(&state)?;
     let local_end = local_end
         .ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
-    let swarm = read_cluster_id(&state, context)?;
+    let cluster_id = read_cluster_id(&state, context)?;
 
-    let mut seen = vec![id.to_owned()];
-    let bundles =
-        members(&context.compare).map_err(|error| FixError::Refused(error.to_string()))?;
+    let mut compared_ids = vec![id.to_owned()];
+    let bundles = members(&context.bundles_to_compare)
+        .map_err(|error| FixError::Refused(error.to_string()))?;
     for bundle in bundles {
         for host in &bundle.snapshot.hosts {
-            let (certificate, other_end) = read_manager_bundle(host, &swarm)?;
+            let (certificate, other_end) = read_manager_bundle(host, &cluster_id)?;
             ensure_not_newer(&format!("the manager {}", host.name), other_end, local_end)?;
-            seen.push(certificate.common_name.clone());
+            compared_ids.push(certificate.common_name.clone());
         }
     }
     if let Some(log) = context.system.engine_log().await {
@@ -42,7 +42,7 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
         }
     }
 
-    let unseen_note = describe_unseen_managers(info, &seen);
+    let unseen_note = describe_unseen_managers(info, &compared_ids);
     Ok(format!(
         "The raft log here ends with {local_end}.{unseen_note}"
     ))
@@ -69,10 +69,14 @@ fn read_cluster_id(state: &Path, context: &FixContext<'_>) -> Result<String> {
     }
 }
 
-/// `seen` has the node IDs of the managers whose logs were compared.
-fn describe_unseen_managers(info: &Value, seen: &[String]) -> String {
+/// A sentence on the managers whose raft logs were not compared. Empty if `compared_ids` has the node IDs of all of them.
+fn describe_unseen_managers(info: &Value, compared_ids: &[String]) -> String {
     let unseen: Vec<&str> = items(&info["Swarm"]["RemoteManagers"])
-        .filter(|manager| !seen.iter().any(|id| manager["NodeID"] == id.as_str()))
+        .filter(|manager| {
+            !compared_ids
+                .iter()
+                .any(|id| manager["NodeID"] == id.as_str())
+        })
         .filter_map(|manager| manager["Addr"].as_str())
         .collect();
     if unseen.is_empty() {
@@ -87,13 +91,13 @@ fn describe_unseen_managers(info: &Value, seen: &[String]) -> String {
 }
 
 /// The certificate and the end of the raft log in the bundle of another manager of this swarm.
-fn read_manager_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLog)> {
+fn read_manager_bundle<'a>(host: &'a Host, cluster_id: &str) -> Result<(&'a Certificate, RaftLog)> {
     let name = &host.name;
     let certificate = match &host.certificate {
         Fact::Seen(seen) => seen
             .value
             .as_ref()
-            .filter(|certificate| certificate.organisation == swarm),
+            .filter(|certificate| certificate.organisation == cluster_id),
         Fact::Unseen(_) => None,
     };
     let refused = FixError::Refused;

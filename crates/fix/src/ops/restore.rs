@@ -39,7 +39,8 @@ impl Planned {
             notes: vec!["All tasks on this node restart.".into()],
             ..Self::default()
         };
-        plan_backup(&mut planned, info, None, context)?;
+        let while_stopped = None;
+        plan_backup(&mut planned, info, while_stopped, context)?;
         Ok(planned)
     }
 }

@@ -48,10 +48,10 @@ struct ManagerAddress {
 
 /// Takes `--advertise-addr`, or else an address of the saved manager that this host has.
 ///
-/// `settings` is the saved docker-state.json, and `in_raft` the manager's address in the saved raft log.
+/// `settings` is the saved docker-state.json, and `raft_addr` the manager's address in the saved raft log.
 fn choose_address(
     settings: &Value,
-    in_raft: Option<SocketAddr>,
+    raft_addr: Option<SocketAddr>,
     context: &FixContext<'_>,
 ) -> Result<ManagerAddress> {
     let setting_if_held = |key: &str| address_if_held(&settings[key], context);
@@ -60,18 +60,18 @@ fn choose_address(
         .map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
 
     if let Some(named) = context
-        .advertise
+        .advertise_addr
         .as_deref()
         .or_else(|| setting_if_held("AdvertiseAddr"))
     {
         let advertise = resolve_advertise_addr(named, port, context)?;
         return Ok(ManagerAddress {
             advertise,
-            is_move: Some(advertise) != in_raft,
+            is_move: Some(advertise) != raft_addr,
         });
     }
 
-    let held_raft_address = in_raft.filter(|addr| context.system.holds(addr.ip()));
+    let held_raft_address = raft_addr.filter(|addr| context.system.holds(addr.ip()));
     // Behind NAT the host has only the local address, and raft keeps the public one.
     let local = setting_if_held("LocalAddr")
         .and_then(address_of)
@@ -134,10 +134,10 @@ impl RestorePlanner {
         context: &FixContext<'_>,
     ) -> Result<Self> {
         let managers = saved_managers(&from, &saved, context);
-        let in_raft = managers.get(&saved.log.owner.node_id).copied();
+        let raft_addr = managers.get(&saved.log.owner.node_id).copied();
         let settings = read_json_file(&from.join(DOCKER_STATE), context);
 
-        let address = choose_address(&settings, in_raft, context)?;
+        let address = choose_address(&settings, raft_addr, context)?;
         ensure_advertisable(&address.advertise.to_string(), context)?;
         if address.is_move && saved.store.is_none() {
             return Err(FixError::Refused(
@@ -231,7 +231,8 @@ impl RestorePlanner {
         fs::write(self.from.join(MANAGERS_FILE), only_manager.to_string())?;
         fs::write(self.from.join(node_key::PATH), key_file)?;
 
-        // Without this file the engine dials no manager, whatever interrupts the restore.
+        // Without docker-state.json the engine starts outside any swarm. So it contacts none of the old managers, even if the
+        // restore is interrupted.
         match fs::remove_file(self.from.join(DOCKER_STATE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
@@ -250,11 +251,13 @@ impl RestorePlanner {
                 .iter()
                 .filter_map(|addr| addr.parse::<SocketAddr>().ok()),
         );
-        let mut workers = self.possible_manager_addresses(&managers);
+        let mut worker_addresses = self.possible_manager_addresses(&managers);
 
         managers.retain(|addr| !context.system.holds(addr.ip()));
-        workers.retain(|addr| !context.system.holds(addr.ip()) && !managers.contains(addr));
-        lost_managers::ensure_none_promoted(&workers, &self.saved.cluster_id, context).await?;
+        worker_addresses
+            .retain(|addr| !context.system.holds(addr.ip()) && !managers.contains(addr));
+        lost_managers::ensure_none_promoted(&worker_addresses, &self.saved.cluster_id, context)
+            .await?;
         lost_managers::ensure_all_lost(&managers, context).await
     }
 

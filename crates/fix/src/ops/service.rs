@@ -65,7 +65,8 @@ pub(super) async fn plan(
     let mut after = ServiceSpec::current(&service);
     for change in changes {
         match change {
-            // The managers store the id, and the result is compared with what they store.
+            // The managers store a network by its ID. Resolve the name now, because the result is later compared with the
+            // stored specification.
             ServiceChange::Network(name) => {
                 let network = context
                     .get(&format!("/networks/{}", path_segment(name)?))
@@ -120,7 +121,8 @@ async fn plan_spec(
         pinned = add_pin(constraint, &before, &mut after)?;
     }
 
-    // Swarm keeps a task whose template differs only in its placement, without comparing the ports (`IsTaskDirty`).
+    // Force new tasks if the ports change. If the template differs only in its placement, swarm keeps a task without
+    // comparing its ports (`IsTaskDirty`).
     if !is_rollback && !after.has_endpoint_of(&before) {
         after.apply(&ServiceChange::Force)?;
     }
@@ -138,7 +140,7 @@ async fn plan_spec(
         planned.notes.push(side_effects(
             &diff.service,
             before.is_job(),
-            "revert this fix",
+            UpdatePurpose::Fix,
         ));
     }
 
@@ -158,7 +160,8 @@ fn add_pin(
     before: &ServiceSpec,
     after: &mut ServiceSpec,
 ) -> Result<Option<Saved>> {
-    // Swarm keeps a task whose template differs only in a constraint that its node meets, even if its ports change.
+    // If only the ports change, the pin would be the only difference in the template. Swarm would then keep the old task
+    // with its old ports, because its node meets the pin. So force new tasks.
     if after.has_template_of(before) && !after.has_endpoint_of(before) {
         after.apply(&ServiceChange::Force)?;
     }
@@ -262,13 +265,14 @@ impl ServiceEdit {
 
         let body = to.load(receipt_dir, context)?.unwrap_or_default();
         let body = ServiceSpec::from_bytes(&body)?;
-        // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
         let is_rolling_back = self.is_rollback && *to == self.after;
         let extra_query = if !is_rolling_back {
             ""
         } else if ServiceSpec::previous(&service).as_ref() == Some(&body) {
+            // Swarm's own rollback follows `rollback_config`, and restores the registry login of the earlier image.
             "&rollback=previous"
         } else {
+            // The specification differs from the previous one, as with a pin. Its image still needs the earlier login.
             "&registryAuthFrom=previous-spec"
         };
         update_with(extra_query, &service, &body, context).await?;
@@ -321,9 +325,21 @@ async fn update_with(
     answer
 }
 
+/// Why a service is updated, which decides what a later `docker service rollback` would take back.
+#[derive(Clone, Copy)]
+pub(super) enum UpdatePurpose {
+    Fix,
+    Undo,
+    RepublishPorts,
+}
+
 /// Describes the side effects of any update: it overwrites `PreviousSpec`, and runs a job again.
-/// `rollback_would` completes the sentence "`docker service rollback` would ...", as in "revert this fix".
-pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
+pub(super) fn side_effects(name: &str, is_job: bool, purpose: UpdatePurpose) -> String {
+    let rollback_would = match purpose {
+        UpdatePurpose::Fix => "revert this fix",
+        UpdatePurpose::Undo => "revert this undo",
+        UpdatePurpose::RepublishPorts => "remove its published ports",
+    };
     let job = if is_job {
         format!("{name} is a job, and each update runs it again. ")
     } else {
@@ -412,10 +428,10 @@ impl Change for ServiceEdit {
             Rollout::Update
         };
         let rollout = wait_for_tasks(&self.id, kind, context).await;
-        if rollout.is_err()
+        let was_paused_by_cancelled_task = rollout.is_err()
             && self.is_applied(context).await?
-            && self.was_task_cancelled(context).await
-        {
+            && self.was_task_cancelled(context).await;
+        if was_paused_by_cancelled_task {
             // Sending the specification again resumes the paused update.
             let service = inspect(&self.id, context).await?;
             update(&service, &self.new_spec()?, context).await?;

@@ -29,7 +29,8 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
         let is_torn = written.next_multiple_of(SECTOR) < end;
         let record = match Record::decode(body) {
             Ok(record) => record,
-            // A torn record ends the log. Zeros in its data would still decode, so here the tear has to be in its head.
+            // A torn record ends the log. If only its data were zeroed, it would still decode. So a tear explains this error
+            // only if the zeros begin within the head of the record.
             Err(_) if is_torn && written <= offset + FRAME + RECORD_HEAD => break,
             Err(_) => return Err(broken("cannot be decoded")),
         };

@@ -20,7 +20,7 @@ impl Session<'_> {
         let mut lines = tally.verdicts(&swarm.diagnosis);
 
         let mut remaining_problems = self.describe_remaining_problems(&swarm, &tally);
-        remaining_problems.extend(unseen_tasks.note(&tally.earlier, &mut swarm.diagnosis));
+        remaining_problems.extend(unseen_tasks.note(&tally.earlier_causes, &mut swarm.diagnosis));
 
         let plans: Vec<Plan> = tally.applied.iter().map(|fix| fix.plan.clone()).collect();
         let unfinished = note_open_steps(&plans, &mut swarm.diagnosis);
@@ -28,7 +28,7 @@ impl Session<'_> {
         lines.extend(remaining_problems);
         lines.push(totals);
 
-        // A fix that failed or was refused must not look like a finding that was left alone.
+        // A failed or refused fix gets its own exit code, so that it can be distinguished from a finding that was left alone.
         let has_gone_wrong = tally.failed() > 0 || !tally.refused.is_empty();
         Ended {
             diagnosis: Some(swarm.diagnosis),

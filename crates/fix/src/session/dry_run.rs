@@ -13,6 +13,8 @@ use swarm_options::Level;
 use swarm_terminal::MessageKind;
 use swarm_terminal::error::ExpectedError;
 
+const DIFF_CONTEXT_LINES: usize = 2;
+
 impl Session<'_> {
     /// Prints all plans, or writes them as a script.
     pub(crate) async fn show_plans(
@@ -23,7 +25,7 @@ impl Session<'_> {
         let mut plans = Plan::all(diagnosis, &context.here);
         plans.retain(|plan| self.is_in_scope(&plan.finding));
 
-        if let Some(path) = &self.fixing.emit_script {
+        if let Some(path) = &self.fix_options.emit_script {
             let allowed = self.permission.level.unwrap_or(Level::Safe);
             let text = script::script(&plans, allowed, &diagnosis.header.taken.to_string());
             return std::fs::write(path, text)
@@ -48,7 +50,12 @@ impl Session<'_> {
         steps.retain(|step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. }));
 
         match Planned::new(&steps, context).await {
-            Ok(planned) => show::plan(self.console, plan, number, &planned.diff(2)),
+            Ok(planned) => show::plan(
+                self.console,
+                plan,
+                number,
+                &planned.diff(DIFF_CONTEXT_LINES),
+            ),
             Err(why) => {
                 show::plan(self.console, plan, number, &[]);
                 self.console.say(

@@ -39,8 +39,8 @@ impl Swarm {
             ));
         };
 
-        // A host that answers at the manager port lowers the check's confidence. The operation finds out who that is, so the
-        // engine's own error is enough here.
+        // The check lowers its confidence if some host answers at the port of a lost manager. The operation probes that host
+        // itself before it changes anything, so it is enough here that the engine reports having no leader.
         if let Some(host) = host
             && let Some(info) = host.info.peek()
             && shows(Kind::Leaderless, &info.swarm.error)
@@ -48,7 +48,7 @@ impl Swarm {
             finding.confidence = Confidence::High;
         }
 
-        // The check's own step is better, because it names the managers that are gone.
+        // If the check already offers a new cluster here, keep its remedy, because that names the managers that are gone.
         if !self.offers_new_cluster_here(&finding) {
             finding.remedy = Some(remedy);
         }
@@ -90,11 +90,11 @@ impl Swarm {
 
     /// The addresses of the examined hosts whose own engine says that it is not in this swarm.
     pub(crate) fn departed(&self) -> Vec<IpAddr> {
-        let swarm = self.own_host().and_then(Host::swarm_id);
+        let swarm_id = self.own_host().and_then(Host::swarm_id);
         let roster = CheckContext::new(&self.snapshot).roster();
         let current_addresses = roster.nodes().iter().filter_map(|node| node.present);
         current_addresses
-            .filter(|addr| roster.outsider_at(*addr, swarm).is_some())
+            .filter(|addr| roster.outsider_at(*addr, swarm_id).is_some())
             .collect()
     }
 }

@@ -25,7 +25,8 @@ pub(crate) struct Job {
     /// The manual steps before this job.
     pub(crate) steps_before: Vec<Step>,
     pub(crate) preview: Preview,
-    /// The operations behind the preview. Another node plans them again, and compares their digest.
+    /// The operations behind the preview, if the job is on this host. A remote node plans its own again when it applies the
+    /// job, and compares their digest with that of the preview.
     pub(crate) planned: Planned,
     /// The ID of its receipt, once it is applied.
     pub(crate) receipt: Option<String>,
@@ -152,7 +153,7 @@ impl Job {
             (Undo::Unneeded, _) => format!("Nothing to undo (receipt {id})."),
             (Undo::Impossible, _) => format!("It cannot be undone (receipt {id})."),
             (Undo::Possible, Reach::Here) => {
-                format!("Undo: {}", session.fixing.receipts.undo_command(id))
+                format!("Undo: {}", session.fix_options.receipts.undo_command(id))
             }
             (Undo::Possible, Reach::Ssh(_)) => {
                 format!("Undo on {}: swarm-doctor undo {id}", self.node)

@@ -65,13 +65,13 @@ impl Session<'_> {
 
         let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
         let backup = self
-            .fixing
+            .fix_options
             .receipts
             .state_dir
             .join(format!("before-move-{time}.tar.zst"));
         self.show_move(relocation, &backup, &assessment);
         self.show_safeguards(&jobs);
-        if self.fixing.dry_run {
+        if self.fix_options.dry_run {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
             return Ok(Comparison::default());
         }
@@ -106,13 +106,13 @@ impl Session<'_> {
             } else {
                 let cleared = clearance.admit(job.planned)?;
                 // The backup and the restore take the lock themselves.
-                drop(self.state.take());
+                drop(self.state_lock.take());
                 Box::pin(relocate(
                     relocation,
                     &cleared,
                     backup.clone(),
-                    &self.run.source,
-                    self.fixing,
+                    &self.run_options.source,
+                    self.fix_options,
                     context,
                     self.console,
                 ))
@@ -144,7 +144,7 @@ impl Session<'_> {
             return Ok(None);
         }
 
-        let is_asked_for = self.fixing.advertise_addr.is_some();
+        let is_asked_for = self.fix_options.advertise_addr.is_some();
         let addr = text(&context.get("/info").await?["Swarm"]["NodeAddr"]).to_owned();
         self.console.say(
             MessageKind::Bad,
@@ -175,19 +175,19 @@ impl Session<'_> {
         };
 
         let entries = context.get("/nodes").await.unwrap_or_default();
-        let older: Vec<&str> = items(&entries)
+        let ids_from_before_move: Vec<&str> = items(&entries)
             .filter(|entry| was_created_before(entry, moved_at))
             .map(|entry| text(&entry["ID"]))
             .collect();
 
-        let absent = swarm
+        let absent_workers = swarm
             .snapshot
             .nodes
             .items()
             .iter()
             .filter(|node| !node.wants_manager && node.state != NodeState::Ready);
-        Ok(absent
-            .filter(|node| older.contains(&node.id.as_str()))
+        Ok(absent_workers
+            .filter(|node| ids_from_before_move.contains(&node.id.as_str()))
             .cloned()
             .collect())
     }
@@ -215,7 +215,7 @@ impl Session<'_> {
         let workers = self.workers_left_behind(&swarm, context).await?;
 
         let may_log_in = self.may_log_in(&workers, context).await?;
-        if may_log_in && !self.run.fleet.all_nodes {
+        if may_log_in && !self.run_options.fleet.all_nodes {
             self.extend_to_all_nodes(&mut swarm).await;
         }
 
@@ -234,10 +234,10 @@ impl Session<'_> {
         self.judge_move(comparison, rejoined, &swarm, context).await
     }
 
-    /// Whether to log in to the workers. If there is no user or nothing to ask, `--all-nodes` decides.
+    /// Asks whether to log in to the workers. With `--yes`, or without any worker, `--all-nodes` decides instead.
     async fn may_log_in(&self, workers: &[Node], context: &FixContext<'_>) -> Result<bool> {
         if self.permission.yes || workers.is_empty() {
-            return Ok(self.run.fleet.all_nodes);
+            return Ok(self.run_options.fleet.all_nodes);
         }
 
         let question = "Log in to the workers over ssh, and let them join the manager";
@@ -281,17 +281,17 @@ impl Session<'_> {
         };
 
         // These jobs are empty. They only say which nodes to ask for their containers.
-        let nodes: Vec<Job> = swarm
+        let jobs: Vec<Job> = swarm
             .reachable_nodes
             .iter()
             .map(|place| Job::new(place.clone(), Work::default()))
             .collect();
         let mut unexpected_loss = self
-            .find_unexpected_loss(&mut manager_comparison, &nodes, context)
+            .find_unexpected_loss(&mut manager_comparison, &jobs, context)
             .await?;
         for comparison in &mut rejoined.comparisons {
             unexpected_loss = unexpected_loss.or(self
-                .find_unexpected_loss(comparison, &nodes, context)
+                .find_unexpected_loss(comparison, &jobs, context)
                 .await?);
         }
 

@@ -4,7 +4,7 @@ use super::{Job, Mode, SETTLE_TIMEOUT, Session, Swarm, Tally};
 use crate::comparison::Comparison;
 use crate::context::FixContext;
 use crate::error::{Expected, FixError, Result};
-use crate::goal::{Goal, STARTING_GRACE, Verification};
+use crate::goal::{Goal, Judgement, STARTING_GRACE, Verification};
 use crate::problem::Problem;
 use crate::unsettled::findings_now_gone;
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ impl Session<'_> {
     }
 
     async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
-        if self.run.fleet.all_nodes {
+        if self.run_options.fleet.all_nodes {
             self.examine_all_nodes(policy).await
         } else {
             self.examine_this_node(policy).await
@@ -42,7 +42,9 @@ impl Session<'_> {
 
     async fn examine_this_node(&self, policy: &Policy) -> Expected<Swarm> {
         let (snapshot, diagnosis) = match self.mode {
-            Mode::Live => swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?,
+            Mode::Live => {
+                swarm_examine::examine(&self.run_options, policy, ExtraFacts::default()).await?
+            }
             Mode::Recorded(replay) => replay.examine(policy),
         };
         let here = snapshot.hosts.first().map(|host| host.name.clone());
@@ -55,8 +57,8 @@ impl Session<'_> {
 
     async fn examine_all_nodes(&self, policy: &Policy) -> Expected<Swarm> {
         let run = Run {
-            source: swarm_examine::requesting(&self.run.source, policy),
-            ..self.run.clone()
+            source: swarm_examine::requesting(&self.run_options.source, policy),
+            ..self.run_options.clone()
         };
         let mut gathered = swarm_examine::gather(&run).await?;
         let reachable_nodes = std::mem::take(&mut gathered.reach);
@@ -111,10 +113,13 @@ impl Session<'_> {
                 .await?;
             let after = after.map_err(|error| FixError::Failed(error.to_string()))?;
 
-            let (verification, grace) = goal.judge(&after.diagnosis, &after.snapshot);
+            let Judgement {
+                verification,
+                grace,
+            } = goal.judge(&after.diagnosis, &after.snapshot);
             let now = context.system.uptime();
-            // `grace` is the extra time in which the verdict may improve. Without it, the verdict is final at once.
-            if grace.is_none_or(|grace| now >= deadline + grace) {
+            let is_final = grace.is_none_or(|grace| now >= deadline + grace);
+            if is_final {
                 return Ok(verification);
             }
 
@@ -192,7 +197,7 @@ fn may_problem_return(tally: &Tally, swarm: &Swarm, now: Duration) -> bool {
         .engine_restarted_at
         .is_some_and(|since| now < since + WARM_UP_TIME);
     are_tasks_young
-        && findings_now_gone(&tally.earlier, &swarm.diagnosis)
+        && findings_now_gone(&tally.earlier_causes, &swarm.diagnosis)
             .iter()
             .any(|old| matches!(old.subject, Subject::Service(_)))
 }

@@ -85,7 +85,7 @@ impl Session<'_> {
         Ok(Comparison::of_jobs(&jobs, facts, clearance.accepted()))
     }
 
-    /// `name` is the object at risk. Without one, there is nothing to confirm.
+    /// Asks the user to accept a loss by typing the `name` of the object at risk. `None` means that no loss is forecast.
     async fn confirm_loss(&self, name: Option<&str>, context: &FixContext<'_>) -> Result<()> {
         if name.is_none() {
             return Ok(());
@@ -111,7 +111,8 @@ impl Session<'_> {
         }
     }
 
-    /// Applies a job and closes its receipt without verifying it. The state before a move does not work, so it is never restored.
+    /// Applies a job and closes its receipt without verifying it. A finished part of a move is never rolled back, because the
+    /// swarm did not work before the move.
     pub(super) async fn apply_and_close(
         &self,
         job: &mut Job,

@@ -12,7 +12,8 @@ use crate::work::Work;
 use swarm_checks::forecast::{Forecast, Loss, Prevention};
 use swarm_facts::Snapshot;
 
-/// A step that prevents one loss may cause another, such as a label that opens a node to a database.
+/// How often the forecast is repeated, because a safeguard may itself cause a loss. For example, a new node label may let
+/// a database move to that node.
 const MAX_ROUNDS: usize = 3;
 
 impl Assessment {
@@ -34,7 +35,7 @@ impl Comparison {
 impl Session<'_> {
     /// Collects the facts that a forecast needs from each node of this run.
     pub(crate) async fn survey(&self, context: &FixContext<'_>) -> Result<Snapshot> {
-        if !self.run.fleet.all_nodes {
+        if !self.run_options.fleet.all_nodes {
             return Ok(self
                 .interrupts
                 .unless_interrupted(context.system.survey())
@@ -43,7 +44,7 @@ impl Session<'_> {
 
         let gathered = self
             .interrupts
-            .unless_interrupted(Box::pin(swarm_examine::gather(&self.run)))
+            .unless_interrupted(Box::pin(swarm_examine::gather(&self.run_options)))
             .await?;
         let members = gathered
             .map_err(|error| FixError::Failed(error.to_string()))?
@@ -113,7 +114,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Gives the key to the jobs of a manager. Returns whether the user has one.
+    /// Adds the unlock key to the jobs on `manager`. Returns false if the user has given no key.
     async fn add_unlock_key(&self, manager: &str, jobs: &mut [Job]) -> Result<bool> {
         let Some(key) = self.key_for_restart(manager).await? else {
             return Ok(false);

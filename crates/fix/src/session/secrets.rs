@@ -16,7 +16,9 @@ impl Session<'_> {
         for step in &plan.here {
             match step {
                 Step::Unlock { .. } => {
-                    context.key = self.read_secret("Unlock key:", self.fixing.key_stdin).await
+                    context.key = self
+                        .read_secret("Unlock key:", self.fix_options.key_stdin)
+                        .await
                 }
                 Step::Join { manager, .. } => {
                     let here = &context.here;
@@ -24,7 +26,9 @@ impl Session<'_> {
                     let question = format!(
                         "{here} has to join again. Token from `docker swarm join-token -q {role}`:"
                     );
-                    context.token = self.read_secret(&question, self.fixing.token_stdin).await
+                    context.token = self
+                        .read_secret(&question, self.fix_options.token_stdin)
+                        .await
                 }
                 _ => {}
             }
@@ -33,13 +37,13 @@ impl Session<'_> {
 
     /// The unlock key for a manager that a fix will restart. A run asks for it once.
     pub(super) async fn key_for_restart(&self, manager: &str) -> Result<Option<&Secret>> {
-        if self.unlock_key.get().is_none() && !self.fixing.dry_run {
-            if !self.fixing.key_stdin {
+        if self.unlock_key.get().is_none() && !self.fix_options.dry_run {
+            if !self.fix_options.key_stdin {
                 self.explain_autolock(manager);
             }
             let key = self
                 .interrupts
-                .unless_interrupted(self.read_secret("Unlock key:", self.fixing.key_stdin))
+                .unless_interrupted(self.read_secret("Unlock key:", self.fix_options.key_stdin))
                 .await?;
             self.unlock_key
                 .get_or_init(|| key.filter(|key| !key.0.trim().is_empty()));

@@ -86,9 +86,10 @@ impl Swarm {
 
     /// A node that can change services, even if it takes no tasks itself.
     pub(crate) fn manager(&self) -> Option<&ReachableNode> {
-        let examined = Target::manager(swarm_model::CheckContext::new(&self.snapshot).manager());
+        let examined_manager =
+            Target::manager(swarm_model::CheckContext::new(&self.snapshot).manager());
         self.find(&Target::AnyManager)
-            .or_else(|| self.find(&examined))
+            .or_else(|| self.find(&examined_manager))
     }
 
     /// Once a fix has removed a finding, the log lines that it explained look unexplained. This drops the new note about them.

@@ -18,7 +18,7 @@ pub(crate) struct Tally {
     /// The problems whose fix was refused.
     pub(crate) refused: BTreeSet<Problem>,
     /// The root causes from before the first fix, without those that a fix resolved.
-    pub(crate) earlier: Vec<Finding>,
+    pub(crate) earlier_causes: Vec<Finding>,
     /// The expiries of interrupted fixes whose stack file was not edited.
     pub(crate) interrupted_expiries: Vec<Expiry>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
@@ -37,7 +37,7 @@ pub(crate) struct Applied {
 
 impl Tally {
     pub(crate) fn note(&mut self, applied: Applied) {
-        self.earlier
+        self.earlier_causes
             .retain(|old| Problem::of(old) != applied.goal.problem);
         self.applied.push(applied);
     }
@@ -64,10 +64,11 @@ impl Tally {
         let final_diagnosis = &swarm.diagnosis;
         // A shared fix still needs steps on other nodes, so it cannot be judged yet.
         for fix in self.applied.iter_mut().filter(|fix| !fix.plan.is_shared()) {
-            if fix.verification != Verification::Fixed
-                || fix.goal.problem.find(final_diagnosis).is_some()
-            {
-                (fix.verification, _) = fix.goal.judge(final_diagnosis, &swarm.snapshot);
+            let is_still_fixed = fix.verification == Verification::Fixed
+                && fix.goal.problem.find(final_diagnosis).is_none();
+            if !is_still_fixed {
+                let judgement = fix.goal.judge(final_diagnosis, &swarm.snapshot);
+                fix.verification = judgement.verification;
             }
         }
     }
@@ -100,7 +101,8 @@ impl Tally {
             || self.applied.iter().any(|fix| fix.goal.problem == *problem)
     }
 
-    /// The last line, which counts each problem once. `unfinished` of the applied fixes have steps left for the user.
+    /// The last line, which counts each problem once. `left` is the number of problems that remain, and `unfinished` the
+    /// number of applied fixes that still have manual steps.
     pub(crate) fn totals_line(&self, left: usize, unfinished: usize) -> String {
         let fixed: Vec<_> = self
             .applied
@@ -125,7 +127,7 @@ impl Tally {
             }
         }
 
-        // "0 left" would contradict a refusal, or the steps that the report lists.
+        // Print "0 left for you" only if all went well. It would contradict a refusal, or the open steps in the report.
         let is_all_done = unfinished + unconfirmed + self.failed() + self.refused.len() == 0;
         if left > 0 || is_all_done {
             line += &format!(", {left} left for you");

@@ -42,7 +42,7 @@ impl Owner {
             {
                 Self::CapRover
             }
-            // An application that has lost the network is still Dokploy's.
+            // If Dokploy runs in this swarm, a service outside any stack counts as its application, even without dokploy-network.
             None if others.iter().any(|other| other.name() == "dokploy") => Self::Dokploy,
             None => Self::Nobody,
         }

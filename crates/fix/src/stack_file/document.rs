@@ -100,7 +100,8 @@ impl Document {
         let Range { start, end } = node.span;
         let written = format_inline(new);
         match node.kind {
-            // A dash may be in the same column as its key, but a bracket may not. So the new value goes on the key's line, or is indented.
+            // A block is replaced by an inline value. YAML allows the dashes of a block in the column of their key, but not an
+            // opening bracket. So the new value goes on the key's line, or else is indented further.
             NodeKind::List { in_brackets: false } | NodeKind::Map { in_brackets: false } => {
                 let line = self.line_start(start);
                 match self.text[..line].trim_end() {

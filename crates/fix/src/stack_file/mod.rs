@@ -242,9 +242,9 @@ fn set_pair(
 
     let is_from_shell = pairs.get(name).is_some_and(Value::is_null)
         || entries.iter().any(|(_, pair)| **pair == name);
-    let is_from_file =
+    let is_from_env_file =
         has_env_file && !setting.old.is_null() && entries.is_empty() && pairs.get(name).is_none();
-    if is_from_shell || is_from_file {
+    if is_from_shell || is_from_env_file {
         return Err(Obstacle::Variable);
     }
     ensure_same_value(pair_value(&pairs, name).as_ref(), setting)?;

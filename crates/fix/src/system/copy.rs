@@ -80,7 +80,8 @@ fn replace_contents(copy: &Path, files: &[PathBuf], destination: &Path) -> io::R
     for path in files {
         let target = destination.join(path.strip_prefix(copy).map_err(io::Error::other)?);
         create_private_directory(target.parent().unwrap_or(destination))?;
-        // The copy may have a pending file from an interrupted installation, which is skipped.
+        // The membership file gets a temporary name for now. If the copy has a file of that name, it is a leftover of an
+        // interrupted installation, and is skipped.
         if target == membership {
             copy_and_verify_file(path, &pending)?;
         } else if target != pending {

@@ -73,9 +73,10 @@ fn paths_to_compare(pid: u32) -> Vec<String> {
     let flag = |name| process.as_ref()?.flag(name);
     let config_file = flag("config-file");
 
-    // An engine with its own mounts, such as the snap, does not see some of the host's folders. So only its flags count.
     // PID 1 has the mounts of the host.
     let host_mounts = namespace("1", "mnt");
+    // An engine with its own mounts, such as the snap, does not see some of the host's folders. For such an engine, only the
+    // paths in its flags are compared.
     let is_confined = config_file.is_some()
         && namespace("self", "mnt") == host_mounts
         && namespace(&pid.to_string(), "mnt") != host_mounts;

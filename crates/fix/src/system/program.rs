@@ -122,16 +122,16 @@ mod tests {
 
     #[test]
     fn returns_the_output_or_the_error_of_a_program() {
-        let second = Duration::from_secs(10);
-        assert_eq!(run(&words("echo $HOME ;"), second).unwrap(), "$HOME ;\n");
+        let limit = Duration::from_secs(10);
+        assert_eq!(run(&words("echo $HOME ;"), limit).unwrap(), "$HOME ;\n");
         assert!(
-            run(&words("cat /nonexistent"), second)
+            run(&words("cat /nonexistent"), limit)
                 .unwrap_err()
                 .to_string()
                 .contains("No such file")
         );
         assert!(
-            run(&words("no-such-program"), second)
+            run(&words("no-such-program"), limit)
                 .unwrap_err()
                 .to_string()
                 .contains("could not be started")
