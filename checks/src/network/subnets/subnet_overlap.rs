@@ -36,6 +36,9 @@ check! {
 
 /// A route or network that is wider than the subnet by more than this many bits is ignored: 10.0.0.0/8 may lead to a whole company.
 const WIDER_BITS: u8 = 8;
+/// Networks with these drivers share the subnet of the host's LAN on purpose, and add no route to the host. The engine lists a
+/// config-only network, which holds the subnet for such a network of the swarm, with the driver `null`.
+const LAN_DRIVERS: [&str; 3] = ["macvlan", "ipvlan", "null"];
 /// The prefix length of a subnet that a remedy proposes.
 const NEW_SUBNET_PREFIX: u8 = 24;
 
@@ -78,6 +81,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     for network in networks.iter() {
+        if LAN_DRIVERS.contains(&network.driver.as_str()) {
+            continue;
+        }
+
         for subnet in network.cidrs() {
             let mut overlaps = find_overlapping_links(&host_interfaces, routes, &subnet);
             overlaps.extend(find_covered_addresses(&node_addrs, &subnet));
