@@ -53,11 +53,14 @@ fn redact_argument(items: &[String], value: &str) -> Option<String> {
 
 /// Whether the value, alone or after `NAME=`, is only the path of a secret.
 fn is_secret_file(value: &str) -> bool {
-    let name = value
-        .rsplit('=')
-        .next()
-        .and_then(|path| path.strip_prefix("/run/secrets/"));
-    name.is_some_and(|name| {
+    let path = match value.split_once('=') {
+        // A name with a space is a command line, in which an earlier argument may be a secret.
+        Some((name, _)) if name.contains(char::is_whitespace) => return false,
+        Some((_, path)) => path,
+        None => value,
+    };
+
+    path.strip_prefix("/run/secrets/").is_some_and(|name| {
         (1..=64).contains(&name.len())
             && name
                 .bytes()
@@ -310,6 +313,18 @@ mod tests {
                 &format!("a:\n  DB_PASSWORD: {value}\n  b: c\n"),
                 "a:\n  DB_PASSWORD: ***\n  b: c\n",
             );
+        }
+    }
+
+    #[test]
+    fn a_command_that_ends_with_a_secret_file_loses_its_password() {
+        for command in [
+            "app --password=hunter2 --key-file=/run/secrets/key",
+            "app --password hunter2 --key-file=/run/secrets/key",
+        ] {
+            let clean = redact(&format!("command: {command}\n")).into_owned();
+            assert!(!clean.contains("hunter2"), "{clean}");
+            assert!(clean.contains("/run/secrets/key"), "{clean}");
         }
     }
 
