@@ -2,7 +2,7 @@ use swarm_catalogue::Kind;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::{ApiClient, PROGRAMS};
-use swarm_facts::service::Service;
+use swarm_facts::service::{Service, name_and_tag};
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::exit_output::explain_last_lines;
@@ -196,7 +196,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
             )
         }
     };
-    let repository = service.image.split([':', '@']).next().unwrap_or_default();
+    let (repository, _) = name_and_tag(&service.image);
     let commands = match client.negotiates.last() {
         Some(newest) if !repository.is_empty() => vec![format!(
             "docker service update --image {} {}",
@@ -273,10 +273,9 @@ fn is_same_minor(left: EngineVersion, right: EngineVersion) -> bool {
 
 /// The repository of an image without its registry, and its tag.
 fn split_repository_and_tag(image: &str) -> Option<(&str, &str)> {
-    let image = image.split('@').next()?;
-    let (path, tag) = image
-        .rsplit_once(':')
-        .filter(|(_, tag)| !tag.contains('/'))?;
+    let (path, Some(tag)) = name_and_tag(image) else {
+        return None;
+    };
 
     let path = match path.split_once('/') {
         Some((registry, rest)) if registry.contains(['.', ':']) || registry == "localhost" => rest,
