@@ -1,3 +1,4 @@
+use swarm_facts::service::Mount;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
@@ -23,20 +24,19 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services.iter().filter(|service| {
-        service.update_config.start_first
-            && is_stateful(&service.image)
-            && !service.mounts.is_empty()
-    }) {
+    for service in services.iter() {
+        if !service.update_config.start_first || !is_stateful(&service.image) {
+            continue;
+        }
+        let Some(mount) = service.mounts.iter().find(|mount| is_shared_data(mount)) else {
+            continue;
+        };
+
         let summary = format!(
             "updates of {} start the new task while the old one uses {}",
-            service.name,
-            first_volume(service)
+            service.name, mount.source
         );
-        let shown = format!(
-            "UpdateConfig.Order: start-first; mount {}",
-            first_volume(service)
-        );
+        let shown = format!("UpdateConfig.Order: start-first; mount {}", mount.source);
         out.report(service, summary, Evidence::value(services, shown))
             .remedy(remedy!(
                 "posture/stop-first",
@@ -47,9 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn first_volume(service: &swarm_facts::service::Service) -> &str {
-    service
-        .mounts
-        .first()
-        .map_or("", |mount| mount.source.as_str())
+/// Each task gets its own tmpfs and its own anonymous volume. Neither has a source.
+fn is_shared_data(mount: &Mount) -> bool {
+    !mount.source.is_empty() && !mount.read_only
 }
