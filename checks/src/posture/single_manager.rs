@@ -42,15 +42,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .take(2)
         .map(|node| shell_quote(node.name.as_str()))
         .collect();
-    out.report(
-        Subject::Cluster,
-        summary,
-        Evidence::value(nodes, format!("managers: {}", manager.name)),
-    )
-    .remedy(remedy!(
-        "posture/have-three-managers",
-        Target::AnyManager,
-        shell_workers = workers.join(" ")
-    ));
+
+    // Two managers are worse than one, because the loss of either ends the quorum.
+    let remedy = if workers.len() < 2 {
+        remedy!("posture/add-third-node", Target::AnyManager)
+    } else {
+        remedy!(
+            "posture/have-three-managers",
+            Target::AnyManager,
+            shell_workers = workers.join(" ")
+        )
+    };
+
+    let evidence = Evidence::value(nodes, format!("managers: {}", manager.name));
+    out.report(Subject::Cluster, summary, evidence)
+        .remedy(remedy);
     Ok(())
 }
