@@ -190,7 +190,10 @@ fn names_other_server(error: &str, mount_options: &str) -> bool {
     };
     // The engine resolves a host name before it mounts, so only an address can be compared.
     let is_address = option["addr=".len()..].parse::<std::net::IpAddr>().is_ok();
-    is_address && error.contains("addr=") && !error.contains(option)
+    let names_this_server = error
+        .split([',', ' '])
+        .any(|word| word.trim_end_matches(':') == option);
+    is_address && error.contains("addr=") && !names_this_server
 }
 
 /// Whether the node of the task was examined, and its engine is a snap.
@@ -329,4 +332,17 @@ fn remedy_for_failure(
         service = service.name
     )
     .then(steps)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::names_other_server;
+
+    #[test]
+    fn an_address_is_compared_as_a_whole() {
+        let error = "mount :/data:/var/lib/docker/volumes/data/_data, data: addr=10.0.0.12: connection refused";
+
+        assert!(names_other_server(error, "addr=10.0.0.1,rw"));
+        assert!(!names_other_server(error, "addr=10.0.0.12,rw"));
+    }
 }
