@@ -206,12 +206,7 @@ pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
         .iter()
         .filter(|(name, _)| is_bind_variable(name))
         .map(|(_, value)| value);
-    // The second word of a pair is either the value in `--host localhost`, or an option such as `--host=localhost`.
-    let options = service
-        .args
-        .windows(2)
-        .filter(|pair| pair.iter().any(|word| is_bind_option(word)))
-        .map(|pair| &pair[1]);
+    let options = bind_option_values(&service.args);
 
     // The port may be in a setting of its own, so a host alone counts too.
     let has_host = variables
@@ -223,6 +218,22 @@ pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
             .chain(&service.command)
             .chain(&service.args)
             .any(|text| ends_with_loopback_port(text, port))
+}
+
+/// Returns the word that holds the value of each bind option: `--host=localhost`, or the word after `--host`.
+fn bind_option_values(args: &[String]) -> Vec<&String> {
+    let mut values = Vec::new();
+    for (index, word) in args.iter().enumerate() {
+        if !is_bind_option(word) {
+            continue;
+        }
+        if word.contains('=') {
+            values.push(word);
+        } else {
+            values.extend(args.get(index + 1));
+        }
+    }
+    values
 }
 
 fn is_bind_option(word: &str) -> bool {
@@ -286,4 +297,24 @@ fn is_bind_variable(name: &str) -> bool {
     ];
 
     NAMES.contains(&name) || PARTS.iter().any(|part| name.contains(part))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Service, names_loopback};
+
+    #[test]
+    fn a_bind_option_counts_in_any_position() {
+        for (args, is_loopback) in [
+            ("--host=localhost", true),
+            ("serve --host localhost", true),
+            ("--host=0.0.0.0 localhost", false),
+        ] {
+            let service = Service {
+                args: args.split(' ').map(str::to_owned).collect(),
+                ..Service::default()
+            };
+            assert_eq!(names_loopback(&service, 80), is_loopback, "{args}");
+        }
+    }
 }
