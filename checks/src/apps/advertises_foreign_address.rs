@@ -121,12 +121,14 @@ fn find_wrong_destination(
             format!("{what}, which reaches any of its tasks"),
             Confidence::High,
         ),
+        // The VIP of another service may be intended, because that service may be a proxy that forwards to this one.
         HostScope::Vip { what, own: false } => (what, Confidence::Medium),
         HostScope::Foreign { what, addrs }
             if are_in_own_subnets(&addrs, member) || is_unresolved_short_name(host, &addrs) =>
         {
             (what, Confidence::High)
         }
+        // The host leads to the member, lies outside its networks, is unknown, or is loopback or 0.0.0.0, which have their own checks.
         _ => return None,
     };
     Some(Destination {
@@ -178,6 +180,7 @@ fn other_addresses_of_own_name(host: &str, app: &App) -> Vec<String> {
         return Vec::new();
     }
 
+    // The answer may also contain a VIP, which is not the address of a task.
     let vips: Vec<IpAddr> = app.names.iter().flat_map(|name| name.vips()).collect();
     others
         .iter()

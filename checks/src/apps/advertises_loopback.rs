@@ -29,7 +29,8 @@ check! {
     for each Cluster: run
 }
 
-/// Finds the endpoints advertised at loopback, unless all of them only serve the member's own host.
+/// Finds the endpoints that the member (one instance of the application) advertises at loopback. Finds none for a single
+/// Kafka broker that serves only clients on its own host, because `localhost` is right for them.
 fn find_loopback_endpoints<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
@@ -75,7 +76,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         for host_setting in host_settings.iter().skip(1) {
             finding.with(member.evidence(&host_setting.setting));
         }
-        finding.with_all(listed_with(member, &HostScope::Loopback));
+        let cluster_nodes_at_loopback = listed_with(member, &HostScope::Loopback);
+        finding.with_all(cluster_nodes_at_loopback);
         finding.remedy(use_own_hostname(member, &host_settings, ctx));
     }
     Ok(())

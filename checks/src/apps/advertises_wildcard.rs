@@ -49,7 +49,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if let Some(identity) = &member.config.identity {
             finding.with(member.evidence(identity));
         }
-        finding.with_all(listed_with(member, &HostScope::AnyAddress));
+        let cluster_nodes_at_wildcard = listed_with(member, &HostScope::AnyAddress);
+        finding.with_all(cluster_nodes_at_wildcard);
         if let Some(app) = member.app
             && let Some(line) = app.log.iter().find(|line| line.contains("0.0.0.0"))
         {
@@ -57,7 +58,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
 
         finding.remedy(if is_zookeeper(member) {
-            set_server_number(member, endpoint.what.trim_start_matches("server."))
+            // The endpoint is an entry such as `server.2`. Only a server's own entry may be 0.0.0.0, so 2 should be its number.
+            let server_number = endpoint.what.trim_start_matches("server.");
+            set_server_number(member, server_number)
         } else {
             use_own_hostname(member, &host_settings, ctx)
         });

@@ -95,12 +95,15 @@ fn option_to_add_argument(
         return None;
     };
 
+    // The script of `sh -c "..."` is one word of the command, and has spaces in it.
     let written = setting.to_string();
     let is_script = |word: &String| word.contains(' ') && word.contains(&written);
     if spec.command.iter().chain(&spec.args).any(is_script) {
         return edit_command(spec, &[(written.clone(), format!("{written} {argument}"))]);
     }
 
+    // The new script starts the program with the service's arguments (`"$@"`), so these must be options and not a command.
+    // The last `sh` of the entrypoint becomes `$0`.
     let script = shell_quote(&format!("exec {} \"$@\" {argument}", member.program.name));
     let passes_only_options =
         spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
@@ -145,6 +148,7 @@ fn find_address_choice<'a>(
                 None if spec.networks.len() > 1 => {
                     format!("it is attached to {} networks", spec.networks.len())
                 }
+                // With at most one network and no ingress network, there is nothing to choose from.
                 None => return None,
             };
             Some(AddressChoice {
@@ -155,6 +159,7 @@ fn find_address_choice<'a>(
                 certain: *certain,
             })
         }
+        // A task on an overlay network has its default route on docker_gwbridge.
         Requirement::OwnInterface { setting, fix, .. } if !spec.networks.is_empty() => {
             let problem = format!(
                 "advertises its docker_gwbridge address, which has the default route ({setting}): other nodes cannot reach it"

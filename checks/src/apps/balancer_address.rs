@@ -31,6 +31,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let members = app_members(ctx, out);
+    // Only Sentinel passes the replicas' addresses on to clients, so without it a wrong address does no harm.
     let Some(sentinel) = members.iter().find(|member| member.config.is_sentinel) else {
         return Ok(());
     };
@@ -41,6 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|member| member.service != sentinel.service)
     {
         for requirement in &member.config.requirements {
+            // A replica has this requirement, and `host` is the name by which it connects to its primary.
             let Requirement::DirectConnection { setting, host, fix } = requirement else {
                 continue;
             };
@@ -51,10 +53,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
             let services = ctx.snapshot.services.get()?;
             let primary = services.iter().find(|other| {
-                other.stack() == spec.stack()
-                    && !other.dnsrr
-                    && !other.vips.is_empty()
-                    && other.is_called(host)
+                let is_behind_vip = !other.dnsrr && !other.vips.is_empty();
+                other.stack() == spec.stack() && is_behind_vip && other.is_called(host)
             });
             let Some(primary) = primary else { continue };
             reported.push(member.service);

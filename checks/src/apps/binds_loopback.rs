@@ -80,6 +80,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Quotes the results of our HTTP requests to the member, except those that imitate a browser with a `Host` header of their own.
 fn probe_evidence(member: &Member<'_>) -> Vec<Evidence> {
     let probes = member
         .app
@@ -103,6 +104,7 @@ fn find_loopback_endpoints<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
 ) -> Vec<(&'m Endpoint, &'m HostSetting)> {
+    // If a namespace is unreadable, the settings decide. `listening_sockets` records that gap for a member that is reported.
     let listeners: Vec<&Listener> = find_namespaces(member, ctx)
         .filter_map(Result::ok)
         .flat_map(|netns| &netns.listeners)

@@ -147,7 +147,7 @@ fn find_unshared_network(
 ) -> Result<Option<UnsharedNetwork>, Gap> {
     let networks = host.networks.get()?;
 
-    // The engine does not list docker_gwbridge among the networks of a container.
+    // An address that the container lists is on ingress or on a shared network. The engine never lists docker_gwbridge there.
     if let Some(attachment) = container
         .attachments
         .iter()

@@ -31,6 +31,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         else {
             continue;
         };
+        // Without a mount the data ends with its container anyway, whatever the hostname is.
         let mount = spec
             .mounts
             .iter()

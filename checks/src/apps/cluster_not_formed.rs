@@ -32,6 +32,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
+    // A member is one instance of an application. NiFi has its own check, `apps/not-in-cluster`.
     for member in app_members(ctx, out)
         .iter()
         .filter(|member| !member.is_nifi())
@@ -39,12 +40,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
+        // Of the log lines that say whether the member has a cluster, only the last one counts.
         let Some(Sign::Alone(sign, line)) = last_sign(member.program.name, &app.log) else {
             continue;
         };
 
         let is_overdue = member_standing(member, app, ctx) == Standing::NotJoined { is_late: true };
         if !is_overdue {
+            // The member has just started and may still join, so the check neither fails nor passes yet.
             if let Some(gap) = member.gap(ctx) {
                 out.inconclusive(member.subject(), gap);
             }

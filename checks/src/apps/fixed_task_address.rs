@@ -84,6 +84,7 @@ fn outlasts_task(host_setting: &HostSetting, member: &Member<'_>, spec: &Service
             spec.mounts.iter().any(|mount| mount.target == *path)
                 || spec.configs.iter().any(|config| config.path == *path)
         }
+        // The service's own definition must contain the address. Otherwise a start script may compute it for each task.
         _ => member
             .written(&host_setting.setting.name)
             .is_some_and(|value| value.contains(&host_setting.host)),

@@ -50,7 +50,15 @@ fn find_closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&
     let web = web_server(member)?;
     let spec = member.spec?;
 
-    // A command or a mounted file may list the interfaces.
+    // `service/target-port-closed` judges an examined container by its sockets.
+    let is_container_examined = member.app.is_some();
+    // Only on an overlay network does the hostname resolve to another address than the one that the port leads to.
+    let is_on_overlay = !spec.networks.is_empty();
+    if is_container_examined || !is_on_overlay {
+        return None;
+    }
+
+    // A command or a mounted file may list the interfaces on which NiFi listens, which would open the port.
     let is_mounted = |path: &&str| {
         spec.mounts
             .iter()
@@ -59,7 +67,7 @@ fn find_closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&
     let has_unseen_settings = !spec.command.is_empty()
         || !spec.args.is_empty()
         || member.program.files.iter().any(is_mounted);
-    if member.app.is_some() || has_unseen_settings || spec.networks.is_empty() {
+    if has_unseen_settings {
         return None;
     }
 

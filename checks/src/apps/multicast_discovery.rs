@@ -37,7 +37,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             else {
                 continue;
             };
-            if !member.has_twins() || reported.contains(&member.service) {
+            // A single task has no peers to find.
+            let has_several_tasks = member.has_twins();
+            if !has_several_tasks || reported.contains(&member.service) {
                 continue;
             }
             reported.push(member.service);
@@ -46,6 +48,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 "{} in {} looks for its peers by multicast ({setting}), which overlay networks do not carry",
                 member.program.title, member.service
             );
+            // The advice has `NAME` in place of the service, as in `dns_query=tasks.NAME`.
             let fix = fix.replace("NAME", member.service);
             out.report(member.subject(), summary, member.evidence(setting))
                 .confidence(Confidence::Medium)

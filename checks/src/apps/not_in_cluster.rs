@@ -38,6 +38,11 @@ check! {
 
 const MAX_QUOTED_CHARS: usize = 160;
 
+const HTTP_OK: u16 = 200;
+const HTTP_NOT_FOUND: u16 = 404;
+const HTTP_CONFLICT: u16 = 409;
+const HTTP_SERVICE_UNAVAILABLE: u16 = 503;
+
 /// A sign that the cluster is incomplete.
 struct Symptom {
     /// Completes the sentence "NiFi in NAME ...".
@@ -52,6 +57,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
+        // While the node is still starting or joining, the check cannot pass.
         if let Some(gap) = member.gap(ctx) {
             out.inconclusive(member.subject(), gap);
         }
@@ -74,7 +80,7 @@ fn check_membership(
     let logged_message = logged_by_nifi(&app.log);
     let is_connected = app
         .answer(NODE_LIST)
-        .is_some_and(|(_, reply)| reply.status == 200);
+        .is_some_and(|(_, reply)| reply.status == HTTP_OK);
 
     let mut symptoms = Vec::new();
     symptoms.extend(find_absent_nodes(member, app, members).or_else(|| find_api_error(app)));
@@ -125,6 +131,7 @@ fn report(
         .report(member.subject(), summary, member.shown(evidence))
         .known_error(&cause);
     finding.with_all(symptoms.map(|symptom| member.shown(symptom.evidence)));
+    // An ambiguous message has other possible causes too.
     if cause.as_ref().is_some_and(|cause| cause.row.ambiguous) {
         finding.severity(Severity::Warning);
     }
@@ -175,12 +182,13 @@ fn report_failed_start(
 /// Gives a node a hostname that its certificate lists, or else a certificate with its `name`.
 fn match_certificate(member: &Member<'_>, name: &str) -> Remedy {
     let certify = step!("apps/certify-name", Target::AnyManager, name);
-    let is_configured = member
+    // If a variable contains the name, NiFi would go on using it after a change of the hostname.
+    let is_in_variable = member
         .spec
         .is_some_and(|spec| spec.env.values().any(|value| value == name));
 
     match certified_name(member) {
-        Some(listed) if member.hostname() == Some(name) && !is_configured => {
+        Some(listed) if member.hostname() == Some(name) && !is_in_variable => {
             let service = member.service;
             let change = ServiceChange::Hostname(listed.to_owned());
             let rename = Step::update(service, format!("set the hostname {listed}"), [change]);
@@ -245,8 +253,10 @@ fn find_api_error(app: &App) -> Option<Symptom> {
 
     let (probe, reply) = app.answer(NODE_LIST)?;
     let problem = match reply.status {
-        503 => "finds no cluster coordinator",
-        404 | 409 if app.membership()?.clustered => "is not connected to its cluster",
+        HTTP_SERVICE_UNAVAILABLE => "finds no cluster coordinator",
+        HTTP_NOT_FOUND | HTTP_CONFLICT if app.membership()?.clustered => {
+            "is not connected to its cluster"
+        }
         _ => return None,
     };
 
@@ -258,6 +268,7 @@ fn find_api_error(app: &App) -> Option<Symptom> {
     })
 }
 
+/// Uses the commands that the error catalogue has for the cause. Without any, sends the user to the node's log.
 fn reconnect(member: &Member<'_>, cause: Option<&ErrorMatch>) -> Remedy {
     if let Some(cause) = cause.filter(|cause| !cause.row.commands.is_empty()) {
         return remedy!(

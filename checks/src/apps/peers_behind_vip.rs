@@ -83,6 +83,7 @@ fn step_to_fix(member: &Member<'_>, change: Option<ServiceChange>) -> Step {
                 service = member.service
             );
         }
+        // Several tasks would all get the same hostname, so the user has to list a unique one for each.
         Some(ServiceChange::Hostname(name)) if member.has_twins() => {
             return step!(
                 "apps/list-unique-hostnames",
@@ -105,6 +106,7 @@ fn find_broken_list<'m>(
 ) -> Option<BrokenList<'m>> {
     let title = member.program.title;
     match requirement {
+        // The program needs the address of each peer, but `host` names its own service, whose VIP hides several tasks.
         Requirement::EachPeer { setting, host } if member.has_twins() && member.goes_by(host) => {
             let summary = format!(
                 "{title} in {} finds only one task, possibly itself, because it looks for peers at {host} ({setting}), the VIP of its own service",
@@ -118,9 +120,11 @@ fn find_broken_list<'m>(
             Some(BrokenList {
                 setting,
                 summary,
+                // This change sets a variable, so it does not help if the list is in a file or an argument.
                 change: (setting.origin == Origin::Environment).then_some(change),
             })
         }
+        // The program must find its own address among `hosts`. Its hostname resolves to that address, but its service's name does not.
         Requirement::OwnEntry { setting, hosts } => {
             let own_entry = hosts.iter().find(|host| member.goes_by(host))?;
             let lists_hostname = member

@@ -44,7 +44,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         else {
             continue;
         };
-        // If the namespace is unreadable, `known` records that the result is inconclusive.
+        // If the namespace is unreadable, `known` records that the result is inconclusive. If the member has no running
+        // container on an examined node, `netns` is `None` and the check goes on without sockets.
         let Some(netns) = out.known(member.subject(), find_netns(member, ctx)) else {
             continue;
         };

@@ -34,7 +34,7 @@ const GENERATED_CERTIFICATE_NOTE: &str = ", which then is in the certificate tha
                          the generated keystore.p12 and truststore.p12 out of it, and blank nifi.security.keystorePasswd \
                          and nifi.security.truststorePasswd in its nifi.properties";
 
-/// The setting with the hosts that NiFi accepts.
+/// The two names of the setting with the hosts that NiFi accepts: the property and its variable.
 const PROXY_HOST_SETTING: [&str; 2] = ["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"];
 const HTTP_MISDIRECTED: u16 = 421;
 /// How many characters of the answer are quoted.
@@ -95,6 +95,7 @@ impl<'a> Refusal<'a> {
     fn find(probe: &'a HttpProbe) -> Option<Self> {
         let reply = probe.result.as_ref().ok()?;
         let (_, error) = first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?;
+        // `https://nifi:8443/path` splits into `https:`, an empty part, and `nifi:8443`.
         let host_in_url = probe.url.split('/').nth(2);
         let host = probe.host.as_deref().or(host_in_url).unwrap_or_default();
         Some(Self {
@@ -105,7 +106,7 @@ impl<'a> Refusal<'a> {
         })
     }
 
-    fn name(&self) -> &str {
+    fn host_without_port(&self) -> &str {
         self.host
             .rsplit_once(':')
             .map_or(self.host, |(name, _)| name)
@@ -124,12 +125,12 @@ impl<'a> Refusal<'a> {
         // A probe without its own `Host` header imitates a peer. The others imitate a browser.
         if self.probe.host.is_none() {
             return member.config.clustered
-                && member
-                    .advertised()
-                    .any(|(_, setting)| setting.host.eq_ignore_ascii_case(self.name()));
+                && member.advertised().any(|(_, setting)| {
+                    setting.host.eq_ignore_ascii_case(self.host_without_port())
+                });
         }
 
-        // Browsers use a name that the certificate lists, and not the address of a node.
+        // Our probe used the address of a node. Users with their own certificate browse to a name that it lists instead.
         if self.needs_new_certificate(member) {
             return false;
         }
@@ -138,6 +139,7 @@ impl<'a> Refusal<'a> {
             .app
             .and_then(|app| app.settings.value(&PROXY_HOST_SETTING))
         else {
+            // No list of accepted hosts is configured, so browsers are refused as our probe was.
             return true;
         };
 
@@ -149,7 +151,11 @@ impl<'a> Refusal<'a> {
     /// `accepted` is the current comma-separated list of hosts, which may be empty.
     fn step_to_accept_host(&self, member: &Member<'_>, accepted: &str) -> Step {
         if self.needs_new_certificate(member) {
-            return step!("apps/certify-name", Target::AnyManager, name = self.name());
+            return step!(
+                "apps/certify-name",
+                Target::AnyManager,
+                name = self.host_without_port()
+            );
         }
 
         let host = self.host;

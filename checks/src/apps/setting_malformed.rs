@@ -57,6 +57,7 @@ fn steps_to_correct(
     ctx: &CheckContext<'_>,
 ) -> Vec<Step> {
     let setting = &malformed.setting;
+    // `meant` is the intended value, if it can be derived. It can be written directly into a file that is mounted from the node.
     if let Some(meant) = &malformed.meant
         && let Some(edit) = edit_mounted(member, setting, meant, ctx)
     {
@@ -64,12 +65,14 @@ fn steps_to_correct(
     }
 
     let step = match (&setting.origin, &malformed.meant) {
+        // ZooKeeper's list of servers lacks the client port.
         (Origin::Environment, None) if setting.name == "ZOO_SERVERS" => {
             let servers = member
                 .written(&setting.name)
                 .unwrap_or_else(|| setting.value.clone());
             set_variable(member, malformed, Some(add_client_ports(&servers)))
         }
+        // ZooKeeper's server number is wrong, and the list of servers may show the right one.
         (_, None) if member.program.name == "zookeeper" => {
             set_variable(member, malformed, own_server_number(member))
         }
@@ -100,7 +103,8 @@ fn set_variable(member: &Member<'_>, malformed: &Malformed, value: Option<String
     Step::update(member.service, &malformed.advice, Vec::from_iter(change))
 }
 
-/// Appends the default client port to each entry of `ZOO_SERVERS` that has none.
+/// Appends the default client port to each entry of `ZOO_SERVERS` that has none. It follows a semicolon, as in
+/// `server.1=zoo1:2888:3888;2181`.
 fn add_client_ports(servers: &str) -> String {
     let mut entries = Vec::new();
     for entry in servers.split_whitespace() {
@@ -113,7 +117,8 @@ fn add_client_ports(servers: &str) -> String {
     entries.join(" ")
 }
 
-/// The number of the entry in ZooKeeper's list of servers that has a name of the member.
+/// The number of the entry in ZooKeeper's list of servers that has a name of the member, such as 2 for
+/// `server.2=zoo2:2888:3888`. An entry with 0.0.0.0 counts too, because only a server's own entry may have it.
 fn own_server_number(member: &Member<'_>) -> Option<String> {
     member
         .written("ZOO_SERVERS")?

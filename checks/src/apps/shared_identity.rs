@@ -41,6 +41,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
+        // Earlier members have already been compared with this one.
         let duplicate = members
             .iter()
             .skip(index + 1)
@@ -96,6 +97,7 @@ fn shares_identity(member: &Member<'_>, other: &Member<'_>, identity: &Setting) 
         .identity
         .as_ref()
         .is_some_and(|theirs| theirs.value == identity.value);
+    // A template such as `{{.Task.Slot}}` becomes a different value in each task.
     let is_template = identity.value.contains("{{");
     has_same_value && !is_template && is_in_same_cluster(member, other)
 }
@@ -109,6 +111,7 @@ fn is_in_same_cluster(member: &Member<'_>, other: &Member<'_>) -> bool {
         // An exited container is a predecessor of the running one, not its peer.
         is_running(member) && is_running(other)
     } else {
+        // Members of different services are in one cluster if their lists of peers overlap.
         other
             .config
             .peers
@@ -134,7 +137,7 @@ fn is_running(member: &Member<'_>) -> bool {
     member.app.is_some_and(|app| app.running)
 }
 
-/// Whether one service gives a fixed value to several tasks. Only the containers show what a template became.
+/// Whether one service gives a fixed value, which is one without a `{{...}}` template, to several tasks.
 fn is_same_in_every_task(member: &Member<'_>, setting: &Setting) -> bool {
     let fixed = member
         .written(&setting.name)
@@ -146,7 +149,8 @@ fn has_several_replicas(member: &Member<'_>) -> bool {
     member.replicas().is_some_and(|replicas| replicas > 1)
 }
 
-/// Changes the member whose own number or name differs from the shared identity.
+/// Chooses which member to change. If servers 1 and 2 both have the identity 1, then server 2 is the one that is wrong.
+/// The same holds for a member whose hostname differs from the shared name.
 fn choose_remedy(member: &Member<'_>, duplicate: Option<&Member<'_>>, setting: &Setting) -> Remedy {
     let candidates: Vec<&Member<'_>> = [duplicate, Some(member)].into_iter().flatten().collect();
     for candidate in &candidates {

@@ -46,13 +46,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Finds the setting for peer discovery by DNS, if the hostname is not derived from the task.
+/// Finds the setting for peer discovery by DNS, if it cannot work. That discovery yields task names such as
+/// `queue.1.ID.NETWORK`, which can match only a hostname with a template such as `{{.Task.Name}}`.
 fn find_broken_dns_discovery<'m>(member: &'m Member<'_>) -> Option<&'m Setting> {
     let is_named_after_task = member
         .spec
         .and_then(|spec| spec.hostname.as_deref())
         .is_some_and(|name| name.contains(".Task."));
-    if is_named_after_task || !member.has_twins() {
+    let has_peers = member.has_twins();
+    if is_named_after_task || !has_peers {
         return None;
     }
 
@@ -125,6 +127,7 @@ fn report_dns_discovery(
     );
 
     let name = app_naming::choose_hostname(member);
+    // The advice shows the hostname of the first task as an example.
     let first = name.replace("{{.Task.Slot}}", "1");
     out.report(member.subject(), summary, member.evidence(setting))
         .remedy(

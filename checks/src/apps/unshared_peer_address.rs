@@ -109,6 +109,7 @@ fn find_unreachable_peer<'a>(
     let tasks = ctx.snapshot.tasks.get();
     let is_own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
     for line in failure_lines.into_iter().rev() {
+        // A line may name both ends of the connection, so skip the member's own addresses.
         for addr in addresses(line).filter(|addr| !is_own(addr)) {
             let on_ingress = tasks
                 .as_ref()
@@ -121,7 +122,8 @@ fn find_unreachable_peer<'a>(
     }
 
     match tasks {
-        // Without the tasks an ingress address may have been missed. On a worker, which never lists tasks, that is accepted.
+        // If reading the tasks failed, an ingress address may have been missed, so the check cannot pass. A worker never
+        // has a task list, which does not count as a failure.
         Err(gap) if gap.why.is_inconclusive() => Err(gap.clone()),
         _ => Ok(None),
     }
