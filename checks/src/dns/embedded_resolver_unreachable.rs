@@ -118,11 +118,13 @@ fn explain_silence(
     container: &Container,
     ctx: &CheckContext<'_>,
 ) -> Result<Silence, Gap> {
+    // `resolver` is the outcome of a TCP connection to 127.0.0.11:53. Older bundles lack it.
     let is_port_unreachable = !matches!(netns.resolver, Some(Outcome::Open) | None);
     if is_port_unreachable {
         return Ok(Silence::NoPath);
     }
 
+    // The server answers the task's own name itself only while the task runs steadily. Otherwise it forwards that question too.
     let tasks = match ctx.snapshot.tasks.get() {
         Ok(tasks) => tasks,
         // A worker cannot see that a task is stopping, because its container keeps running until the grace period is over.

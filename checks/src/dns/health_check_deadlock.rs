@@ -135,7 +135,8 @@ fn find_deadlocks<'a>(waiting: &'a [Waiting<'a>]) -> Vec<Vec<Wait<'a>>> {
     deadlocks
 }
 
-/// A slow first start also looks like waiting, so require a name in a health check, or repeated failures.
+/// A slow first start also looks like waiting. So a cycle counts only if one health check contains the awaited name, or if
+/// every service in it has failed repeatedly.
 fn is_proven(cycle: &[Wait<'_>]) -> bool {
     cycle.iter().any(Wait::is_in_health_check) || cycle.iter().all(Wait::has_failed_repeatedly)
 }
@@ -191,11 +192,14 @@ impl Wait<'_> {
 impl<'a> Waiting<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let should_run = service.replicas != Some(0) && !service.job;
-        if !should_run
-            || ctx
-                .tasks_of(service)
-                .any(|task| task.state == TaskState::Running)
-        {
+        if !should_run {
+            return None;
+        }
+        // A task with a health check stays Starting until that check succeeds, so a Running task is healthy.
+        let has_healthy_task = ctx
+            .tasks_of(service)
+            .any(|task| task.state == TaskState::Running);
+        if has_healthy_task {
             return None;
         }
 
@@ -261,6 +265,7 @@ impl<'a> Waiting<'a> {
 
     /// Finds the first place in which this service uses a name of `other`.
     fn find_mention(&self, other: &Service) -> Option<Mention> {
+        // Without a common network the name never resolves, whether or not `other` is healthy.
         let shares_network = self
             .service
             .networks
@@ -277,7 +282,7 @@ impl<'a> Waiting<'a> {
             other.hostname.as_deref()
         };
         for name in other.names().chain(hostname) {
-            // A task's hostname and `extra_hosts` are in its hosts file, so they resolve even while it is unhealthy.
+            // A task's own hostname and `extra_hosts` are in its hosts file, so they resolve even while it is unhealthy.
             let is_own_hostname = is_self && self.service.hostname.as_deref() == Some(name);
             if has_host_entry(self.service, name) || is_own_hostname {
                 continue;

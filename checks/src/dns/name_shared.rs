@@ -62,7 +62,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|service| is_active(service))
         .flat_map(|service| &service.network_aliases)
-        .filter(|(_, alias)| !alias.contains('{'))
+        .filter(|(_, alias)| !is_template(alias))
         .map(|(network, alias)| (network.as_str(), alias.as_str()))
         .collect();
 
@@ -72,6 +72,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
     Ok(())
+}
+
+/// Whether the alias has a placeholder such as `{{.Task.Slot}}`.
+fn is_template(alias: &str) -> bool {
+    alias.contains('{')
 }
 
 fn is_active(service: &Service) -> bool {
@@ -84,6 +89,7 @@ fn find_clash<'a>(name: &'a str, network: &'a str, ctx: &CheckContext<'a>) -> Op
         .filter(|service| is_active(service) && service.goes_by(name, network))
         .collect();
     let first = *owners.first()?;
+    // Services of one stack that run the same image are a group that shares the name on purpose.
     let other = *owners
         .iter()
         .find(|other| first.stack() != other.stack() || repository(first) != repository(other))?;
@@ -108,6 +114,7 @@ fn report_clash<'a>(
     // DNS returns all owners, so even a service in the same stack as one of them is affected.
     for service in services.iter().filter(|service| is_active(service)) {
         let is_attached = service.networks.iter().any(|id| id == clash.network);
+        // A service that has the name in `extra_hosts` does not ask DNS for it.
         if !is_attached || has_host_entry(service, clash.name) {
             continue;
         }
@@ -250,6 +257,7 @@ fn use_full_name(clash: &Clash<'_>, client: Client<'_>) -> Remedy {
         None => format!("{} or {}", first.name, other.name),
     };
 
+    // Set the variable only if the name is its whole value, and not part of a URL, and if the intended service is known.
     let is_whole_value = service
         .env
         .get(variable)

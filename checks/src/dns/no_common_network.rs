@@ -61,10 +61,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let UnreachableHost { host, server, .. } = unreachable;
 
         let is_of_other_stack = service.stack().is_some() && service.stack() != server.stack();
-        if is_of_other_stack
-            && service.updated.is_some()
-            && ctx.age_of(service.updated) < DEPLOY_GRACE
-        {
+        let was_just_deployed =
+            service.updated.is_some() && ctx.age_of(service.updated) < DEPLOY_GRACE;
+        // The name belongs to another stack for now, but the deployment may still create a service of that name in this one.
+        if is_of_other_stack && was_just_deployed {
             let reason = format!(
                 "{} was just deployed, and its stack may still get its own {host}",
                 service.name
@@ -187,6 +187,7 @@ fn find_unreachable_service<'a>(
         let server = ctx
             .services_called(name)
             .find(|server| server.id != service.id && server.replicas != Some(0));
+        // The name still resolves if it is in `extra_hosts`, or if any service on a shared network has it.
         if let Some(server) = server
             && !has_host_entry(service, host)
             && !can_resolve(service, name, ctx)

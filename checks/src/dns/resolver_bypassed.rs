@@ -46,9 +46,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(conf) = out.known(container, container.resolv_conf.get()) else {
             continue;
         };
-        // A server on loopback runs in the container, and may forward to the embedded one.
+        // A server on loopback is the embedded one (127.0.0.11), or runs in the container and may forward to it.
         let has_local_server = conf.servers.iter().any(|server| server.starts_with("127."));
-        if conf.servers.is_empty() || has_local_server || !reported.insert(service) {
+        let uses_only_outside_servers = !conf.servers.is_empty() && !has_local_server;
+        if !uses_only_outside_servers {
+            continue;
+        }
+        let is_first_of_service = reported.insert(service);
+        if !is_first_of_service {
             continue;
         }
 

@@ -64,11 +64,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// Returns the first search domain and the `ndots` option, if that option makes a name without a dot go to the search domain first.
 fn searched_first(conf: &ResolvConf) -> Option<(&str, &str)> {
+    // `search .` means that there is no search domain.
     let domain = conf.search.iter().find(|domain| *domain != ".")?;
+    // If `ndots` is set several times, the last one counts.
     let option = conf
         .options
         .iter()
         .rfind(|option| parse_ndots(option).is_some())?;
+    // Without the embedded server no service name resolves at all, which `dns/resolver-bypassed` reports.
     let uses_embedded_dns = conf.servers.iter().any(|server| server == EMBEDDED_DNS);
     (uses_embedded_dns && parse_ndots(option)? > 0).then_some((domain, option))
 }

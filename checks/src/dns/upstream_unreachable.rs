@@ -66,7 +66,7 @@ struct Failures<'a> {
     error: String,
 }
 
-/// Where the engine got its upstream servers from.
+/// Where the engine got its upstream servers from: the node's settings, or [`DEFAULT_SERVERS`].
 #[derive(Clone, Copy, PartialEq)]
 enum ServerOrigin {
     Configured,
@@ -94,6 +94,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         return report_internal_network(host, log, example, network, out);
     }
+    // The embedded server appears as an upstream server only if it forwards to itself.
     if let Some(failures) = failing_servers.get(&EMBEDDED) {
         return report_forwarding_loop(host, log, failures, out);
     }
@@ -166,8 +167,9 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         .containers
         .get()?
         .iter()
-        .filter(|container| container.pid != 0)
+        .filter(|container| has_process(container))
     {
+        // `upstream` has our probes of the node's servers. It is empty if the service configures servers of its own.
         // A container with only internal networks has no default route, so it is not expected to reach a server.
         if let Some(netns) = out.known(container, container.netns.get())
             && netns.default_route == Some(true)
@@ -212,6 +214,10 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn has_process(container: &Container) -> bool {
+    container.pid != 0
+}
+
 /// If traffic to one of the servers takes a wrong route on this host, adds that cause and its remedy.
 fn explain_wrong_route(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
     if let Some(detour) = servers.iter().find_map(|server| Detour::to(*server, host)) {
@@ -240,7 +246,8 @@ fn check_dropped_queries(
         return Ok(());
     };
     let drop_count = dropped.iter().map(|(line, _)| line.repeated).sum();
-    if log.shows_less(drop_count, MIN_FAILURES) {
+    let has_too_few_drops = log.shows_less(drop_count, MIN_FAILURES);
+    if has_too_few_drops {
         return Ok(());
     }
 
@@ -296,6 +303,7 @@ fn client_of(dropped: &ErrorMatch) -> Option<IpAddr> {
 
 /// Finds the internal network of the container that asked, if its query failed for lack of a route.
 fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a Network> {
+    // The field looks like `udp:172.18.0.3:48273`.
     let (_protocol, client) = failures.last.fields.get("client-addr")?.split_once(':')?;
     let client: SocketAddr = client.parse().ok()?;
     let networks = &host.networks.get().ok()?.value;
@@ -435,6 +443,7 @@ fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Fa
 fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
     let old_format = match_signature(Kind::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
+        // The fields look like `udp:203.0.113.53:53` and `;example.com. IN A`.
         let server = line.fields.get("dns-server")?;
         let server = server
             .split_once(':')
@@ -451,11 +460,12 @@ fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
 }
 
 /// Whether a name belongs to an external zone. A name without a dot, `tasks.NAME` and a task such as `web.1.ID` may be
-/// names of the swarm that are not published.
+/// names of the swarm that are not published. A reverse lookup, which ends in `.arpa`, is not external either.
 fn is_external(name: &str) -> bool {
     let Some((rest, zone)) = name.rsplit_once('.') else {
         return false;
     };
+    // A top-level domain has at least two characters and only letters, unlike the ID at the end of a task's name.
     let is_zone = zone.len() >= 2 && zone.chars().all(|char| char.is_ascii_alphabetic());
     is_zone && rest != "tasks" && !rest.starts_with("tasks.") && zone != "arpa"
 }

@@ -182,6 +182,7 @@ fn report_own_name(
         }
     }
 
+    // An entry that the user added can be removed. One that the engine wrote goes away only with another hostname.
     if !entry.is_hostname() {
         finding.remedy(remove_pin(service_name, entry.name, entry.line.addr, ctx));
         return;
@@ -225,6 +226,7 @@ fn check_services_on_other_nodes(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
+    // Only a manager lists services.
     let Ok(services) = ctx.snapshot.services.get() else {
         return;
     };
@@ -242,7 +244,8 @@ fn check_services_on_other_nodes(
             .iter()
             .any(|container| container.service == service.id);
         let vips = vips_in_dns(service, networks);
-        if runs_here || service.dnsrr || vips.is_empty() {
+        let has_vip_to_hide = !service.dnsrr && !vips.is_empty();
+        if runs_here || !has_vip_to_hide {
             continue;
         }
 

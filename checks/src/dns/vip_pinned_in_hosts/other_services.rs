@@ -26,6 +26,8 @@ pub(super) fn check_hosts_file(
     let Some(services) = out.known(container, ctx.snapshot.services.if_collected()) else {
         return;
     };
+    // Only a manager lists services. A worker has to rely on what DNS answers.
+    let has_service_list = services.is_some();
 
     for line in &file.value.0 {
         for name in &line.names {
@@ -44,7 +46,7 @@ pub(super) fn check_hosts_file(
                 line,
                 name,
             };
-            let result = if services.is_some() {
+            let result = if has_service_list {
                 compare_with_services(&entry, ctx, out)
             } else {
                 compare_with_dns(&entry, host, ctx, out)
@@ -143,6 +145,7 @@ fn compare_with_services(
     let Some(hidden) = find_hidden_service(name, line.addr, &networks, ctx)? else {
         return Ok(());
     };
+    // This module judges only the names of other services.
     if hidden.service.id == container.service {
         return Ok(());
     }
@@ -271,9 +274,10 @@ fn ensure_address_is_in_use(entry: &Entry<'_>, host: &Host) -> CheckResult {
             .attachments
             .iter()
             .find(|attachment| attachment.network == network.id);
-        let may_be_neighbour = attachment.is_some_and(|own| own.addr != Some(line.addr));
+        // The entry can mean another service only on a network of the container, and only if the address is not its own.
+        let may_be_other_service = attachment.is_some_and(|own| own.addr != Some(line.addr));
 
-        if may_be_neighbour && is_unused_on_overlay(line.addr, network) {
+        if may_be_other_service && is_unused_on_overlay(line.addr, network) {
             return Err(entry.file.undecidable(format!(
                 "whether {} is still the address of {name}, because nothing on {} uses it now; a manager can tell",
                 line.addr, network.name

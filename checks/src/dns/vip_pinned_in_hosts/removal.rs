@@ -50,6 +50,7 @@ fn leads_nowhere(address: IpAddr, ctx: &CheckContext<'_>) -> bool {
     !is_vip && !is_of_task
 }
 
+/// Whether `address` is in a subnet of this overlay, and the node knows neither a VIP nor a container that has it.
 pub(super) fn is_unused_on_overlay(address: IpAddr, network: &Network) -> bool {
     let is_vip = network.servers.iter().any(|server| server.vip == address);
     let is_endpoint = network
