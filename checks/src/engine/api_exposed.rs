@@ -25,6 +25,9 @@ check! {
     for each Host: run
 }
 
+/// The conventional ports of the Docker API, without and with TLS.
+const USUAL_API_PORTS: [u16; 2] = [2375, 2376];
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(process) = engine.running() else {
@@ -77,8 +80,9 @@ fn serves_api_remotely(listener: &Listener, process: &Process) -> bool {
     is_dockerd && is_remote_tcp && is_api_port(listener.port, process)
 }
 
+/// Whether the port is a usual one, or appears in an argument such as `-H tcp://0.0.0.0:4243`.
 fn is_api_port(port: u16, process: &Process) -> bool {
-    matches!(port, 2375 | 2376)
+    USUAL_API_PORTS.contains(&port)
         || process
             .args
             .iter()

@@ -40,6 +40,11 @@ check! {
 /// An API version, such as 1.44.
 type ApiVersion = (u16, u16);
 
+/// The highest minimum that an engine has required (29.0 to 29.2), so every such engine accepts this version.
+const STRICTEST_MINIMUM_API: ApiVersion = (1, 44);
+/// A major version this high belongs to the `docker` image. Those of the other known clients are far lower.
+const FIRST_DOCKER_MAJOR: u16 = 17;
+
 /// Judges plain containers by their output, and services by their image tag or else by `DOCKER_API_VERSION`.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
@@ -83,8 +88,9 @@ fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mu
     let Ok(clients) = host.clients.get() else {
         return;
     };
-    for client in clients.iter().filter(|client| client.service.is_empty()) {
-        // Match each repeated line on its own.
+    let plain_containers = clients.iter().filter(|client| client.service.is_empty());
+    for client in plain_containers {
+        // `repeated` has the errors that the program keeps logging. Each is matched on its own, as a slice of one line.
         let mut causes = client
             .repeated
             .chunks(1)
@@ -203,6 +209,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
             shell_quote(&format!("{repository}:{}{newest}", tag_prefix(service))),
             shell_quote(&service.name)
         )],
+        // No fixed image can be named, so make the client request a version that the engine accepts.
         _ => vec![format!(
             "docker service update --env-add DOCKER_API_VERSION=1.44 {}",
             shell_quote(&service.name)
@@ -214,7 +221,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
 /// Whether a service mounts the engine's socket without pinning API 1.44 or later.
 fn may_use_old_api(service: &Service) -> bool {
     service.mounts_engine_socket()
-        && pinned_api_version(service).is_none_or(|pinned| pinned < (1, 44))
+        && pinned_api_version(service).is_none_or(|pinned| pinned < STRICTEST_MINIMUM_API)
 }
 
 /// The client that a service runs and the API version that it requests, if that is below the minimum.
@@ -232,6 +239,7 @@ fn find_rejected_client(
         return None;
     }
 
+    // `requests` pairs each image version with the API version that is requested from then on, the oldest first.
     let requested_api = client
         .requests
         .iter()
@@ -244,6 +252,7 @@ fn find_rejected_client(
 /// Whether an image with this tag may have the fix that makes it negotiate the API version.
 fn may_negotiate(client: &ApiClient, tag: &TagVersion) -> bool {
     let version = tag.version;
+    // Each release line has its own first fixed version, such as 2.11.31 and 3.6.1 for Traefik. The newest is last.
     let fixes = &client.negotiates;
     if fixes.last().is_some_and(|newest| version >= *newest) {
         return true;
@@ -277,10 +286,12 @@ fn split_repository_and_tag(image: &str) -> Option<(&str, &str)> {
         return None;
     };
 
+    // As in Docker, the first part is a registry only if it has a dot or a port, or is `localhost`.
     let path = match path.split_once('/') {
         Some((registry, rest)) if registry.contains(['.', ':']) || registry == "localhost" => rest,
         _ => path,
     };
+    // Our table lists `library/traefik` and `traefik/traefik` as `traefik`.
     let path = path.strip_prefix("library/").unwrap_or(path);
     let path = if path == "traefik/traefik" {
         "traefik"
@@ -309,7 +320,7 @@ fn parse_tag(tag: &str) -> Option<TagVersion> {
         [major, minor, patch] => EngineVersion(major, minor, patch),
         [major, minor] => EngineVersion(major, minor, 0),
         // Assume the first release for tags such as `docker:24`. A tag such as `traefik:3` may be any release, so it is not judged.
-        [major] if major >= 17 => EngineVersion(major, 0, 0),
+        [major] if major >= FIRST_DOCKER_MAJOR => EngineVersion(major, 0, 0),
         _ => return None,
     };
     Some(TagVersion {

@@ -92,6 +92,7 @@ fn check_missing_containerd(
         .iter()
         .rfind(|line| is_recent(line, ctx) && is_connection_error(line));
 
+    // Prefer to name why containerd exited. An old exit counts only if dockerd still fails to connect.
     if let Some(exit) = containerd_exit(log)
         && (connection_error.is_some() || is_recent(exit, ctx))
         && let Some(cause) = containerd_cause(&log.lines, exit, host, ctx)
@@ -118,6 +119,7 @@ fn check_missing_containerd(
         .err()
         .filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
     let is_confirmed = info_timeout.is_some() && log_evidence.is_some();
+    // With `--containerd`, dockerd does not start a containerd of its own. A hanging `docker info` is then enough of a sign.
     let waits_for_external_containerd =
         info_timeout.is_some() && dockerd.flag("containerd").is_some();
     if log_evidence.is_none() && !waits_for_external_containerd {

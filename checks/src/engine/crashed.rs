@@ -84,7 +84,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         None
     };
-    let cause = if let Some(remedy) = nearby.iter().find_map(|line| raise_unit_limit(line, host)) {
+    // There is such a remedy only if a line shows that dockerd hit the memory limit of its systemd unit.
+    let unit_limit_remedy = nearby.iter().find_map(|line| raise_unit_limit(line, host));
+    let cause = if let Some(remedy) = unit_limit_remedy {
         Cause::UnitMemoryLimit(Box::new(remedy))
     } else if is_oom_kill(reason) {
         Cause::OutOfMemory
@@ -100,6 +102,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .with(Evidence::log(log, last))
         .confidence(Confidence::Medium)
         .known_error(&exhaustion);
+    // A finding about the host's lack of resources may then be the cause of this one.
     if is_oom_kill(reason) {
         finding.rests_on(Condition::Resources);
     }

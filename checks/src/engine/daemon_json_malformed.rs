@@ -45,7 +45,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
 
-    // Engines before 23.0 ignore text after the object, and this one is running.
+    // A dockerd that started after the file was last written has accepted it. Engines before 23.0 ignore text after the object.
     if host.engine.get().is_ok_and(|engine| engine.accepted(file)) {
         return Ok(());
     }
@@ -70,7 +70,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// The repair, if only one is possible; otherwise a person has to decide.
+/// Repairs the file automatically if only one repair is possible. Otherwise asks the user to edit it.
 fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
     match swarm_facts::repair_json(&file.text.0) {
         Some((_, repairs)) => Step::RepairJson {

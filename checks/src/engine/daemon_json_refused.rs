@@ -59,6 +59,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
     let engine = host.engine.get();
+    // A dockerd that started after the file was last written has accepted every option in it.
     if engine.as_ref().is_ok_and(|engine| engine.accepted(file)) {
         return Ok(());
     }
@@ -79,6 +80,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     if !refusals.is_empty() {
         // A running engine may be newer than our table, so unlisted keys prove nothing without its version.
+        // If reading the version failed, `?` ends the check as unknown.
         let are_all_unlisted = refusals
             .iter()
             .all(|refusal| refusal.reason == Reason::Unlisted);
@@ -109,6 +111,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if depends_on_version {
         host.version.get()?;
     }
+    // If dockerd is down, only its log shows whether it refused one of the options.
     if !config.is_empty() && engine?.running().is_none() {
         host.log.get()?;
     }
@@ -130,6 +133,7 @@ fn set_aside_possibly_new_options(
         return;
     };
 
+    // A key that dockerd's own error message names is certainly refused, so it stays in the list.
     let undecided = refusals.extract_if(.., |refusal| {
         let is_in_log = logged_refusal.is_some_and(|(_, line)| line.message.contains(&refusal.key));
         refusal.reason == Reason::Unlisted && !is_in_log

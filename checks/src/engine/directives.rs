@@ -92,14 +92,18 @@ pub fn is_daemon_option(key: &str) -> bool {
             .any(|value| value.flag.as_deref() == Some(key))
 }
 
-/// The closest option, if it differs by at most two letters.
+/// The option that `key` is probably a misspelling of.
 pub(super) fn closest_option(key: &str) -> Option<&'static str> {
+    const MAX_WRONG_LETTERS: usize = 2;
+    /// A shorter key, such as `foo`, is within two letters of some option by chance.
+    const MIN_KEY_LENGTH: usize = 4;
+
     let distance_to = |option: &str| distance(&key.replace('_', "-").to_ascii_lowercase(), option);
     let best = DIRECTIVES
         .keys
         .keys()
         .min_by_key(|option| distance_to(option))?;
-    (distance_to(best) <= 2 && key.len() > 3).then_some(best)
+    (distance_to(best) <= MAX_WRONG_LETTERS && key.len() >= MIN_KEY_LENGTH).then_some(best)
 }
 
 /// How many options are equally close to a key.
@@ -132,6 +136,7 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
 }
 
 /// dockerd treats a misspelt option such as `log-opt` as a group and blames the keys inside, although the outer key is wrong.
+/// An object that contains only valid options is a real group, even if its key resembles an option.
 fn is_misspelt(key: &str, group: &serde_json::Map<String, Value>) -> bool {
     !is_daemon_option(key)
         && closest_option(key).is_some_and(takes_object)
@@ -234,6 +239,7 @@ fn quote_scalar(value: &Value) -> Option<Value> {
     (value.is_number() || value.is_boolean()).then(|| value.to_string().into())
 }
 
+/// The JSON pointer to a key, with `~` and `/` escaped as RFC 6901 requires.
 pub(super) fn json_pointer(key: &str) -> String {
     format!("/{}", key.replace('~', "~0").replace('/', "~1"))
 }

@@ -34,6 +34,7 @@ pub(super) fn containerd_cause(
         return Some(cause);
     }
 
+    // The catalogue does not know the message, but a panic in the database code still shows a damaged database.
     let is_database_damaged = exit.message.starts_with("panic: ")
         && is_database_panic(exit, panicking_package(lines, exit));
     if !is_database_damaged {
@@ -49,6 +50,7 @@ pub(super) fn containerd_cause(
     ))
 }
 
+/// Fills the placeholders `{unit}` and `{config}` in the error's texts.
 fn fill_in_host_details(found: ErrorMatch, host: &Host) -> ErrorMatch {
     let unit = Some(host.engine_service().name).filter(|name| !name.is_empty());
     found

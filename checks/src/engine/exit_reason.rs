@@ -44,6 +44,7 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
                     find_start_timeout(log, line).or_else(|| find_refused_start(log, line));
                 return Some(failure.map_or(ExitReason::Stopped(line), ExitReason::Failed));
             }
+            // Earlier lines are about an earlier run of dockerd.
             Program::Engine if line.is_engine_ready() || line.is_engine_start() => break,
             Program::Systemd if shows(Kind::UnitRefused, &line.message) => {
                 return Some(ExitReason::Failed(line));
@@ -77,6 +78,7 @@ pub(super) fn time_between(line: &Line, other: &Line) -> Option<SignedDuration> 
 
 /// dockerd prints its exit error without a log level, so look for such lines at the end of a start that never completed.
 fn find_startup_error(log: &Log) -> Option<&Line> {
+    // The error may take several lines. Reading backwards, `last` gives the first of them.
     let error = engine_lines_newest_first(log)
         .take_while(|line| line.level == Level::Unknown)
         .last()?;
@@ -88,6 +90,7 @@ fn find_startup_error(log: &Log) -> Option<&Line> {
 /// Finds the error of a dockerd that was started after `signal`, and exited before it could log its start.
 fn find_refused_start<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
     let last_pid = engine_lines_newest_first(log).next()?.pid?;
+    // If the process that got the signal also wrote the last line, no other dockerd was started since.
     if last_pid == signal.pid? {
         return None;
     }
@@ -145,6 +148,7 @@ fn find_failed_unit<'a>(log: &'a Log, dependency: &Line) -> Option<&'a Line> {
     earliest
 }
 
+/// Whether a unit failed by itself, and not because a unit that it depends on failed.
 fn is_unit_failure(line: &Line) -> bool {
     let is_failure =
         shows(Kind::UnitFailed, &line.message) || shows(Kind::UnitRefused, &line.message);
@@ -162,6 +166,7 @@ pub(super) fn containerd_exit(log: &Log) -> Option<&Line> {
         return None;
     }
 
+    // "tart" below matches both "Start" and "start".
     let mut last_run = before
         .iter()
         .rev()
@@ -254,6 +259,7 @@ pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
         .daemon_json
         .peek()
         .and_then(|file| file.as_ref()?.written);
+    // The later of the two times counts. `None` is less than any time.
     let last_change = host
         .engine
         .peek()

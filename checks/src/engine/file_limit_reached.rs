@@ -85,6 +85,7 @@ fn is_recent(line: &Line, now: Timestamp) -> bool {
         .is_some_and(|at| now.duration_since(at) < freshness::RECENT)
 }
 
+/// At the process limit, `fork` fails with EAGAIN, which prints as "resource temporarily unavailable".
 fn is_fork_failure(line: &Line) -> bool {
     mentions(line, "resource temporarily unavailable") && mentions(line, "fork")
 }
@@ -111,7 +112,9 @@ fn warn_if_near_limit(
     let Some((open, limit)) = process.open_files.zip(process.max_open_files) else {
         return Ok(());
     };
-    if limit == 0 || open.saturating_mul(100) < limit.saturating_mul(WARNING_PERCENT) {
+    let is_near_limit =
+        limit > 0 && open.saturating_mul(100) >= limit.saturating_mul(WARNING_PERCENT);
+    if !is_near_limit {
         return Ok(());
     }
 

@@ -34,7 +34,10 @@ pub(super) fn is_swarm_member(host: &Host) -> Result<bool, Gap> {
 /// The step that removes the option's flag if it is set `by_flag`, and otherwise sets `key` in daemon.json to `json`.
 pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
     if by_flag {
-        let value_pattern = if json == "false" {
+        // The step deletes the flag with `sed`. A switch looks like `--live-restore` or `--live-restore=true`, and any other
+        // option like `--firewall-backend=nftables` or `--firewall-backend nftables`.
+        let is_switch = json == "false";
+        let value_pattern = if is_switch {
             "(=[a-z]+)?"
         } else {
             "[= ][a-z]+"
@@ -52,7 +55,8 @@ pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -
     }
 }
 
-/// Adds the change and the step that loads it. The remedy's default impact describes a (re)start, so it is replaced if none is needed.
+/// Adds the change, and the step that makes dockerd use it. The remedy's text about its impact assumes that dockerd is
+/// started or restarted, so that text is replaced if a reload or nothing is enough.
 pub(super) fn with_change_and_load(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
     if matches!(load, None | Some(Step::ReloadEngine { .. })) {
         remedy.impact = "Running tasks are not affected.".into();

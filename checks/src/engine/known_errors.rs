@@ -20,6 +20,7 @@ pub enum Known {
 
 /// Classifies a line of dockerd by its text alone.
 pub fn known_line(line: &Line, errors: KnownErrors) -> Option<Known> {
+    // A refusal contains the error that the client got, so it is looked up among the errors of clients below.
     if let Some(known) = classify_error(line, errors)
         && known != Known::Refusal
     {
@@ -27,6 +28,7 @@ pub fn known_line(line: &Line, errors: KnownErrors) -> Option<Known> {
     }
 
     let found = errors.find(ErrorSource::Output, &line.text())?;
+    // Several causes produce an ambiguous message, so no single check covers it.
     if found.row.ambiguous {
         return None;
     }

@@ -43,6 +43,7 @@ pub fn regressions_behind(check: &str) -> Vec<&'static str> {
 /// Adds each known regression to the findings of other checks that show its effect (`seen_by` in the table of regressions).
 /// This check's own finding about that regression and node is then redundant, and is dropped.
 pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
+    // A regression that causes a panic is recognised by its stack trace instead, in the checks that report crashes.
     for regression in REGRESSIONS
         .iter()
         .filter(|regression| regression.condition != Condition::Panic)
@@ -90,7 +91,9 @@ fn add_regression(effect: &mut Finding, concern: &Concern, host: &Host) {
     }
     effect.with(evidence);
 
-    if concern.row.condition.is_narrow() {
+    // Few swarms meet a narrow condition, such as an encrypted overlay, so meeting it and showing the effect is hardly chance.
+    let is_probable_cause = concern.row.condition.is_narrow();
+    if is_probable_cause {
         effect.suspect(format!("known regression: {}", concern.row.effect));
         let mut remedy = concern.remedy(host);
         if let Some(previous) = effect.remedy.take() {

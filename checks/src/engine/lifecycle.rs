@@ -17,11 +17,11 @@ const STOP_GRACE: SignedDuration = SignedDuration::from_secs(100);
 /// What a running dockerd is doing.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase<'a> {
-    /// dockerd has been starting for this long.
+    /// dockerd has been starting for this long. The line is the one in which it logged its start, if any.
     Starting(SignedDuration, Option<&'a Line>),
     /// dockerd received a stop signal this long ago.
     Stopping(SignedDuration, &'a Line),
-    /// dockerd has finished starting, or should have.
+    /// dockerd is neither starting nor stopping, or is overdue with either, so it should answer.
     Running,
 }
 
@@ -31,7 +31,7 @@ pub(super) fn phase<'a>(
     log: Option<&'a Sourced<Log>>,
     now: Timestamp,
 ) -> Phase<'a> {
-    // A process that is suspended by SIGSTOP makes no progress in either direction.
+    // A process that a signal (`T`) or a debugger (`t`) has suspended will finish neither a start nor a stop, so do not wait for it.
     if matches!(process.state, 'T' | 't') {
         return Phase::Running;
     }

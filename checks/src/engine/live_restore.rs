@@ -234,10 +234,14 @@ fn summarize(consequence: Consequence, host: &Host) -> &'static str {
 fn severity_of(consequence: Consequence, host: &Host) -> Severity {
     match consequence {
         Consequence::CannotStart | Consequence::FailsAtNextStart => Severity::Error,
-        // `preflight --join` shows that the host is meant to join a swarm.
-        Consequence::CannotJoin if host.join.get().is_ok() => Severity::Error,
+        Consequence::CannotJoin if is_about_to_join(host) => Severity::Error,
         Consequence::CannotJoin | Consequence::EndsWithNextStart => Severity::Warning,
     }
+}
+
+/// Only `preflight --join` collects the `join` fact, so its presence shows that the host is meant to join a swarm.
+fn is_about_to_join(host: &Host) -> bool {
+    host.join.get().is_ok()
 }
 
 /// Only the engine of a swarm member starts the "cluster component".
@@ -255,6 +259,7 @@ fn has_dockerd_process(host: &Host) -> bool {
         .is_ok_and(|engine| engine.running().is_some())
 }
 
+/// An answer to `docker info` shows a running engine even if its process cannot be seen.
 fn is_engine_running(host: &Host) -> bool {
     host.info.get().is_ok() || has_dockerd_process(host)
 }
@@ -280,6 +285,7 @@ fn step_to_load_change(host: &Host, origin: Origin) -> Option<Step> {
         return Some(Step::reload_engine(node));
     }
 
+    // A reload is unsafe here. A restart is needed only if the running engine may have live restore on.
     let is_already_off = host.info.get().is_ok_and(|info| !info.live_restore);
     if is_already_off {
         None
@@ -301,6 +307,7 @@ fn reload_erases_addresses(host: &Host) -> bool {
             .any(|option| may_have_option(host, option))
 }
 
+/// Whether daemon.json or a flag sets the option. If either cannot be read, assumes that it does.
 fn may_have_option(host: &Host, option: &str) -> bool {
     let (Ok(daemon_json), Ok(engine)) = (host.daemon_json.get(), host.engine.get()) else {
         return true;

@@ -24,8 +24,9 @@ check! {
     for each Host: run
 }
 
+const MIB: u64 = 1024 * 1024;
 /// dockerd is reported only if it uses at least this much memory, and at least [`MIN_PERCENT`].
-const MIN_BYTES: u64 = 2 << 30;
+const MIN_BYTES: u64 = 2 * 1024 * MIB;
 /// The smallest share of the host's memory that is reported.
 const MIN_PERCENT: u64 = 20;
 
@@ -74,5 +75,5 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 fn mib(bytes: u64) -> u64 {
-    bytes >> 20
+    bytes / MIB
 }

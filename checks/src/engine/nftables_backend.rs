@@ -37,6 +37,7 @@ check! {
 const EXIT_MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mode";
 /// The feature that allows nftables in a swarm.
 const FEATURE: &str = "swarm-nftables";
+const FIRST_VERSION_WITH_FEATURE: EngineVersion = EngineVersion(29, 6, 0);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get().ok();
@@ -58,7 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if let Some(info) = info
         && let Some(driver) = active_nftables_driver(host)
     {
-        // A later engine may lift the ban (moby#53125). A member that runs with nftables shows that it has.
+        // An engine newer than we have tested may allow nftables in a swarm (moby#53125). If it runs as a member, it does.
         if is_newer_than_tested(&host.name, ctx.snapshot) && is_swarm_member(host)? {
             return Ok(());
         }
@@ -97,7 +98,8 @@ fn report(host: &Host, evidence: Vec<Evidence>, out: &mut Findings<'_>) -> Check
         return Ok(());
     };
     // Outside a swarm this is only a warning, unless `preflight --join` shows that the host is meant to join one.
-    if !is_member && host.join.get().is_err() {
+    let is_about_to_join = host.join.get().is_ok();
+    if !is_member && !is_about_to_join {
         finding.severity(Severity::Warning);
     }
     finding.remedy(switch_to_iptables(host));
@@ -122,7 +124,7 @@ fn active_nftables_driver(host: &Host) -> Option<&str> {
     driver.starts_with("nftables").then_some(driver)
 }
 
-/// Whether an option in daemon.json or a flag avoids the conflict.
+/// Whether an option in daemon.json or a flag allows nftables in a swarm: `iptables` set to false, or [`FEATURE`].
 fn has_option_that_avoids_conflict(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
     let options = host.daemon_options()?;
     let option = |key: &str| options?.get(key);
@@ -140,12 +142,13 @@ fn has_option_that_avoids_conflict(host: &Host, process: Option<&Process>) -> Re
     }
 
     match EngineVersion::of_host(host) {
-        Some(version) => Ok(version >= EngineVersion(29, 6, 0)),
+        Some(version) => Ok(version >= FIRST_VERSION_WITH_FEATURE),
         // A build without a version number is assumed to be new enough for the feature.
         None => host.version.get().map(|_| true),
     }
 }
 
+/// Matches `--feature=swarm-nftables`, or the separate value in `--feature swarm-nftables`, each with or without `=true`.
 fn enables_feature(arg: &str) -> bool {
     let value = arg.strip_prefix("--feature=").unwrap_or(arg);
     value.strip_suffix("=true").unwrap_or(value) == FEATURE

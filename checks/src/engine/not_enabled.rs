@@ -33,7 +33,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(service) = engine.service.as_ref().filter(|service| service.disabled) else {
         return Ok(());
     };
-    if host.swarm_state.get()?.value.is_none() {
+    let is_swarm_member = host.swarm_state.get()?.value.is_some();
+    if !is_swarm_member {
         return Ok(());
     }
 
@@ -53,6 +54,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .get()
         .ok()
         .and_then(|log| idle_since_boot(engine, log));
+    // If a unit that the engine needs is masked, dockerd would not have started even with its own unit enabled.
     if let Some(booted) = idle_since
         && service.masked.is_empty()
     {

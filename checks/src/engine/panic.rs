@@ -53,6 +53,7 @@ fn package_of_frame(frame: &str) -> Option<&str> {
         return None;
     }
 
+    // The package ends at the first dot after the last slash. Earlier dots, as in `github.com`, are part of its path.
     let name_start = path.rfind('/').map_or(0, |slash| slash + 1);
     let end = name_start + path.get(name_start..)?.find('.')?;
     path.get(..end).filter(|package| !package.is_empty())

@@ -56,6 +56,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     finding
         .with(command_line(engine, running))
         .remedy(remedy!("engine/keep-one-engine", host));
+    // A second engine that only tried to start does little harm as long as the first one answers.
     if !second.is_serving && host.ping.get().is_ok() {
         finding.severity(Severity::Warning);
     }
@@ -74,6 +75,8 @@ fn find_running(
         .others
         .iter()
         .find(|other| serves_default_socket(other, now));
+    // A dockerd that is no snap and has no `--data-root` does not use the snap's data root. So if `docker info` shows that
+    // root, another engine has answered. Empty arguments mean that they could not be read.
     let is_plain_package =
         !running.args.is_empty() && !is_snap(running) && running.flag("data-root").is_none();
 
@@ -94,6 +97,7 @@ fn find_running(
         && is_plain_package
         && engine.others.is_empty()
     {
+        // No other dockerd process is visible, so `docker info` is the only sign of the snap.
         (
             "the snap's dockerd".to_owned(),
             Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
@@ -128,6 +132,7 @@ fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
         return false;
     }
 
+    // Without `-H`, dockerd listens on /run/docker.sock. With `-H fd://`, systemd passes that socket to it.
     let has_host_flag = process
         .args
         .iter()
@@ -207,7 +212,7 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
         return None;
     }
 
-    // The kernel gives the start of a process up to a second too early.
+    // The kernel gives the start of a process up to a second too early, so take the logged start if that is later.
     let exact_start = logged_start.max(Some(started));
     for ready in others
         .iter()

@@ -52,6 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
 
+    // The kernel's line names the AppArmor profile of the sender as `peer`.
     let denial = match_signature(Kind::SignalDenied, &last.message);
     let peer = denial.as_ref().and_then(|denial| denial.value("peer"));
     let signals = counted(
@@ -72,6 +73,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let finding = out.report(host, summary, Evidence::log(log, last));
     if denials.is_empty() {
+        // Only the kernel's lines name AppArmor. The engine just logs "permission denied".
         finding.confidence(Confidence::Medium);
     } else if let Some(line) = failed_stops.last() {
         finding.with(Evidence::log(log, line));

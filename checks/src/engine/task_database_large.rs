@@ -32,12 +32,13 @@ const LARGE_MIB: u64 = 500;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
-    let size_mib = disk.task_database_bytes.map(|bytes| bytes >> 20);
+    let size_mib = disk.task_database_bytes.map(|bytes| bytes / (1024 * 1024));
     let Some(size) = size_mib.filter(|size| *size >= LARGE_MIB) else {
         return Ok(());
     };
 
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);
+    // dockerd reads the file at each start, so a swarm state that is still `pending` suggests that the file already does harm.
     let info_if_pending = host
         .info
         .get()

@@ -100,7 +100,8 @@ impl Group<'_> {
             return;
         }
 
-        // After a pause, the line belongs to a new failure, so counting starts again.
+        // Task errors and routine races come back with each deployment. After a pause they are a new failure, so counting
+        // starts again.
         let follows_pause = line
             .at
             .zip(self.repeat_span)
@@ -136,7 +137,8 @@ fn run(
         !group.is_over(now, ctx) && !is_harmless && !is_peer_reachable_again(group.last, host, now)
     });
 
-    // Failing tasks cannot explain a failed connection, so the two kinds get separate findings.
+    // Failing tasks cannot explain a failed connection, so the two kinds get separate findings. The layer limits which
+    // other findings may be their cause: those up to the network's data path, or those up to the tasks as well.
     let (connections, others): (Vec<_>, Vec<_>) = groups
         .into_values()
         .partition(|group| is_connection_error(group.last));
@@ -157,9 +159,10 @@ fn group_unexplained_errors<'a>(
     let quoted_by_findings = quoted_shapes(found);
     let task_errors = quoted_task_errors(found);
     let failed_starts = failed_starts(log);
-    // `service/crash-loop` judges exits if the tasks are known. A worker has no task list, but a wrong setting explains exits too.
-    let exits_are_judged =
-        ctx.snapshot.tasks.get().is_ok() || found.iter().any(is_application_error);
+    // With a task list, `service/crash-loop` judges the exits of tasks. A worker has no such list, but there an error that an
+    // `apps/` check found explains the exits.
+    let has_task_list = ctx.snapshot.tasks.get().is_ok();
+    let exits_are_judged = has_task_list || found.iter().any(is_application_error);
 
     let mut groups = BTreeMap::new();
     for (index, line) in log.lines.iter().enumerate() {
@@ -357,6 +360,8 @@ fn report(
     }
 
     finding.remedy(remedy!("engine/read-error-lines", host));
+    // A finding that breaks one of these conditions counts as the cause of this one. Missing IPVS is left out, because it
+    // explains only the errors that its own finding quotes.
     finding.rests_on.extend(
         Condition::ALL.iter().filter(|condition| {
             condition.layer() <= highest_layer && **condition != Condition::Ipvs

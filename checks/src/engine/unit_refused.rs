@@ -33,6 +33,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
 
     let unit = host.engine_service().name;
+    // `edit` is a `sed` script: `3i ExecStart=` inserts an empty `ExecStart=` before line 3, and `3d` deletes line 3.
     let (problem, line_effect, remedy) = match kind {
         UnitMistakeKind::SecondCommand => (
             "two ExecStart= commands",

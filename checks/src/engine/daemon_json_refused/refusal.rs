@@ -80,6 +80,7 @@ impl Refusal {
                 file: file.path.clone(),
                 pointer: edit.pointer.clone(),
                 to: edit.to.clone(),
+                // For a rejected key, `--fix` first lets dockerd confirm the rejection. A key that is also a flag is valid in itself.
                 rejected: self.reason != Reason::AlsoFlag,
             })
             .collect()
@@ -99,7 +100,7 @@ pub(super) fn find_refusals(
                 .or_else(|| check_type(key, value, option))
                 .or_else(|| check_labels(key, value))
                 .or_else(|| check_flag_conflict(key, value, option, process?)),
-            // dockerd ignores a key that is the name of a flag.
+            // The key is not an option, but the name of an option's flag, such as `host` for `hosts`. dockerd ignores it.
             None if is_daemon_option(key) => None,
             None => Some(refuse_unknown_key(key, value, config, version)),
         };
@@ -119,6 +120,7 @@ fn refuse_unknown_key(
         return Refusal::fixed_by_removal(key, Reason::Unlisted, problem);
     };
 
+    // Rename automatically only if that overwrites no key, and no other option is as similar.
     let can_rename = is_safe_to_set(closest, value, version)
         && !config.contains_key(closest)
         && count_closest_options(key) == 1;
@@ -199,7 +201,7 @@ fn check_labels(key: &str, value: &Value) -> Option<Refusal> {
         return None;
     }
 
-    // A label that was redacted with `*` may have had its equals sign.
+    // Find a label without `=`. Skip one with `*`, because redaction may have replaced its equals sign.
     let label = value
         .as_array()?
         .iter()
@@ -227,6 +229,7 @@ fn check_flag_conflict(
     let name = option.flag.as_deref().unwrap_or(key);
     let flag = find_flag(process, name)?;
 
+    // The key can be removed without changing anything only if the flag has the same single value.
     let is_redundant =
         !value.is_array() && process.flag(name) == Some(as_flag_value(value).as_str());
     let edits = if is_redundant {
