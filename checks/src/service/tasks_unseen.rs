@@ -2,7 +2,7 @@ use super::traefik::proxy::{Traefik, nodes_running};
 use swarm_facts::Sourced;
 use swarm_facts::connection::Origin;
 use swarm_facts::service::Service;
-use swarm_model::apps::traefik::is_routed;
+use swarm_model::apps::traefik::{Provider, is_routed};
 use swarm_model::apps::workload::base_name;
 use swarm_model::networks::network_names::{names_are_known, network_name};
 use swarm_model::paths::{ClientService, Server};
@@ -40,7 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let has_swarm_provider = services
         .iter()
-        .any(|service| reads_swarm(service, ctx) == Some(true));
+        .any(|service| traefik_provider(service, ctx).is_some_and(|provider| provider.swarm));
 
     for service in services
         .iter()
@@ -64,9 +64,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 {
                     check_backend(service, backend, services, ctx, out);
                 }
+                // Without the names of the networks, `check_backend` cannot recognize the host network.
                 names_are_known(ctx)?;
             }
-            "traefik" if !has_swarm_provider && reads_swarm(service, ctx) == Some(false) => {
+            // A Traefik with the swarm provider sees the tasks of all nodes, so one such instance is enough.
+            "traefik" if !has_swarm_provider && reads_only_containers(service, ctx) => {
                 for backend in services
                     .iter()
                     .filter(|backend| has_route_in_container_labels(backend))
@@ -86,8 +88,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// Returns `None` if the service is not Traefik, or if its provider is unknown.
-fn reads_swarm<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<bool> {
-    Some(Traefik::find(service, ctx)?.provider()?.swarm)
+fn traefik_provider<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Provider> {
+    Traefik::find(service, ctx)?.provider()
+}
+
+fn reads_only_containers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    traefik_provider(service, ctx).is_some_and(|provider| !provider.swarm)
 }
 
 fn has_route_in_container_labels(service: &Service) -> bool {
@@ -105,6 +111,7 @@ fn check_backend<'a>(
 ) {
     let service_nodes = nodes_running(service, ctx);
     let proxy_nodes = nodes_running(proxy, ctx);
+    // The nodes can be compared only if the proxy and the service both have a running task.
     let Some(node) = proxy_nodes.first() else {
         return;
     };
@@ -138,6 +145,7 @@ fn check_backend<'a>(
         .networks
         .iter()
         .any(|id| service.networks.contains(id));
+    // A proxy on the host network has no network that the service could share with it.
     if !shares_network
         && let Some(network) = proxy.networks.first().map(|id| network_name(id, ctx))
         && network != "host"
@@ -194,8 +202,10 @@ fn check_static_targets<'a>(
         .iter()
         .filter(|dependency| dependency.is_polled())
     {
+        // `network` is one that the server shares with Prometheus. Without it, no task is scraped at all.
         let server = Server::behind(&target.host, &client_service, ctx)
             .filter(|server| server.instances.len() > 1 && server.network.is_some());
+        // The finding quotes the line of the target, and the remedy needs its port.
         let (Some(server), Origin::File { at, .. }, Some(port)) =
             (server, &target.origin, target.port)
         else {

@@ -52,6 +52,7 @@ const ENGINE_SOCKET: &str = "/var/run/docker.sock";
 struct Providers {
     /// The instances that read the labels of services.
     swarm: Vec<Proxy>,
+    /// Whether some instance reads the labels of the containers on its node.
     reads_containers: bool,
 }
 
@@ -69,7 +70,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         check_proxy(traefik, services, ctx, out);
         providers.add(traefik, ctx);
     }
-    if providers.swarm.is_empty() && !providers.reads_containers {
+    let are_labels_read = !providers.swarm.is_empty() || providers.reads_containers;
+    if !are_labels_read {
         return Ok(());
     }
 
@@ -87,6 +89,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if let Some(flaw) = flaw {
             report_flaw(service, &flaw, &traefiks, services, ctx, out);
         } else if !providers.swarm.is_empty() {
+            // The remaining checks are about the service's own labels, which only the swarm provider reads.
             let is_reported = definitions
                 .as_ref()
                 .is_some_and(|definitions| definitions.report(service, services, out));
@@ -124,6 +127,7 @@ fn check_proxy(
     out: &mut Findings<'_>,
 ) {
     super::gaps::record_unread_files_of_service(traefik.name, ctx, out);
+    // The remedies below update a service, so a Traefik in a plain container is not checked further.
     let Some(service) = traefik.service else {
         return;
     };
@@ -134,6 +138,7 @@ fn check_proxy(
         report_option(service, traefik.file, &wrong, services, ctx, out);
     }
 
+    // Only a manager lists services. A remote endpoint may be a manager, wherever Traefik itself runs.
     let needs_manager = traefik
         .provider()
         .is_some_and(|provider| provider.swarm && !provider.remote);
@@ -219,6 +224,7 @@ fn report_flaw<'a>(
         Evidence::value(services, shown),
     );
 
+    // With these flaws the route may still work: Traefik may pick the right network, or a file may define the route.
     if matches!(flaw, Flaw::NoNetwork(..) | Flaw::OnService) {
         finding.confidence(Confidence::Medium);
     }
@@ -231,6 +237,7 @@ fn check_traefik_on_host(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
+    // Find a process called `traefik` that listens on a node.
     let Some((host, pid)) = ctx
         .snapshot
         .hosts
@@ -240,7 +247,7 @@ fn check_traefik_on_host(
         return;
     };
 
-    // A port that is bound to one address must not become public.
+    // The remedy publishes the ports of that process on all addresses, so it leaves out those that are bound to one address.
     let public = host.listeners.items().iter().filter(|socket| {
         traefik_pid(socket) == Some(pid)
             && socket.addr.is_unspecified()
@@ -255,6 +262,7 @@ fn check_traefik_on_host(
     for service in services.iter().filter(|service| {
         service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
     }) {
+        // A service on the host network is reachable from the node.
         let Some(network) = service
             .networks
             .first()
@@ -295,7 +303,8 @@ fn traefik_pid(socket: &Listener) -> Option<u32> {
     }
 }
 
-/// Reports an endpoint option with which Traefik finds no service.
+/// Reports an endpoint option with which Traefik finds no service. `wrong.name` is then `OPTION=VALUE`, such as
+/// `providers.swarm.endpoint=tcp://127.0.0.1:2377`.
 fn report_option(
     proxy: &Service,
     file: Option<&str>,
@@ -323,6 +332,7 @@ fn report_option(
         None => options_to_use_socket(proxy, option),
     };
     let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
+    // If the proxy lacks the engine's socket, the update mounts it, which grants access to the engine.
     let step = Step::update_by_hand(
         name,
         format!("{}, in {}", wrong.fix, file.unwrap_or("the stack file too")),
@@ -353,6 +363,7 @@ fn report_option(
 /// The options of `docker service update` that point Traefik's endpoint `option` at the engine's socket.
 fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
     let args = with_joined_values(&proxy.args);
+    // If no argument sets the option, it comes from the environment.
     let mut options = if args.iter().any(|word| sets_option(word, option)) {
         let corrected: Vec<_> = args
             .iter()

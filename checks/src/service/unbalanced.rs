@@ -27,6 +27,7 @@ check! {
 
 /// The tasks must have run for this long before they are reported.
 const MIN_TASK_AGE: SignedDuration = SignedDuration::from_mins(15);
+const MAX_LISTED_NODES: usize = 8;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -51,7 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
         let names: Vec<&str> = spare_nodes
             .iter()
-            .take(8)
+            .take(MAX_LISTED_NODES)
             .map(|node| node.name.as_str())
             .collect();
         let all = if running.len() == 2 {
@@ -99,6 +100,7 @@ fn has_settled(service: &Service, tasks: &[&Task], ctx: &CheckContext<'_>) -> bo
             .all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
 }
 
+/// The same platform is required because the image is only known to run on that of the current node.
 fn could_take_over(other: &Node, current: &Node, service: &Service) -> bool {
     other.id != current.id
         && accepts_tasks(other)

@@ -38,6 +38,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
 
+        // If the output of one of its containers was read, add what it suggests. Otherwise ask the user to read the output.
         if let Some(workload) = ClientService::called(name, ctx) {
             find_lead(&workload, Symptom::Error, ctx).complete(finding);
         } else if ctx.service_meant(name).is_some() {
@@ -52,6 +53,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// The name of the service or container that has to work for this part. For a connection, that is the server.
 fn responsible_workload(part: &Part) -> Option<&str> {
     match part {
         Part::Service(name)

@@ -124,6 +124,7 @@ fn check_pending_tasks<'a>(
     Ok(())
 }
 
+/// Whether the task lacks resources since a recent update changed them, while the previous spec did get a node.
 fn began_with_new_reservation(service: &Service, pending: &Task, ctx: &CheckContext<'_>) -> bool {
     let was_scheduled_before = ctx
         .tasks_of(service)
@@ -165,6 +166,7 @@ fn check_global_service<'a>(
         && nodes
             .iter()
             .all(|node| is_drained(node) || node.state == NodeState::Down);
+    // Without constraints every node matches, so the service is reported only if the whole swarm is drained.
     let is_restricted = !constraints.is_empty() || is_swarm_drained;
     if !is_restricted || matching.iter().any(|node| accepts_tasks(node)) {
         return Ok(());
@@ -190,7 +192,7 @@ fn check_global_service<'a>(
         summary,
         Evidence::value(services, shown),
     );
-    // The finding is an error only if a drain of the whole swarm has stopped the service.
+    // An error if a drain of the whole swarm has stopped the service. Otherwise it may just be waiting for its node.
     let is_stopped_by_drain = is_swarm_drained && !matching.is_empty();
     if !is_stopped_by_drain {
         finding.severity(Severity::Warning);
@@ -218,6 +220,7 @@ fn find_data_node<'a>(
     for host in &ctx.snapshot.hosts {
         let has_volume = match host.volumes.peek() {
             Some(volumes) => volumes.iter().any(|volume| volume.name == mount.source),
+            // The node's volumes were not listed.
             None => nodes.len() == 1,
         };
         if has_volume {
@@ -231,6 +234,7 @@ fn find_data_node<'a>(
     only(holders)
 }
 
+/// The scheduler writes an error into a pending task once it has tried and found no node.
 fn is_stuck_pending(task: &Task, ctx: &CheckContext<'_>) -> bool {
     task.state == TaskState::Pending
         && !task.error.is_empty()

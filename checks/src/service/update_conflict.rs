@@ -29,6 +29,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
 
+    // For each request, the number of refusals and the log line of the last one.
     let mut refusals = BTreeMap::new();
     for refused in
         refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
@@ -43,11 +44,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     for (request, (count, line)) in refusals {
+        // The request `POST /services/ID/update` is about the object `services/ID`.
         let object = request
             .trim_start_matches("POST /")
             .trim_end_matches("/update")
             .to_owned();
         let id = object.rsplit('/').next().unwrap_or_default();
+        // A later update succeeded, so the refused one was probably repeated.
         if object.starts_with("services/") && was_updated_since(id, line, ctx) {
             continue;
         }

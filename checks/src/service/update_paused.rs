@@ -76,6 +76,7 @@ impl<'a> FailedUpdate<'a> {
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         let state = service.update_state();
+        // Unlike `state`, this is not paused any more once every task runs the current version.
         let is_paused = ctx.state_of(service).version == Version::Paused;
         let is_rolled_back = state.is_rollback() && !state.is_paused();
 
@@ -134,6 +135,7 @@ impl<'a> FailedUpdate<'a> {
 
     fn summary(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> String {
         let service = self.service;
+        // A task that its health check stops may end without an error, and then there is no failed task to quote.
         if self.failed_task.is_none() && is_stopped_by_new_health_check(service, ctx) {
             return format!(
                 "the last update changed the health check of {}, which now stops its tasks",
@@ -232,8 +234,9 @@ impl<'a> FailedUpdate<'a> {
 fn is_stopped_by_new_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let is_stopped =
         |task: &Task| task.template == service.template && task.state == TaskState::Complete;
+    let is_health_check_disabled = service.health_test == ["NONE"];
     service.changed == [Changed::HealthCheck]
-        && service.health_test != ["NONE"]
+        && !is_health_check_disabled
         && ctx.tasks_of(service).any(is_stopped)
 }
 
@@ -243,7 +246,7 @@ fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Optio
     let volume = service.mounts.iter().find(|mount| {
         mount.kind == "volume" && !mount.source.is_empty() && !mount.source.contains("{{")
     })?;
-    let is_old = |task: &Task| {
+    let is_old_task_on_same_node = |task: &Task| {
         task.service == service.id
             && task.node == failed.node
             && task.state == TaskState::Running
@@ -251,7 +254,7 @@ fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Optio
     };
     let overlaps = service.update_config.start_first
         && shows(Kind::ProgramEnded, &failed.error)
-        && tasks.iter().any(is_old);
+        && tasks.iter().any(is_old_task_on_same_node);
 
     let text = format!(
         "with the order start-first, the old and the new task both use the volume {}. \
@@ -261,7 +264,7 @@ fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Optio
     overlaps.then(|| Step::update(&service.name, text, [ServiceChange::StopFirst]))
 }
 
-/// The newest task of the service that failed after the update began. One that the update created comes first.
+/// The newest task of the service that failed after the update began. Prefers the tasks that the update created.
 fn find_task_failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],

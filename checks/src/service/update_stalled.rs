@@ -27,6 +27,7 @@ check! {
 
 /// An update counts as stalled if no task has changed for this long.
 const MAX_STANDSTILL: SignedDuration = SignedDuration::from_mins(10);
+const MAX_LISTED_TASKS: usize = 3;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -61,6 +62,7 @@ fn find_stall<'a>(
     started: Option<Timestamp>,
     ctx: &CheckContext<'a>,
 ) -> Option<Stall> {
+    // Swarm pauses for `--update-delay` seconds between two rounds, and that pause is no stall.
     let delay = i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
     let limit = MAX_STANDSTILL.as_secs() + delay;
     let secs_without_change = ctx
@@ -116,7 +118,7 @@ fn report(
     );
 
     let finding = out.report(Subject::Service(service.name.clone()), summary, status);
-    for task in stuck.iter().take(3) {
+    for task in stuck.iter().take(MAX_LISTED_TASKS) {
         let shown = format!(
             "task {}: running, desired state shutdown, on a down node",
             task.id
@@ -134,7 +136,7 @@ fn report(
     Ok(())
 }
 
-/// Whether the task is known to be of an older version.
+/// Whether the task is known to be of an older version. `template` identifies the version, and is `None` if it is unknown.
 fn is_old(service: &Service, task: &Task) -> bool {
     task.template.is_some() && service.template.is_some() && task.template != service.template
 }

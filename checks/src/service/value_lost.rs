@@ -39,6 +39,9 @@ check! {
 
 /// How many of the last lines of an exited container are searched.
 const MAX_EXIT_LINES: usize = 12;
+/// A shorter name or value of a variable would appear in a log line by chance.
+const MIN_NAME_LEN: usize = 3;
+const MIN_VALUE_LEN: usize = 4;
 
 /// A wrong value that is worth a finding.
 struct Candidate<'a> {
@@ -100,6 +103,7 @@ fn most_serious<'a>(values: &'a [WrongValue<'a>], errors: &[&'a str]) -> Option<
     }
     candidates
         .into_iter()
+        // Unlike `max_by_key`, this picks the first of several equally severe values.
         .min_by_key(|candidate| Reverse(candidate.severity))
 }
 
@@ -156,6 +160,7 @@ fn report(
 }
 
 fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
+    // Both defects come from a variable that was not exported before the deployment.
     let needs_export = |defect| matches!(defect, Defect::Empty | Defect::IncompleteHost(_));
     one == other || (needs_export(one) && needs_export(other))
 }
@@ -174,8 +179,9 @@ fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>)
         }
     }
 
+    let has_just_failed = client_service.exits;
     if let Some(service) = client_service.service
-        && client_service.exits
+        && has_just_failed
     {
         let apps = ctx
             .snapshot
@@ -191,13 +197,14 @@ fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>)
     errors
 }
 
-/// Whether a line has the variable's name or value, or is about a password. Short names and values would match by chance.
+/// Whether a line has the variable's name or value, or is about a password.
 fn mentions(line: &str, wrong: &WrongValue<'_>) -> bool {
     let variable = wrong.variable;
     let value = wrong.value().unwrap_or_default();
     let mut words = line.split(|char: char| !char.is_ascii_alphanumeric() && char != '_');
 
-    let has_name = variable.len() > 2 && words.any(|word| word == variable);
-    let has_value = value.len() > 3 && value.trim() == value && line.contains(value);
+    let has_name = variable.len() >= MIN_NAME_LEN && words.any(|word| word == variable);
+    let has_outer_blanks = value.trim() != value;
+    let has_value = value.len() >= MIN_VALUE_LEN && !has_outer_blanks && line.contains(value);
     has_name || has_value || (is_password(variable) && shows(Kind::AboutPassword, line))
 }

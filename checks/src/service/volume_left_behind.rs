@@ -32,6 +32,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
 
+    // A global service has no `replicas`, and its tasks never move.
     for service in services
         .iter()
         .filter(|service| service.replicas.is_some() && is_stateful(&service.image))

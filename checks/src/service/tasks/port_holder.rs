@@ -126,6 +126,7 @@ impl<'a> PortHolder<'a> {
         .then(self.publish_elsewhere(service))
     }
 
+    /// The alternative to freeing the port: the service publishes one on which nothing listens on that node.
     fn publish_elsewhere(&self, service: &Service) -> Option<Step> {
         let taken = self.listener.port;
         let old = service.ports.iter().find(|port| port.published == taken)?;

@@ -48,11 +48,14 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
     }
 
     // In the next three cases, a command built from the spec replaces the one from the catalogue.
+
+    // The command line is one word and has a secret. This option splits it without printing the secret.
     if let Some(option) = split_unprinted(service)
         && has_placeholder(template, "command_line")
     {
         return vec![update_command(option, &service.name).into()];
     }
+    // The engine could not copy the image's files into the volume, so mount it with `volume-nocopy`.
     if let Some(mount) = mount_of(error, service)
         && error.is(Kind::NoCopy)
     {
@@ -114,7 +117,7 @@ fn nocopy_volume_option(mount: &Mount) -> String {
     fields.join(",")
 }
 
-/// The program that an error names. Only a file in a bind mount is on the node; the same path outside it is another file.
+/// The program that an error names, if it is in a bind mount. Only then is it a file that the user can change on the node.
 fn mounted_program<'a>(error: &ErrorMatch, service: &'a Service) -> Option<Mounted<'a>> {
     let path = Logged::new(error.value("program")?, ValueOrigin::EngineMessage)?;
     Mounted::find(path, service).filter(|file| file.mount.kind == "bind")
@@ -127,6 +130,7 @@ fn fill_placeholders(mut error: ErrorMatch, service: &Service) -> ErrorMatch {
         .or(error.value("path"))
         .unwrap_or_default();
     let mount = mount_of(&error, service);
+    // The name for a config that replaces the mounted file: `web-nginx.conf` for `/etc/nginx.conf` in `web`.
     let config = format!(
         "{}-{}",
         service.name,

@@ -10,6 +10,7 @@ use swarm_model::{CheckContext, Condition, Evidence, Finding, Target};
 const ACCEPT_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 /// Adds the stuck task to a finding about a full disk. If the disk has room again, that task is all that is left of the problem.
+/// `refused` are the tasks that the finding reports as not started.
 pub(in crate::service) fn add_stuck_task(
     finding: &mut Finding,
     service: &Service,
@@ -22,7 +23,7 @@ pub(in crate::service) fn add_stuck_task(
         return;
     }
 
-    // The disk of a node that was not examined is unknown, so add a step to look at it.
+    // The disk of a node that was not examined is unknown, so add a step to look at it, as the remedy's second step.
     if finding.on_nodes.iter().any(|node| !ctx.is_examined(node))
         && let Some(remedy) = &mut finding.remedy
     {
@@ -41,11 +42,12 @@ pub(in crate::service) fn add_stuck_task(
         format!("the next task has stayed {} for {seconds} s", stuck.state),
     ));
 
-    let is_on_one_node = refused.iter().all(|task| task.node == stuck.node);
+    // Free space on the stuck task's node shows that the problem is over only if no other node refused a task.
+    let is_only_refusing_node = refused.iter().all(|task| task.node == stuck.node);
     let mut hosts = ctx.snapshot.hosts.iter();
     let host =
         hosts.find(|host| host.info.peek().map(|info| &info.swarm.node_id) == stuck.node.as_ref());
-    if is_on_one_node
+    if is_only_refusing_node
         && let Some(host) = host
         && let Some(free_space_evidence) = free_space(host, ctx)
     {
@@ -74,6 +76,7 @@ pub(in crate::service) fn add_stuck_task(
     }
 }
 
+/// Finds a task that has not begun to start, on a node that refused other tasks of the service.
 fn find_stuck_task<'a>(
     service: &'a Service,
     refused: &[&Task],

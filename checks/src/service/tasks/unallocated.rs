@@ -58,6 +58,7 @@ impl<'a> Unallocated<'a> {
     }
 
     fn find_taken_port(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
+        // `wanted_ports` are those of the spec, and `ports` those that the managers have assigned.
         // Port 0 asks the managers to choose a free port, so it cannot be taken.
         let unpublished_ports = service
             .wanted_ports
@@ -188,6 +189,7 @@ impl<'a> Unallocated<'a> {
     }
 }
 
+/// Whether `port` is a port of the routing mesh, and the managers have assigned its number and protocol to the service.
 fn publishes_in_mesh(service: &Service, port: &PublishedPort) -> bool {
     port.ingress
         && service.ports.iter().any(|other| {

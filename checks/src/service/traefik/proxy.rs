@@ -40,9 +40,10 @@ impl<'a> Traefik<'a> {
             arguments: Vec::new(),
             env: Vec::new(),
         };
-        let task =
+        // `client.traefik` is the static configuration file that was found in a task's container, with its options.
+        let inspected_container =
             ClientService::called(&service.name, ctx).and_then(|workload| workload.log_source);
-        if let Some((client, _)) = task
+        if let Some((client, _)) = inspected_container
             && let Some((file, options)) = &client.traefik
         {
             traefik.file = Some(file);
@@ -79,9 +80,11 @@ impl<'a> Traefik<'a> {
     }
 
     fn from_plain_container(client: &'a Client, node: &'a NodeName) -> Option<Self> {
-        if !client.service.is_empty() {
+        let is_task_of_service = !client.service.is_empty();
+        if is_task_of_service {
             return None;
         }
+        // The options come from the static configuration file, or else from the route table of the container.
         let options = match (&client.traefik, &client.routing) {
             (Some((_, options)), _) => options,
             (None, Some(table)) if table.proxy == Proxy::Traefik => &table.options,
@@ -92,6 +95,7 @@ impl<'a> Traefik<'a> {
             name: &client.name,
             service: None,
             container: Some((client, node)),
+            // Only the tag of the official image gives the version of Traefik, so any other image counts as untagged.
             image: client
                 .image
                 .as_deref()

@@ -104,7 +104,11 @@ impl Definitions {
             .labels
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
-        if !is_routed(labels.clone()) || self.providers.is_empty() {
+        if !is_routed(labels.clone()) {
+            return None;
+        }
+        // If the known options turn on no provider, they do not show how Traefik reads labels.
+        if self.providers.is_empty() {
             return None;
         }
 
@@ -125,6 +129,7 @@ impl Definitions {
             .find_map(|(label, value)| self.check_router_label(label, value, service))
     }
 
+    /// Checks a label such as `traefik.http.routers.web.middlewares=auth,gzip`. Its last part says what the names refer to.
     fn check_router_label(
         &self,
         label: &str,
@@ -159,6 +164,7 @@ impl Definitions {
         }
 
         let first = names.first()?;
+        // `max_by_key` returns the last of equal matches, so `rev` makes the first in alphabetical order win.
         let best_match = self.entry_points.iter().rev().max_by_key(|name| {
             let has_same_scheme = sounds_secure(name) == sounds_secure(first);
             let is_for_web = name.contains("web") || name.contains("http");
@@ -197,6 +203,7 @@ impl Definitions {
         service: &Service,
     ) -> Option<DanglingName> {
         if let Some((name, provider)) = written.split_once('@') {
+            // Only the two providers that read labels are checked. If a label defines the name, dropping `@PROVIDER` corrects it.
             let is_off =
                 matches!(provider, "docker" | "swarm") && !self.providers.contains(provider);
             return is_off.then(|| DanglingName {
@@ -218,6 +225,7 @@ impl Definitions {
             }
             defined.map(str::to_owned)
         } else {
+            // A middleware that no label defines may be in a file, and the reference then needs `@file`.
             self.providers
                 .contains("file")
                 .then(|| format!("{written}@file"))
@@ -251,6 +259,7 @@ fn defined_by_label(label: &str) -> Option<String> {
     Some(format!("{kind}.{name}").to_ascii_lowercase())
 }
 
+/// Returns `web` for the label `traefik.http.services.web.loadbalancer.server.port`.
 fn first_defined_service(service: &Service) -> Option<&str> {
     let (_, rest) = service
         .labels

@@ -41,6 +41,7 @@ pub(in crate::service) fn remedy_for_flaw<'a>(
         (Flaw::FirstVersion(label), _) => {
             add_labels(name, advice, labels_of_version_2(service, label, ctx))
         }
+        // The service has both `traefik.docker.*` and `traefik.swarm.*` labels.
         (Flaw::BothProviders, _) => {
             let old = service
                 .labels
@@ -52,6 +53,7 @@ pub(in crate::service) fn remedy_for_flaw<'a>(
                 old.cloned().map(ServiceChange::LabelGone).collect(),
             )
         }
+        // The service shares no network with Traefik. `network` is one of Traefik's.
         (Flaw::Apart(network), _) => {
             // With a second network, Traefik needs a label that says which one to use.
             let label = network_label(service.labels.keys().map(String::as_str)).to_owned();
@@ -72,6 +74,7 @@ pub(in crate::service) fn remedy_for_flaw<'a>(
             "set the label under deploy.labels",
             vec![(label, Some(value))],
         ),
+        // The remaining flaw is `Flaw::OnContainers`.
         (_, None) => add_labels(
             name,
             "move the labels from the containers (labels) to the service (deploy.labels)",
@@ -85,7 +88,8 @@ fn enable_swarm_provider(name: &str, advice: &str, proxies: &[Traefik<'_>]) -> R
         let text = format!(
             "in {file}, set providers.swarm (version 3) or providers.docker.swarmMode: true (version 2); with that file Traefik ignores its command line"
         );
-        return update_proxies(name, text, proxies, |_| None);
+        let no_update_command = |_: &Service| None;
+        return update_proxies(name, text, proxies, no_update_command);
     }
 
     let text = format!("{advice}, and update the stack file too");
@@ -119,6 +123,7 @@ fn likely_port<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Strin
     Some(port.to_string())
 }
 
+/// Translates the rule in a label of Traefik 1 into a rule label and a port label. Empty if the rule cannot be translated.
 fn labels_of_version_2<'a>(
     service: &'a Service,
     old_label: &str,
@@ -158,6 +163,7 @@ fn labels_from_containers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> V
         .map(|(name, value)| (name.to_owned(), Some(value.to_owned())))
         .collect();
 
+    // Check the labels as they will be after the move: all on the service, and none on the containers.
     if let Some(Flaw::NoPort(label)) = label_flaw(moved, std::iter::empty()) {
         labels.push((label, likely_port(service, ctx)));
     }
@@ -186,7 +192,7 @@ fn rule_of_version_2(rule: &str) -> Option<String> {
     Some(matchers?.join(" && "))
 }
 
-/// Returns `None` for other matchers, such as those that change the request.
+/// Translates `Host`, `Path` and `PathPrefix`. Returns `None` for any other matcher, such as `PathPrefixStrip`.
 fn translate_matcher(matcher: &str) -> Option<String> {
     let (name, values) = matcher.trim().split_once(':')?;
     if !["Host", "Path", "PathPrefix"].contains(&name) {

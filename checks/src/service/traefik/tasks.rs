@@ -134,6 +134,7 @@ pub(in crate::service) fn check_labelled_port(
         .get()?
         .iter()
         .find(|task| task.id == container.task);
+    // The time depends only on the kind of mismatch, so the list of ports can stay empty.
     let listens_on_other_ports = ListenerMismatch::OtherPorts(Vec::new());
     let startup_time = time_to_open(&service.image, port, Some(&listens_on_other_ports));
     let has_finished_starting = task.is_some_and(|task| {
@@ -148,6 +149,7 @@ pub(in crate::service) fn check_labelled_port(
     let summary = format!(
         "Traefik connects to port {port} of {name}, and its task listens on {list} instead"
     );
+    // The label can be corrected automatically only if the task listens on a single port.
     let change = match open.as_slice() {
         [only] => vec![ServiceChange::Label(label.to_owned(), only.clone())],
         _ => Vec::new(),

@@ -145,6 +145,7 @@ impl Scheduling<'_> {
             id: node.id.to_string(),
         };
         let mut steps: Vec<Step> = inactive.map(activate).collect();
+        // No matching node is drained or paused, so they are all down.
         if steps.is_empty() {
             steps.push(step!("scheduling/bring-node-back", Target::AnyManager));
         }
@@ -155,7 +156,7 @@ impl Scheduling<'_> {
         let max_per_node = self.service.placement.max_replicas;
         let wanted = self.service.replicas.unwrap_or(0);
         let name = &self.service.name;
-        let room = max_per_node.saturating_mul(available as u64);
+        let capacity = max_per_node.saturating_mul(available as u64);
         let unavailable = describe_unavailable(matching);
         let unavailable_note = if unavailable.is_empty() {
             String::new()
@@ -171,7 +172,8 @@ impl Scheduling<'_> {
             )
         };
 
-        if wanted <= room && self.service.update_config.start_first {
+        // All replicas fit, so the pending task is the extra one of a start-first update.
+        if wanted <= capacity && self.service.update_config.start_first {
             let reason = format!(
                 "an update starts the new task first, and all {available} available nodes already run their maximum of {max_per_node}{unavailable_note}"
             );
@@ -189,10 +191,15 @@ impl Scheduling<'_> {
         let needed_per_node = wanted.div_ceil(available.max(1) as u64);
         let repair = Repair::Update {
             service: name.clone(),
-            changes: vec![ServiceChange::Replicas(room)],
+            changes: vec![ServiceChange::Replicas(capacity)],
         };
-        let scale_down =
-            step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room).offering([repair]);
+        let scale_down = step!(
+            "scheduling/run-fewer-tasks",
+            Target::AnyManager,
+            name,
+            room = capacity
+        )
+        .offering([repair]);
         Diagnosis::new(
             reason,
             unavailable,
@@ -219,6 +226,7 @@ impl Scheduling<'_> {
             return Diagnosis::new(reason, Vec::new(), [self.move_host_ports()]);
         }
 
+        // No other service has the port, so the service's own tasks hold it. A node can run only one of them.
         let has_too_many_replicas = self.service.replicas > Some(available as u64);
         let reason = if self.service.update_config.start_first && !has_too_many_replicas {
             format!(
@@ -293,6 +301,7 @@ impl Scheduling<'_> {
             .first()
             .map(|node| image_platform_of(node))
             .unwrap_or_default();
+        // Drop the digest, as in `nginx:1.27@sha256:...`.
         let image = self.service.image.split('@').next().unwrap_or_default();
         let step = step!(
             "scheduling/build-for-platform",
@@ -329,7 +338,7 @@ impl Scheduling<'_> {
         )
     }
 
-    /// A cluster volume, which the managers create through its CSI plugin and give to a node.
+    /// Explains that no node can use a cluster volume. The managers create such volumes through a CSI plugin.
     fn explain_cluster_volume(&self) -> Diagnosis {
         let mounts = self
             .service
@@ -337,6 +346,7 @@ impl Scheduling<'_> {
             .iter()
             .filter(|mount| mount.kind == "cluster");
         let volumes: Vec<&str> = mounts.map(|mount| mount.source.as_str()).collect();
+        // A source such as `group:db` names a group of volumes, and not a volume that could be created.
         let create = volumes.iter().filter(|volume| !volume.starts_with("group:")).map(|volume| {
             format!(
                 "docker volume create --driver PLUGIN --type mount --scope multi --sharing all {}",
@@ -372,6 +382,7 @@ impl Scheduling<'_> {
 
         let name = &self.service.name;
         if let Some(driver) = self.service.log_driver.as_deref()
+            // These two values name no plugin.
             && !matches!(driver, "" | "none")
             && !self.any_node_has_plugin(driver)
         {

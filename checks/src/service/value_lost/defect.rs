@@ -103,6 +103,7 @@ fn rule_without_host(service: &Service) -> Option<WrongValue<'_>> {
     None
 }
 
+/// Whether an empty variable has left a gap in the host, as in `.example.com`, `app..com` or `app.`.
 fn is_incomplete(host: &str) -> bool {
     let lacks_domain = host
         .strip_suffix('.')
@@ -154,8 +155,9 @@ impl WrongValue<'_> {
     pub(super) fn severity(&self) -> Option<Severity> {
         match self.defect {
             Defect::Empty => None,
+            // The program reads this variable as source code, in which a string needs its quotes.
             Defect::Flaw(ValueFlaw::Quoted) if PROGRAMS.is_code(self.variable) => None,
-            // Some programs read the value as YAML.
+            // Some programs read the value as YAML, which removes the quotes.
             Defect::Flaw(ValueFlaw::Quoted) if !is_password(self.variable) => Some(Severity::Info),
             Defect::Flaw(ValueFlaw::Quoted | ValueFlaw::TrailingBlank | ValueFlaw::Unexpanded)
             | Defect::Entry(Mistake::Colon | Mistake::SpaceInName)
@@ -225,11 +227,13 @@ impl WrongValue<'_> {
             Defect::Flaw(ValueFlaw::TrailingBlank) => {
                 Some(self.option_to_trim("s/[[:space:]]*$//", str::trim_end))
             }
+            // The hash is in a label or is redacted, so the shell has to read it from the service.
             Defect::Flaw(ValueFlaw::DoubledDollars)
                 if self.value().is_none_or(|value| value.contains(REDACTED)) =>
             {
                 Some(self.edit_without_printing("s/[$][$]/$/g"))
             }
+            // An entry such as `NAME: value` has no `=`, so all of it became the name. A redacted value cannot be set again.
             Defect::Entry(Mistake::Colon) => {
                 let (name, value) = self.variable.split_once(':')?;
                 (!value.contains(REDACTED)).then(|| self.replace_entry(name, value.trim()))
@@ -275,6 +279,8 @@ impl WrongValue<'_> {
     fn edit_without_printing(&self, script: &str) -> String {
         let is_label = self.value().is_none();
         let option = if is_label { "--label-add" } else { "--env-add" };
+        // The script edits and prints only the line `NAME=...`.
+        // In the pattern, `.` stands in for `/` and `[`, which are special to sed.
         let script = format!(
             "/^{}=/{{{script};p}}",
             self.variable.replace(['/', '['], ".")

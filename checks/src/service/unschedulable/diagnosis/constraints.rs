@@ -10,6 +10,7 @@ const MAX_LISTED_NODES: usize = 8;
 impl Scheduling<'_> {
     pub(in crate::service::unschedulable) fn explain_constraints(&self) -> Diagnosis {
         let constraints = &self.service.placement.constraints;
+        // First look for a constraint that no node satisfies, even on its own.
         if let Some(text) = constraints
             .iter()
             .find(|text| !self.holds_on_any_node(text))
@@ -18,7 +19,7 @@ impl Scheduling<'_> {
             return Diagnosis::new(self.describe_unmet(text), nodes, self.steps_to_meet(text));
         }
 
-        // Each constraint holds on some node, so one node may lack only a label.
+        // Each constraint holds on some node, but no node satisfies all. Look for a node that only lacks one label.
         let missing_label = constraints
             .iter()
             .find(|text| required_label(text).is_some() && self.best_node_ignoring(text).is_some());
@@ -85,6 +86,7 @@ impl Scheduling<'_> {
         vec![self.pin_again(text).unwrap_or(remove)]
     }
 
+    /// Whether the key is the bare name of a node label, as in `zone==a` for `node.labels.zone==a`.
     fn lacks_label_prefix(&self, text: &str) -> bool {
         let Some(constraint) = Constraint::parse(text) else {
             return false;
@@ -97,17 +99,18 @@ impl Scheduling<'_> {
     }
 
     /// A service that is pinned to a node for its data has to stay pinned: anywhere else it would start without that data.
+    /// Returns `None` if `old` does not pin the service to one node, or if the service keeps no data on a node.
     fn pin_again(&self, old: &str) -> Option<Step> {
         let constraint = Constraint::parse(old)
             .filter(|pin| pin.equal && ["node.id", "node.hostname"].contains(&pin.key))?;
         let mounts = &self.service.mounts;
-        let folder = mounts.iter().find(|mount| {
+        let writable_folder = mounts.iter().find(|mount| {
             mount.kind == "bind" && !mount.read_only && !mount.source.ends_with(".sock")
         });
         let data = &mounts
             .iter()
             .find(|mount| mount.is_local_volume())
-            .or(folder)?
+            .or(writable_folder)?
             .source;
 
         let name = &self.service.name;

@@ -10,10 +10,15 @@ use swarm_model::{ServiceChange, Step};
 
 const MAX_LISTED_NODES: usize = 8;
 const NANOS_PER_CPU: i64 = 1_000_000_000;
+const BYTES_PER_MIB: i64 = 1 << 20;
+/// The engine accepts no smaller reservation, except 0, which removes it.
+const MIN_RESERVATION_MIB: i64 = 4;
+/// Amounts below 10 GiB are shown in MiB.
+const MIN_MIB_SHOWN_AS_GIB: i64 = 10 * 1024;
 
 impl Scheduling<'_> {
     pub(super) fn explain_reservations(&self, available: &[&Node]) -> Diagnosis {
-        // Kinds are generic resources, such as GPUs.
+        // Find the kinds of generic resources, such as GPUs, of which no node has the reserved count.
         let lacking: Vec<_> = self
             .service
             .reserved_kinds
@@ -111,13 +116,10 @@ impl Scheduling<'_> {
         }
 
         if self.service.reserved.memory_bytes > memory_per_task {
-            // Leave half for other services and for updates. The engine accepts nothing below 4 MiB, and 0 removes the reservation.
-            let mib = (memory_per_task / 2) >> 20;
-            changes.push(ServiceChange::MemoryReservation(if mib >= 4 {
-                mib
-            } else {
-                0
-            }));
+            // Leave half for other services and for updates.
+            let mib = memory_per_task / 2 / BYTES_PER_MIB;
+            let accepted_mib = if mib >= MIN_RESERVATION_MIB { mib } else { 0 };
+            changes.push(ServiceChange::MemoryReservation(accepted_mib));
         }
         if self.service.reserved.nano_cpus > cpus_per_task {
             let tenths = cpus_per_task / (NANOS_PER_CPU / 10);
@@ -202,13 +204,14 @@ fn describe_generic_resources(node: &Node, wanted: &[(&String, &u64)]) -> String
 }
 
 fn format_bytes(bytes: i64) -> String {
-    let mib = bytes / (1 << 20);
+    let mib = bytes / BYTES_PER_MIB;
     match mib {
-        10_240.. => format!("{} GiB", mib / 1024),
+        MIN_MIB_SHOWN_AS_GIB.. => format!("{} GiB", mib / 1024),
         _ => format!("{mib} MiB"),
     }
 }
 
+/// Shows up to three decimals: 1_500_000_000 gives `1.5`, and 2_000_000_000 gives `2`.
 fn format_cpus(nano: i64) -> String {
     let text = format!(
         "{}.{:03}",
