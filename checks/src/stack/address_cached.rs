@@ -116,6 +116,7 @@ fn hosts_resolved_once<'a>(line: &'a str, proxy: &CachingProxy) -> Vec<&'a str> 
         return Vec::new();
     }
 
+    // Every word is a candidate: `http://tasks.api:80/v1;` gives `http`, `tasks.api` and `v1`.
     rest.split([' ', ';', '/'])
         .map(|word| word.split(':').next().unwrap_or_default())
         .collect()

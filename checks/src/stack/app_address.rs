@@ -129,7 +129,7 @@ fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_
         return;
     }
 
-    // For a member with peers, `find_mistake` judges the advertised address.
+    // For a member with peers, `find_mistake` judges the advertised address. A single listed peer may be the member itself.
     let is_standalone = !member.several && member.config.peers.len() < 2;
     if let Some((host, client)) = find_client_redirected_to_itself(member, compose)
         && is_standalone
@@ -189,6 +189,7 @@ fn is_loopback_or_wildcard(host: &HostSetting) -> bool {
     is_loopback(host) || matches!(host.host.as_str(), "0.0.0.0" | "::")
 }
 
+/// A name of the service resolves to its VIP, unless it has none (`dnsrr`) or the name is also the task's hostname.
 fn resolves_to_own_vip(host: &str, member: &Member<'_>) -> bool {
     let service = member.service;
     let is_hostname = service
@@ -218,6 +219,8 @@ fn find_mistake<'m>(member: &'m Member<'_>) -> Option<(&'m HostSetting, Mistake)
         }
     }
 
+    // A name is shared only if there are several tasks. The hosts that ZooKeeper advertises are the other servers of its
+    // list, and not its own entry.
     if !member.several || member.program.name == "zookeeper" {
         return None;
     }
@@ -248,11 +251,13 @@ fn summarize(mistake: Mistake, host: &HostSetting, name: &str) -> String {
     format!("{lead} {} ({}), {consequence}", host.host, host.setting)
 }
 
+/// Proposes the correction that the program accepts: a wildcard, an option that finds its IP address, or a unique hostname.
 fn correct_host(member: &Member<'_>, host: &HostSetting) -> Remedy {
     let name = member.name();
     let file = member.file_of(&host.setting);
     let setting = &host.setting.name;
 
+    // No other ZooKeeper reads a server's own entry in its list, so that entry may be a wildcard.
     if member.program.name == "zookeeper" {
         let entry = &host.setting.value;
         let wild = replace_host(entry, &host.host, "0.0.0.0");
@@ -260,6 +265,7 @@ fn correct_host(member: &Member<'_>, host: &HostSetting) -> Remedy {
     }
 
     let is_bound = bound_hosts(member).any(|bound| bound.setting == host.setting);
+    // Such a program accepts a hostname only in what it advertises, so it has to bind the wildcard.
     if member.config.addressing == Addressing::AdvertisedNames && is_bound {
         return edit!(
             "stack/listen-urls",
@@ -270,6 +276,7 @@ fn correct_host(member: &Member<'_>, host: &HostSetting) -> Remedy {
             program = member.program.title
         );
     }
+    // Only a program that accepts no hostname at all has this option.
     if let Some(option) = member.config.addressing.option() {
         return edit!("stack/find-own-address", &file, name, option);
     }
@@ -367,6 +374,7 @@ fn has_template(value: &str) -> bool {
     value.contains("{{")
 }
 
+/// Reports a service whose tasks form a cluster and all get the same identity, such as a broker ID.
 fn check_identity_of_replicas(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();

@@ -81,6 +81,7 @@ fn check_mount(
 ) -> CheckResult {
     let known = stack.surroundings.get()?;
     let path = stack.path(&mount.value.source);
+    // `paths` has only the paths that were looked up on this node.
     let Some(&exists) = known.paths.get(&path) else {
         let reason = format!("the mounted paths were not checked on {}", host.name);
         out.inconclusive(subject_of(service), stack.not_asked(reason));

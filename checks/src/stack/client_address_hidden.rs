@@ -31,6 +31,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     for service in &parsed_compose(stack)?.services {
         let image = base_name(image_of(service));
+        // Through a port in host mode, nginx does see the clients' addresses.
         let is_only_in_mesh = service.ports.iter().all(|port| port.value.ingress);
         if !image.starts_with("nginx") || !is_only_in_mesh {
             continue;

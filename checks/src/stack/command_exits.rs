@@ -77,6 +77,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// An image without a version in its tag counts as the newest one. In the name of an option, `_` counts as `-`.
 fn find_removed_option(service: &StackService) -> Option<&'static RemovedOption> {
     let image = &service.image.as_ref()?.value;
     PROGRAMS.removed_options.iter().find(|removed| {
@@ -92,11 +93,13 @@ fn find_removed_option(service: &StackService) -> Option<&'static RemovedOption>
 /// Whether the command, or each command in its `sh -c` script, is a short-lived program.
 fn ends_at_once(command: &[String]) -> bool {
     let script = match command {
+        // For example `sh -c SCRIPT` or `/bin/bash -ec SCRIPT`.
         [shell, flag, script] if shell.ends_with("sh") && flag.ends_with('c') => script,
         [program, ..] => program,
         [] => return false,
     };
 
+    // Each of these characters may begin another command, whose first word is the program.
     let programs: Vec<&str> = script
         .split([';', '&', '|', '\n', '(', '`'])
         .filter_map(|part| part.split_whitespace().next())

@@ -33,6 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|resource| resource.kind == Kind::Config && !resource.external);
     for config in configs {
+        // Without an explicit `name` or the name of the stack, the config's name in the swarm is unknown.
         let Some(name) = config.name_in(stack.name.as_deref()) else {
             continue;
         };

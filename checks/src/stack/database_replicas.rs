@@ -32,6 +32,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|service| !service.global && service.replicas.value > 1)
     {
+        // Only a database that keeps its data in a mount is reported.
         if service.mounts.is_empty() || !is_unreplicated_database(service) {
             continue;
         }
@@ -42,6 +43,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "{name} runs {replicas} independent servers ({image}), so each connection may reach a different database"
         );
+        // Line 0 means that the line of `replicas` is unknown.
         let line_number = if service.replicas.line == 0 {
             service.name.line
         } else {
@@ -57,6 +59,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Whether the image is a known database, and no variable, mount, argument or hostname mentions replication.
 fn is_unreplicated_database(service: &StackService) -> bool {
     let env = as_pairs(&service.env).flat_map(|(name, value)| [name, value]);
     let mounts = service

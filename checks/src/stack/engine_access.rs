@@ -39,6 +39,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for service in &compose.services {
         if let Some(access) = needed_engine_access(&Workload::planned(service))
+            // The program needs the API of a manager, because it lists services.
             && access.manager
         {
             match nodes {

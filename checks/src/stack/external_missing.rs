@@ -127,6 +127,7 @@ fn check_network(name: &str, host: &Host) -> Result<Option<Missing>, Gap> {
         "docker network create --driver overlay {}",
         shell_quote(name)
     );
+    // A stack can use only a network with the scope `swarm`. Any that was found here is local to the node.
     let Some(network) = found.first() else {
         return Ok(Some(Missing {
             problem: "does not exist".into(),
@@ -193,6 +194,7 @@ fn is_defined(kind: Kind, name: &str, compose: &Compose) -> bool {
         .filter(|resource| resource.kind == kind)
         .map(|resource| &resource.key.value);
     if kind == Kind::Network {
+        // Docker creates the network `default` without a definition.
         return name == "default" || keys.any(|key| key == name);
     }
 
@@ -212,6 +214,7 @@ fn undefined_resources(compose: &Compose) -> Vec<(Kind, &str, u32)> {
         .services
         .iter()
         .flat_map(|service| &service.mounts)
+        // An anonymous volume has no source, and needs no definition.
         .filter(|mount| !mount.value.bind && !mount.value.source.is_empty());
     let volumes = volumes.map(|mount| (Kind::Volume, mount.value.source.as_str(), mount.line));
 

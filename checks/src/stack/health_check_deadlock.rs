@@ -69,7 +69,9 @@ fn is_in_hosts_file(host: &String, service: &StackService) -> bool {
 fn connects_to(command: &str, host: &str) -> bool {
     let mut previous = "";
     for word in command.split_whitespace() {
+        // A name in the query of a URL, as in `/?from=db`, is not connected to.
         let without_query = word.split('?').next().unwrap_or_default();
+        // `tasks.NAME` cannot be the name of a program, so it counts anywhere in the command.
         let names_tasks = contains_host(without_query, &format!("tasks.{host}"));
         if names_tasks || (is_address(word, previous) && contains_host(without_query, host)) {
             return true;

@@ -56,6 +56,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// The program that the health check calls and the image lacks, and a health check that works.
 fn find_missing_program(service: &StackService) -> Option<(&'static str, &'static str)> {
     let image = &service.image.as_ref()?.value;
+    // The table names images without tag, digest or registry: `quay.io/keycloak/keycloak:26` is `keycloak/keycloak`.
     let path = image.split([':', '@']).next().unwrap_or_default();
     let path = path
         .trim_start_matches("docker.io/")
@@ -70,10 +71,11 @@ fn find_missing_program(service: &StackService) -> Option<(&'static str, &'stati
 
     let test = &service.health_test.as_ref()?.value;
     let words = test.split(|char: char| !(char.is_ascii_alphanumeric() || "-_./".contains(char)));
-    let called: Vec<&str> = words.filter_map(|word| word.rsplit('/').next()).collect();
+    // `/usr/bin/curl` counts as `curl`.
+    let file_names: Vec<&str> = words.filter_map(|word| word.rsplit('/').next()).collect();
     let program = known
         .programs
         .iter()
-        .find(|program| called.contains(&program.as_str()))?;
+        .find(|program| file_names.contains(&program.as_str()))?;
     Some((program, &known.works))
 }

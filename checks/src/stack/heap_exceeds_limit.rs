@@ -29,7 +29,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         let limit = service.limits.value.memory_bytes;
-        if limit <= 0 || heap < limit {
+        let is_unlimited = limit <= 0;
+        if is_unlimited || heap < limit {
             continue;
         }
 
@@ -40,6 +41,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             mib(heap),
             mib(limit)
         );
+        // The JVM needs memory besides its heap.
+        let proposed_limit_mib = mib(heap) * 3 / 2;
         let line_number = service
             .env
             .get(variable)
@@ -54,7 +57,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "stack/raise-memory-limit",
             &file_and_line(stack, service.limits.line),
             name,
-            mib = mib(heap) * 3 / 2
+            mib = proposed_limit_mib
         ));
     }
     Ok(())

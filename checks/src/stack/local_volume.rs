@@ -101,7 +101,7 @@ fn check_movable_service(
         ));
     }
 
-    // The tasks of a global service never move.
+    // The tasks of a global service never move, and only a program that is known to store data has any to lose.
     if service.global || !is_stateful(image_of(service)) {
         return;
     }
@@ -204,7 +204,8 @@ fn external_name<'a>(mount: &StackMount, compose: &'a Compose) -> Option<&'a str
     Some(volume.name.as_deref().unwrap_or(&volume.key.value))
 }
 
-/// Whether the mount is a named volume of the local driver without a server.
+/// Whether the mount is a named volume that the stack creates on the disk of a node. A volume with `driver_opts` does not
+/// count, because they may name a server, such as one for NFS.
 fn is_local(mount: &StackMount, compose: &Compose) -> bool {
     volume_of(mount, compose).is_some_and(|volume| {
         !volume.external

@@ -40,6 +40,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
 
         let hosts = host.hosts_file.get()?;
+        // The engine prefers IPv6, but only if `/etc/hosts` gives localhost such an address.
         let Some(entry) = hosts
             .lines_for("localhost")
             .find(|entry| entry.addr.is_ipv6())

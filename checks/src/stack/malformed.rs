@@ -45,7 +45,7 @@ const MAX_CONFIG_BYTES: u64 = 1000 * 1024;
 /// The longest name of a service or network (swarmkit `manager/controlapi/common.go`).
 const MAX_NAME_BYTES: usize = 63;
 /// The longest name of a secret or config (swarmkit `api/validation/secrets.go`, `manager/controlapi/common.go`).
-const MAX_FILE_NAME_BYTES: usize = 64;
+const MAX_SECRET_OR_CONFIG_NAME_BYTES: usize = 64;
 /// The oldest major version of docker to consider if the version is unknown.
 const OLDEST_MAJOR: u32 = 20;
 /// Stands for the current docker, whose major version is above every limit in this file.
@@ -95,6 +95,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     by_version.report(stack, compose, out);
 
     let offline = is_offline(stack);
+    // Offline, the files are checked away from the host that deploys them, which may have files that this one lacks.
     let (elsewhere, missing): (Vec<_>, Vec<_>) = missing_files(stack, compose)
         .into_iter()
         .partition(|file| offline && file.may_be_elsewhere);
@@ -151,6 +152,7 @@ impl VersionProblems {
         }
 
         let offline = is_offline(stack);
+        // The version is unknown here. Offline no engine is expected, so the file has to suit the current docker.
         let severity = if offline {
             Severity::Error
         } else {
@@ -333,14 +335,17 @@ fn report_files_outside_checkout(
         .severity(Severity::Info);
 }
 
-/// The lines of `env_file`s in which docker finds no name of a variable: it reads them without a shell.
+/// The problems of `env_file`s. Docker reads them without a shell, so it refuses a line such as `export NAME=value`.
 fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    let named = compose
+    let env_files = compose
         .services
         .iter()
         .flat_map(|service| &service.env_files);
-    let named: BTreeMap<&str, u32> = named.map(|file| (file.value.as_str(), file.line)).collect();
-    named
+    // Several services may name the same file, which is checked once.
+    let line_by_file: BTreeMap<&str, u32> = env_files
+        .map(|file| (file.value.as_str(), file.line))
+        .collect();
+    line_by_file
         .into_iter()
         .filter_map(|(file, line)| check_env_file(file, line, stack))
         .collect()
@@ -374,8 +379,10 @@ fn check_env_file(file: &str, line: u32, stack: &Stack) -> Option<Problem> {
 }
 
 fn find_invalid_name(env_file: &str) -> Option<(u32, &str)> {
+    const BYTE_ORDER_MARK: char = '\u{feff}';
+
     let lines = env_file
-        .trim_start_matches('\u{feff}')
+        .trim_start_matches(BYTE_ORDER_MARK)
         .lines()
         .map(str::trim_start);
     for (number, line) in (1..).zip(lines) {
@@ -425,7 +432,7 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
                 resource.kind.as_str(),
                 &resource.key,
                 &name,
-                MAX_FILE_NAME_BYTES,
+                MAX_SECRET_OR_CONFIG_NAME_BYTES,
             ));
         }
     }
@@ -505,6 +512,7 @@ fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
 }
 
 fn advice_for(refused: &Refused, compose: &Compose) -> Option<&'static str> {
+    // The key of a top-level resource has a variable, as in `volumes: {${NAME}: ...}`.
     if matches!(&refused.path[..], [section, key] if section != "services" && key.contains('$')) {
         return Some(
             "use a plain key here and in the services, and put the variable in `name:` below it",
@@ -516,6 +524,7 @@ fn advice_for(refused: &Refused, compose: &Compose) -> Option<&'static str> {
         .iter()
         .find(|service| refused.is_below(&["services", &service.name.value]));
     let lacks_image = service.is_some_and(|service| service.image.is_none());
+    // The advice of a row with `without_image` applies only to a service that has no image.
     let mut rows = PROGRAMS
         .refused_keys
         .iter()
@@ -576,6 +585,7 @@ fn parse_major_version(version: &str) -> u32 {
     EngineVersion::parse(version).map_or(NEWEST_MAJOR, |version| version.0.into())
 }
 
+/// Checks that this major version of docker reads the file's `version`, and that this file version has all keys that are used.
 fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
     let is_old_docker = major < FIRST_MAJOR_WITH_NEWER_FILES;
     let newest_minor = if is_old_docker { 9 } else { 13 };

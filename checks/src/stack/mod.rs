@@ -212,6 +212,7 @@ fn unset_variables<'a>(
             .variables
             .get(&variable.name)
             .and_then(Option::as_deref);
+        // In the forms `${NAME:-...}` and `${NAME:?...}`, an empty value counts as unset too.
         !variable.has_default
             && value.is_none_or(|value| value.is_empty() && variable.empty_is_unset)
     })
@@ -294,6 +295,7 @@ fn network_keys(service: &StackService) -> Vec<&str> {
     }
 }
 
+/// A stack joins the host network through an external network whose key, or whose `name`, is `host`.
 fn is_on_host_network(service: &StackService, compose: &Compose) -> bool {
     service.networks().any(|key| {
         compose.resources.iter().any(|resource| {

@@ -31,6 +31,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mode = |global: bool| if global { "global" } else { "replicated" };
     for (service, running) in deployed_services(stack, compose, services) {
         let is_global = running.replicas.is_none();
+        // A job has a mode of its own, which is neither of the two that are compared here.
         if running.job || is_global == service.global {
             continue;
         }

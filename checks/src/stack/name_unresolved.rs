@@ -212,6 +212,7 @@ fn check_peers(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         ));
 }
 
+/// Rules out domain names, IP addresses, and values with a variable, a template or a redacted part.
 fn could_be_service_name(host: &str) -> bool {
     !host.is_empty()
         && !host.contains(['.', ':', '$', '{', '*'])
@@ -226,7 +227,7 @@ fn matches_hostname(name: &str, hostname: &str) -> bool {
     }
 }
 
-/// Whether a service, or a task of it, has the name.
+/// Whether the name is the service's own, an alias, its hostname, its full name (`STACK_NAME`), or in its `extra_hosts`.
 fn answers_to(service: &StackService, name: &str) -> bool {
     service.is_called(name)
         || service
@@ -299,6 +300,7 @@ fn find_problem<'a>(
         .services
         .iter()
         .any(|other| name.ends_with(&format!("_{}", other.name.value)));
+    // A name with a domain, a variable or a template cannot be judged, and another stack may share an external network.
     let may_exist = is_full_name
         || name.contains(['.', '$', '{'])
         || !has_only_stack_networks(service, compose);

@@ -45,6 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
+        // Nodes resolve neither `NAME` nor `tasks.NAME` of a service.
         let service_name = server.trim_start_matches("tasks.");
         let service = compose
             .services
@@ -59,6 +60,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             )
         };
 
+        // A server that was not looked up has no entry.
+        let has_lookup_failed = known.servers.get(server) == Some(&false);
         if let Some(service) = service {
             let summary = format!(
                 "volume {name} mounts from {server}, a service name, which nodes cannot resolve"
@@ -70,7 +73,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             )
             .with(quote_stack_line(stack, service.name.line))
             .remedy(remedy());
-        } else if known.servers.get(server) == Some(&false) {
+        } else if has_lookup_failed {
             let summary = format!(
                 "volume {name} mounts from {server}, a name that this host does not resolve"
             );

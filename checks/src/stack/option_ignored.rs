@@ -112,10 +112,12 @@ fn is_refused(option: &Ignored, service: &StackService, compose: &Compose) -> bo
         return false;
     };
     let path = ["services", &service.name.value, key];
-    (key == "build" && service.image.is_none())
-        || compose.faults.iter().any(|refused| refused.is_below(&path))
+    // A stack builds nothing, so docker refuses a service that has `build` in place of an image.
+    let builds_without_image = key == "build" && service.image.is_none();
+    builds_without_image || compose.faults.iter().any(|refused| refused.is_below(&path))
 }
 
+/// Whether this major version of docker ignores the option. `Ignored::Before` is an option that works from `version` on.
 /// An unknown version of docker is assumed to be new.
 fn is_ignored_by(option: &Ignored, major: Option<u32>) -> bool {
     match option {

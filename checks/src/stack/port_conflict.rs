@@ -31,6 +31,8 @@ check! {
     for each Host: run
 }
 
+const SSH_PORT: u16 = 22;
+
 /// What a port conflicts with.
 #[derive(Clone, Copy, PartialEq)]
 enum Holder<'a> {
@@ -173,14 +175,15 @@ fn deployed_holder<'a>(
     port: &StackPort,
     deployed: &[(&'a Service, &PublishedPort)],
 ) -> Option<Holder<'a>> {
-    let holds = |theirs: &PublishedPort| theirs.ingress || port.ingress;
-    let (other, _) = deployed
-        .iter()
-        .find(|(other, theirs)| !is_earlier_deployment(stack, service, other) && holds(theirs))?;
+    // Two ports in host mode do not conflict, because their tasks can run on different nodes.
+    let conflicts = |theirs: &PublishedPort| theirs.ingress || port.ingress;
+    let (other, _) = deployed.iter().find(|(other, theirs)| {
+        !is_earlier_deployment(stack, service, other) && conflicts(theirs)
+    })?;
     Some(Holder::Service(&other.name))
 }
 
-/// Ignores dockerd, which listens on all published ports.
+/// Finds a program that listens on the port for outside clients. Ignores dockerd, which listens on all published ports.
 fn listening_program(
     listeners: &[Listener],
     protocol: Option<Protocol>,
@@ -311,7 +314,7 @@ fn describe_ports(conflict: &Conflict<'_>) -> String {
 /// which is a warning, unless it is the SSH port and so every node loses its remote login.
 fn severity_for_program(conflict: &Conflict<'_>, owner: &Owner) -> Severity {
     let is_sshd = matches!(owner, Owner::Process { name, .. } if name.starts_with("sshd"));
-    let hides_ssh = is_sshd || (conflict.first..=conflict.last).contains(&22);
+    let hides_ssh = is_sshd || (conflict.first..=conflict.last).contains(&SSH_PORT);
     if conflict.port.value.ingress && !hides_ssh {
         Severity::Warning
     } else {
@@ -319,7 +322,8 @@ fn severity_for_program(conflict: &Conflict<'_>, owner: &Owner) -> Severity {
     }
 }
 
-/// Whether a running service is this one, from an earlier deployment.
+/// Whether `other` is from an earlier deployment of this stack, and so is no rival for a port. If the stack's name is
+/// unknown, the same service name in any stack counts.
 fn is_earlier_deployment(stack: &Stack, service: &StackService, other: &Service) -> bool {
     match (&stack.name, other.stack()) {
         (Some(name), Some(theirs)) => name == theirs,

@@ -50,7 +50,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
     let Some((_, udp_port)) = PROGRAMS
         .udp_ports
         .iter()
-        .find(|(part, _)| image.contains(*part))
+        .find(|(program, _)| image.contains(*program))
     else {
         return;
     };
@@ -94,6 +94,7 @@ fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
     ));
 }
 
+/// Whether the number appears in the value of some setting, which shows that the port is configured and not a default.
 fn has_setting_for_port(member: &Member<'_>, port: u16) -> bool {
     let port = port.to_string();
     let mut numbers = member
@@ -114,6 +115,7 @@ fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut
         .filter_map(|endpoint| Some((endpoint.port?, endpoint.what.as_str())))
         .collect();
     // A program may have more ports than we know of, so its default ports alone prove nothing.
+    // Only NiFi is also judged by its defaults.
     let are_ports_certain = member.program.name == "nifi"
         || configured
             .iter()

@@ -45,6 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let name = member.name();
         let target = port.value.target;
         let outside = port.value.published.unwrap_or(target);
+        // With `HostCheck::Names`, NiFi checks only the name in the `Host` header. The other kinds check the port.
         let is_refused_for_port =
             outside != target && !matches!(member.config.host_check, Some(HostCheck::Names(_)));
         let why = if is_refused_for_port {
@@ -88,6 +89,7 @@ fn is_refused(member: &Member<'_>, port: &WithLine<StackPort>) -> bool {
             outside != port.value.target && !is_listed
         }
         Some(HostCheck::Names(listed)) => listed.trim().is_empty(),
+        // The generated certificate has only NiFi's hostname and localhost, so no name of a node is accepted.
         Some(HostCheck::Certificate) => true,
         None => false,
     }

@@ -37,6 +37,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
         let name = &service.name.value;
         let key = &secret.value;
+        // A key that is a path is the secret's `target`. Its `source` is then unknown, so the remedy shows a placeholder.
         let source = if key.contains('/') { "NAME" } else { key };
         let summary = format!(
             "{name} exits at startup because its key {key} ({option}) is readable by other users"

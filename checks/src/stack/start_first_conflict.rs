@@ -73,6 +73,7 @@ fn find_exclusive_resource(service: &StackService) -> Option<(u32, String)> {
     if !is_stateful(image_of(service)) {
         return None;
     }
+    // An anonymous volume has no source, and each task gets its own.
     let mount = service
         .mounts
         .iter()

@@ -66,6 +66,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Whether the kernel keeps the setting for the whole node. A container has its own `net.*` settings unless it is on the
+/// host network, and always its own `fs.mqueue.*` and `container_sysctls`.
 fn belongs_to_node(key: &str, service: &StackService, compose: &Compose) -> bool {
     if key.starts_with("net.") {
         return is_on_host_network(service, compose);

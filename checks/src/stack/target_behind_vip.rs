@@ -69,6 +69,7 @@ fn find_vip_target<'a>(
 ) -> Option<(&'a str, &'a str, &'a StackService)> {
     let line = line.trim();
     let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
+    // A target is in `targets: [web:80]`, or is an item of a list, as in `- web:80`.
     // Other keys name single servers, such as the address of an exporter that probes others.
     let value = match line.split_once(": ") {
         Some(("targets", value)) => value,

@@ -80,6 +80,7 @@ fn find_unknown_word(template: &str) -> Option<(&str, &str)> {
         let (action, after) = opened.split_once("}}")?;
         rest = after;
 
+        // A leading `-`, as in `{{- .Node.ID }}`, only trims the white space before the action.
         let inner = action.trim_start_matches('-').trim_start();
         let end = inner.find(|char: char| !char.is_alphanumeric() && !"._".contains(char));
         let word = &inner[..end.unwrap_or(inner.len())];
@@ -94,6 +95,8 @@ fn find_unknown_word(template: &str) -> Option<(&str, &str)> {
     }
 }
 
+/// Accepts `.` (the whole context), a number, any service label, a field or its parent (`.Node` for `.Node.ID`), and the
+/// functions and keywords of templates.
 fn is_known(word: &str) -> bool {
     let starts_with_word = |field: &String| {
         field

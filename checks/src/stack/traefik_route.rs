@@ -162,7 +162,8 @@ fn report(
         quote_stack_line(stack, label_line.unwrap_or(service.name.line)),
     );
 
-    // If no known proxy has the swarm provider, an unknown one may still serve the route.
+    // If no known proxy has the swarm provider, an unknown one may still serve the route. And without a label that
+    // selects a network (`NoNetwork`), Traefik may happen to pick the right one.
     if proxies.is_empty() || matches!(flaw, Flaw::NoNetwork(..)) {
         finding.confidence(Confidence::Medium);
     }
@@ -171,6 +172,7 @@ fn report(
         finding.summary += "; this is fine if your Traefik uses the Docker provider";
     }
 
+    // A flaw has either its own advice, or a label that corrects it. `Apart` (no shared network) and `OnContainers` have neither.
     let text = match (flaw, flaw.advice(), flaw.label()) {
         (_, Some(advice), _) => advice.to_owned(),
         (Flaw::Apart(network), ..) => format!("add {network} under networks of {name}"),
@@ -208,6 +210,7 @@ fn guess_stack_name(compose: &Compose) -> Option<&str> {
     None
 }
 
+/// Returns `shop` for `shop_front`, if the file has a network `front`. A network with an explicit `name` gets no such prefix.
 fn strip_network_key<'a>(value: &'a str, compose: &Compose) -> Option<&'a str> {
     compose
         .resources
@@ -223,6 +226,7 @@ fn network_names_in_swarm(service: &StackService, compose: &Compose, stack: &Sta
         .collect()
 }
 
+/// A network is called `STACK_KEY` in the swarm, unless it has an explicit `name` or is external.
 fn name_in_swarm(key: &str, compose: &Compose, stack: &Stack) -> String {
     let network = compose
         .resources

@@ -215,6 +215,7 @@ fn find_lack_of_capacity(service: &StackService, available: &[&Node]) -> Option<
     })
 }
 
+/// For each constraint, shows the value that each node which fails it has for its key.
 fn add_node_evidence(finding: &mut Finding, service: &StackService, nodes: &Sourced<Vec<Node>>) {
     for constraint in service
         .constraints

@@ -15,10 +15,9 @@ pub(super) fn proposed_hostname(member: &Member<'_>) -> String {
     let service = member.service;
     let several = member.several;
     let name = &service.name.value;
+    let is_unique_to_task = |hostname: &str| !several || hostname.contains("{{");
     match &service.hostname {
-        Some(hostname)
-            if hostname.value != *name && (!several || hostname.value.contains("{{")) =>
-        {
+        Some(hostname) if hostname.value != *name && is_unique_to_task(&hostname.value) => {
             hostname.value.clone()
         }
         _ => unique_name(name, several, service.global),
@@ -50,6 +49,7 @@ pub(super) fn check_requirement(
                 .services
                 .iter()
                 .any(|other| other.name.value == *host && !other.dnsrr);
+            // The wrong address does harm only if a Redis Sentinel passes it on to clients.
             let sentinel = members.iter().find(|other| other.config.is_sentinel);
             if let Some(sentinel) = sentinel
                 && behind_vip
@@ -86,7 +86,8 @@ pub(super) fn check_requirement(
 }
 
 /// A program that picks its own address may pick the wrong one if it has several networks.
-/// `how` says how it picks the address, and follows "because it" in the summary.
+/// `how` says how it picks the address, and follows "because it" in the summary. `certain` says that it always picks the
+/// address on the ingress network if it has one.
 fn check_single_network(
     member: &Member<'_>,
     setting: &Setting,
@@ -185,7 +186,8 @@ fn report_connection_through_vip(
     ));
 }
 
-/// The published port that a listener advertises must not lead to another listener.
+/// The published port that a listener advertises must not lead to another listener. For example, a Kafka listener binds 9094
+/// (`listens`) and advertises 19094 (`advertises`), but the stack publishes `19094:9092`.
 fn check_listener_port(
     member: &Member<'_>,
     setting: &Setting,
@@ -347,6 +349,7 @@ fn check_stable_hostname(member: &Member<'_>, data_folder: &str, out: &mut Findi
     if service.hostname.is_some() {
         return;
     }
+    // Without a mount, the data does not outlive the container anyway.
     let Some(mount) = mount else { return };
 
     let summary = format!(
@@ -394,7 +397,8 @@ fn check_task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_
         ));
 }
 
-/// Some programs exit if they have several private addresses and none is configured.
+/// Some programs exit if they have several private addresses and none is configured. `folder` is where the program reads
+/// its configuration files, which may set the address.
 fn check_bind_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Findings<'_>) {
     let service = member.service;
     let name = member.name();
@@ -402,9 +406,10 @@ fn check_bind_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Fi
         .mounts
         .iter()
         .any(|mount| mount.value.target.starts_with(folder))
-        || service.networks().any(|network| network == "host")
         || !member.settings.files.is_empty();
-    if may_be_configured_elsewhere {
+    // On the host network the task has the addresses of its node, which the stack file does not show.
+    let is_on_host_network = service.networks().any(|network| network == "host");
+    if may_be_configured_elsewhere || is_on_host_network {
         return;
     }
 
@@ -479,6 +484,7 @@ fn check_cluster_id(
     ));
 }
 
+/// A member has the requirement `CommonId` only if its settings give no cluster ID.
 fn lacks_cluster_id(member: &Member<'_>) -> bool {
     member
         .config
@@ -501,6 +507,7 @@ fn node_name_of(member: &Member<'_>) -> Option<String> {
 }
 
 /// The nodes that create the cluster have to be listed by their node names, and not by the names of their services.
+/// `names` is that list. Nothing is reported if it has the name of some node, or if a template may produce a match.
 fn check_node_name(
     member: &Member<'_>,
     members: &[Member<'_>],
@@ -547,6 +554,7 @@ fn check_initial_members(
     own: &Setting,
     out: &mut Findings<'_>,
 ) {
+    // A name with a template or a variable is known only when the task starts.
     let has_template = names
         .iter()
         .chain([&own.value])
@@ -574,6 +582,7 @@ fn check_initial_members(
         ));
 }
 
+/// `setting` makes a task create a new cluster, so only one task may have it.
 fn check_single_bootstrap(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     if !member.several {
         return;
