@@ -36,6 +36,7 @@ pub(super) fn name_last_change(
 
     if update.is_cause {
         finding.summary += &format!("; this began with the update that {edits}");
+        // Offer a rollback, unless the finding already has a command that repairs the error itself.
         if !has_repair(finding)
             && has_way_back(service, ctx)
             && let Some(remedy) = &mut finding.remedy

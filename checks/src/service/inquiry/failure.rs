@@ -41,7 +41,7 @@ impl<'a> Failure<'a> {
         let client_service = match ended {
             // An ended task has no running container, so use the output that the manager has fetched.
             Some(_) => ClientService::find(
-                |client| client.service == name && client.elsewhere.is_some(),
+                |client| client.service == name && is_read_through_manager(client),
                 ctx,
             ),
             None => ClientService::failing_replica(name, ctx),
@@ -64,7 +64,8 @@ impl<'a> Failure<'a> {
         })
     }
 
-    /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the way back.
+    /// Replaces the remedy. A rollback stays, and comes first, because any other update would overwrite the previous
+    /// specification that the rollback returns to.
     pub(super) fn replace_remedy(&self, finding: &mut Finding, remedy: Remedy) {
         let offers_rollback = finding
             .remedy
@@ -101,6 +102,11 @@ pub(super) fn ended_tasks<'a>(
                 TaskState::Failed | TaskState::Rejected | TaskState::Complete
             )
     })
+}
+
+/// Whether the container is on another node, so that its output was fetched through the swarm API.
+fn is_read_through_manager(client: &Client) -> bool {
+    client.elsewhere.is_some()
 }
 
 fn errors_of_running_task(client: &Client) -> Vec<&str> {

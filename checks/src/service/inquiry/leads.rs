@@ -41,6 +41,7 @@ pub fn find_leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<Str
     leads
 }
 
+/// Prefers a replica that fails, then any examined container of that name, and last the bare specification of the service.
 fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<ClientService<'a>> {
     ClientService::failing_replica(name, ctx)
         .or_else(|| ClientService::called(name, ctx))
@@ -95,6 +96,7 @@ fn explain_line(
     client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
+    // An ambiguous line has several possible causes, so it gets no explanation.
     let known = known_cause(std::slice::from_ref(line), client_service, ctx)
         .filter(|known| !known.error.row.ambiguous)?;
     let advice = remedy_for(&known, client_service, ctx)

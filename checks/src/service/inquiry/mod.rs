@@ -50,6 +50,7 @@ pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
         }
     }
 
+    // If even the meaning of the error is unknown, list all leads. Otherwise add only how the failing node differs.
     if finding.depth == Depth::Symptom {
         finding.leads = find_leads(&name, &finding.summary, ctx);
         finding.working = list_working_parts(&name, vitals);
@@ -68,6 +69,7 @@ fn name_quoted_setting(finding: &mut Finding, failure: &Failure<'_>) {
         return;
     };
 
+    // The summary may already name the setting. A finding that has a command to repair it needs no further hint.
     if !finding.summary.contains(&suspect.name) && !has_repair(finding) {
         finding.summary += &format!(" ({})", suspect.text);
     }

@@ -61,9 +61,10 @@ impl Override {
     /// Like [`Self::find_in_service`], for an option in daemon.json.
     fn find_in_daemon_json(&self, host: &Host) -> Option<(String, Remedy)> {
         let options = host.daemon_options().ok()??;
-        let (key, _) = options
-            .iter()
-            .find(|(key, value)| Some(*key) == self.engine_key.as_ref() && **value != false)?;
+        let (key, _) = options.iter().find(|(key, value)| {
+            let is_switched_off = **value == false;
+            Some(*key) == self.engine_key.as_ref() && !is_switched_off
+        })?;
 
         let remedy = remedy!(
             "service/reset-engine-default",
@@ -118,6 +119,7 @@ fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
     let Some(task) = failure.ended else {
         return;
     };
+    // What the API calls `Command` is `entrypoint` in a stack file, and its `Args` are `command` there.
     let (key, words) = if service.command.is_empty() {
         ("command", &service.args)
     } else {
@@ -154,6 +156,7 @@ fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
     finding.depth = Depth::Setting;
 }
 
+/// Whether a shell did not find the program, or was started with `-c` and no script.
 fn is_about_command(error: &str, program: &str) -> bool {
     error.contains(&format!("not found: {program}")) || error.contains("-c requires an argument")
 }

@@ -39,6 +39,7 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
 
     let mut bad_properties = properties_from_node_list(bad, ctx);
     let mut good_properties = properties_from_node_list(&good, ctx);
+    // If only one of the nodes was examined, each of its settings would look like a difference.
     if ctx.is_examined(bad) && ctx.is_examined(&good) {
         bad_properties.extend(properties_from_host(bad, ctx));
         good_properties.extend(properties_from_host(&good, ctx));
@@ -214,8 +215,9 @@ fn is_working_client(service: &Service, server: &str, ctx: &CheckContext<'_>) ->
     let is_quiet = client
         .log_source
         .is_some_and(|(log, _)| log.present_errors().next().is_none());
+    let has_just_exited = client.exits;
     is_quiet
-        && !client.exits
+        && !has_just_exited
         && servers_of(&client, ctx)
             .iter()
             .any(|used| used.name == server)

@@ -12,6 +12,8 @@ const ENGINE_FOLDERS: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/var/run"];
 /// Finds a config in the error line that belongs to another user and is not world-readable.
 pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Reason> {
     const READABLE_BY_OTHERS: u32 = 0o004;
+    const OWNER_READ_AND_EXECUTE: u32 = 0o500;
+    const OWNER_TO_OTHERS_SHIFT: u32 = 6;
 
     let user = user_without_group(service);
     let config = service.configs.iter().find(|config| {
@@ -25,7 +27,7 @@ pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Re
         },
         // Only the image knows the UID of a named user, so give others the owner's read and execute bits instead.
         Err(_) => ConfigFile {
-            mode: config.mode | (config.mode & 0o500) >> 6,
+            mode: config.mode | ((config.mode & OWNER_READ_AND_EXECUTE) >> OWNER_TO_OTHERS_SHIFT),
             ..config.clone()
         },
     };
@@ -66,7 +68,9 @@ pub(super) fn explain_image_path(path: Claim<'_>, service: &Service) -> Option<R
         .chain(ENGINE_FOLDERS)
         .any(|target| Path::new(path).starts_with(target));
     let is_root = ["root", "0"].contains(&user_without_group(service));
-    if is_root || is_mounted || !path.starts_with('/') {
+    // A relative path cannot be compared with the mounts, and root is not kept out by the owner or mode of a path.
+    let is_relative = !path.starts_with('/');
+    if is_root || is_mounted || is_relative {
         return None;
     }
 

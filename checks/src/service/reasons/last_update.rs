@@ -8,6 +8,7 @@ use swarm_model::tasks::last_update::SuspectUpdate;
 
 /// Blames the last update if it removed the file or variable that the program misses.
 pub(super) fn explain_removal(missing: &str, service: &Service) -> Option<Reason> {
+    // `./app.yml` becomes `/app.yml`, which can match the end of a full path. An empty text would match every path.
     let relative = missing.trim_start_matches('.');
     if relative.is_empty() {
         return None;
@@ -39,7 +40,9 @@ fn is_still_provided(path: &str, service: &Service) -> bool {
 
 /// Blames the last update for a "permission denied" if it changed the user.
 pub(super) fn explain_changed_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
-    if !service.changed.contains(&Changed::User) || SuspectUpdate::of(service, ctx).is_none() {
+    let is_user_changed_by_suspect_update =
+        service.changed.contains(&Changed::User) && SuspectUpdate::of(service, ctx).is_some();
+    if !is_user_changed_by_suspect_update {
         return None;
     }
     Some(Reason {

@@ -37,6 +37,7 @@ pub(super) fn explain(missing: Claim<'_>, writer: Writer, service: &Service) -> 
         });
     }
 
+    // A mount may cover the file. That can be judged only for an absolute path, and a tmpfs has no source to put the file into.
     let is_absolute = missing.unconfirmed().starts_with('/');
     let mount = missing
         .in_mount(service)
@@ -67,8 +68,7 @@ fn align_paths(
 ) -> Step {
     let corrections = options_to_correct_variables(provided, service);
 
-    // Handle files with the same stem together, such as site.crt and site.key. The key's variable may be redacted, so its
-    // path cannot always be corrected.
+    // Handle files with the same stem together, such as site.crt and site.key.
     let stem = Path::new(&file.path).file_stem();
     let related: Vec<&ProvidedFile> = provided
         .iter()
@@ -78,7 +78,9 @@ fn align_paths(
         .env
         .values()
         .any(|value| value == missing.unconfirmed());
-    if is_path_from_variable && corrections.len() >= related.len() {
+    // The variable for a key may be redacted. Then there are fewer corrections than files, and the files have to move instead.
+    let corrects_all_related = corrections.len() >= related.len();
+    if is_path_from_variable && corrects_all_related {
         let text = "write the paths that the files have, and update the stack file too";
         return Step::update_by_hand(&service.name, text, corrections.join(" "));
     }

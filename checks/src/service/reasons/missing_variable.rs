@@ -41,6 +41,7 @@ pub(super) fn explain(
     let name = &service.name;
     let remedy = remedy!("service/set-variable", Target::AnyManager, variable, name);
     if let Some(misspelled) = find_misspelled_name(variable, service) {
+        // The command reads the value from the misspelled variable, so that the report need not print it.
         let from_labels = false;
         let lookup = spec_value(service, from_labels, &format!("s/^{misspelled}=//p"));
         let step = set_variable(
@@ -97,8 +98,12 @@ fn ask_for_value(remedy: Remedy, cause: &Explained<'_>, service: &Service) -> Re
     }
 }
 
+/// Finds a variable whose name differs only in case or by a few typos. The name goes into a sed script, so names with other
+/// characters than letters, digits and `_` are skipped.
 fn find_misspelled_name<'a>(variable: &str, service: &'a Service) -> Option<&'a String> {
-    let max_typos = variable.len() / 8;
+    const LETTERS_PER_TYPO: usize = 8;
+
+    let max_typos = variable.len() / LETTERS_PER_TYPO;
     service
         .env
         .keys()

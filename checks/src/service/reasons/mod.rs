@@ -54,6 +54,7 @@ pub(super) fn find_reason<'a>(
         Kind::RefusedLogin => refused_login::explain(cause, service, ctx),
         Kind::MissingFile => last_update::explain_removal(claim.unconfirmed(), service)
             .or_else(|| missing_file::explain(claim, cause.writer, service)),
+        // The program was denied access to a path.
         Kind::OwnMount => denied_path::explain_private_config(cause.line, service)
             .or_else(|| last_update::explain_changed_user(service, ctx))
             .or_else(|| denied_path::explain_image_path(claim, service)),

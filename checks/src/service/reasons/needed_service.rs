@@ -44,10 +44,11 @@ fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Opt
     let tasks = ctx.snapshot.tasks.get().ok()?;
 
     let mut others = services.iter().filter(|service| service.id != client.id);
-    let resolved = match host.parse() {
+    let resolved = match host.parse::<IpAddr>() {
         Ok(addr) => others.find(|service| has_address(service, addr, tasks)),
         Err(_) => others.find(|service| has_name(service, host, client)),
     };
+    // If the host resolves to nothing, look for the service that the client probably means.
     let service = resolved.or_else(|| {
         services
             .iter()
@@ -75,6 +76,7 @@ fn has_address(service: &Service, addr: IpAddr, tasks: &[Task]) -> bool {
             .any(|task| task.service == service.id && task.addresses.contains(&addr))
 }
 
+/// Whether `host` resolves to the service on one of the client's networks. `tasks.NAME` is swarm's name for the tasks of NAME.
 fn has_name(service: &Service, host: &str, client: &Service) -> bool {
     let name = host.strip_prefix("tasks.").unwrap_or(host);
     client.networks.iter().any(|network| {

@@ -68,8 +68,13 @@ impl OwnName<'_> {
 
 fn variables_with_own_name(service: &Service) -> Vec<OwnName<'_>> {
     let mut found = Vec::new();
+    // Without a VIP, the name of a service resolves to the addresses of its tasks.
+    if service.vips.is_empty() {
+        return found;
+    }
     // A clustered program also advertises the address that it listens on, so leave it to the checks that know the program.
-    if service.vips.is_empty() || Program::of_service(service, &Default::default()).is_some() {
+    let is_clustered_program = Program::of_service(service, &Default::default()).is_some();
+    if is_clustered_program {
         return found;
     }
 

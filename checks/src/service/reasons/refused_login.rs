@@ -27,6 +27,7 @@ pub(super) fn find_database<'a>(
         return None;
     }
 
+    // Consider the hosts that the client is set up for or connects to, and not those that only appear in its output.
     let databases = client_service
         .dependencies
         .iter()
@@ -99,12 +100,14 @@ fn explain_unused_secret(
         .hosts
         .iter()
         .flat_map(|host| host.volumes.items());
+    // Each node may have a volume of that name, so take the oldest.
     let created = volumes
         .filter(|volume| volume.name == mount.source)
         .map(|volume| volume.created)
         .min()??;
 
-    (created.as_second() >= database.updated?.as_second()).then(|| Reason {
+    let is_created_since_last_update = created.as_second() >= database.updated?.as_second();
+    is_created_since_last_update.then(|| Reason {
         clause: format!(
             "it does not send the secret {secret}, with which {} was set up",
             database.name
@@ -132,6 +135,7 @@ pub(super) fn explain<'a>(
         let has_line_break = client_service
             .log_source
             .is_some_and(|(task, _)| task.with_line_break.contains(file));
+        // If the database is known, only a secret that it has too can be the password.
         if has_line_break && database.is_none_or(|database| has_secret(database, secret)) {
             return Some(explain_line_break(&client_service, secret, file));
         }
@@ -154,6 +158,7 @@ pub(super) fn explain<'a>(
     }
 }
 
+/// Finds a mistake such as `DB_PASSWORD=/run/secrets/db`, where `DB_PASSWORD_FILE` was meant.
 fn sends_path_as_password(client: &Service) -> bool {
     client.env.iter().any(|(name, value)| {
         is_password(name) && value.starts_with("/run/secrets/") && !name.ends_with("_FILE")
@@ -212,6 +217,7 @@ fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> R
     }
 }
 
+/// Whether PostgreSQL logs `Role "NAME" does not exist`.
 fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let log = ClientService::of_service(database, ctx).and_then(|server| server.log_source);
     log.is_some_and(|(log, _)| {
@@ -229,6 +235,7 @@ fn explain_old_password_in_data(server: &Server<'_>, database: &Service) -> Opti
 
     let name = &database.name;
     let filter = shell_quote(&format!("label=com.docker.swarm.service.name={name}"));
+    // The script gives the PostgreSQL user the password that the container has now. Other databases get advice without a command.
     let script = r#"echo "ALTER USER CURRENT_USER PASSWORD :'\''new'\''" | psql -U "${POSTGRES_USER:-postgres}" -d postgres -v new="${POSTGRES_PASSWORD:-$(cat "$POSTGRES_PASSWORD_FILE")}""#;
     let command =
         format!("docker exec \"$(docker ps -q -f {filter} | head -n 1)\" sh -c '{script}'");
@@ -257,6 +264,7 @@ fn explain_old_password_in_data(server: &Server<'_>, database: &Service) -> Opti
 }
 
 fn explain_different_passwords(client: &Service, database: &Service) -> Option<Reason> {
+    // If the client has several passwords, it is unknown which of them is for this database.
     let [(client_variable, _)] = &client.hidden.logins[..] else {
         return None;
     };
@@ -307,6 +315,7 @@ fn explain_different_passwords(client: &Service, database: &Service) -> Option<R
 /// Whether the specifications show that the client logs in as the user whose password the database has in this variable. A client
 /// with an account of its own has another password by design, and must not get that of the administrator.
 fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool {
+    // The user of `MYSQL_PASSWORD` is in `MYSQL_USER`. Without such a variable, the default user of the image applies.
     let account = match database.env.get(&variable.replace("PASSWORD", "USER")) {
         Some(user) => user.as_str(),
         None if variable.contains("ROOT") => "root",

@@ -12,11 +12,12 @@ pub(super) fn explain(
     service: &Service,
     ctx: &CheckContext<'_>,
 ) -> Option<Reason> {
-    let tasks_have_overlapped =
-        service.update_config.start_first && service.previous_image.is_some();
+    let was_updated = service.previous_image.is_some();
+    let tasks_have_overlapped = service.update_config.start_first && was_updated;
     if !tasks_have_overlapped {
         return None;
     }
+    // Two tasks can share only a named volume or a bind mount. A mount without a source belongs to one task.
     let mount = service
         .mounts
         .iter()
@@ -58,7 +59,8 @@ fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> O
         .env
         .get("PGDATA")
         .map_or("/var/lib/postgresql/data", String::as_str);
-    if base_name(&service.image) != "postgres" || !Path::new(data).starts_with(&mount.target) {
+    let is_data_in_mount = Path::new(data).starts_with(&mount.target);
+    if base_name(&service.image) != "postgres" || !is_data_in_mount {
         return None;
     }
 

@@ -8,6 +8,7 @@ use swarm_model::{CheckContext, Target};
 
 pub(super) fn explain(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let services = ctx.snapshot.services.get().ok()?;
+    // A client that has the socket itself needs no proxy.
     if client.mounts_engine_socket() {
         return None;
     }
@@ -15,6 +16,7 @@ pub(super) fn explain(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason
     let proxies = services
         .iter()
         .filter(|other| other.mounts_engine_socket() && share_a_network(other, client));
+    // With several proxies, it is unknown which one the client uses.
     let proxy = only(proxies)?;
     let is_on_worker = ctx.tasks_of(proxy).any(|task| runs_on_worker(task, ctx));
     is_on_worker.then(|| Reason {

@@ -22,6 +22,7 @@ fn suggest_alias<'a>(
         .iter()
         .find(|dependency| dependency.host.contains('_') && server.is_called(&dependency.host))?;
     let trace = Trace::of(client_service, dependency, ctx);
+    // Suggest an alias without an underscore that the server has on the network between the two.
     let network = trace.server.as_ref()?.network?;
     let alias = server
         .aliases()

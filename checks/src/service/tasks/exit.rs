@@ -179,6 +179,7 @@ impl<'a> Exit<'a> {
     }
 }
 
+/// Whether the catalogue's entry is a general one, or has neither a kind that the doctor looks into nor a command.
 fn has_vague_advice(cause: &Explained<'_>) -> bool {
     let row = &cause.error.row;
     cause.is_general() || (row.kind.is_none() && row.commands.is_empty())

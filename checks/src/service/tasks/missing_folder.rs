@@ -112,7 +112,7 @@ impl<'a> MissingFolders<'a> {
         }
 
         let missing = mount_of(error, service)?.source.as_str();
-        // Paths that share only a top-level folder, such as /var, are not related.
+        // Paths that share only a top-level folder are not related. `/var` has two components, because the root counts as one.
         let parent = Path::new(missing)
             .parent()
             .filter(|parent| parent.components().count() > 2);
@@ -178,6 +178,7 @@ impl<'a> MissingFolders<'a> {
             }))
     }
 
+    /// Prefers to pin the service to the node that has the folder, and otherwise copies the folder to the other nodes.
     fn copy_or_pin(&self, nodes: &[NodeName], holder: &NodeName) -> Vec<Step> {
         let name = &self.service.name;
         let path = self.paths[0];
@@ -197,6 +198,7 @@ impl<'a> MissingFolders<'a> {
                     .chain(copies.map(Step::instead))
                     .collect()
             }
+            // A global service cannot be pinned, nor can replicas that need a node each.
             _ => copies.collect(),
         }
     }
@@ -208,6 +210,7 @@ impl<'a> MissingFolders<'a> {
     }
 }
 
+/// The specification does not say what a source is, so names such as `nginx.conf` and `Caddyfile` are taken for files.
 fn looks_like_folder(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or(path);
     let looks_like_file = name.contains('.') || name.ends_with("file");
