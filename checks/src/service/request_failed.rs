@@ -52,6 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     report_unsent(ctx, out);
 
     let visits = visits(ctx);
+    // A plain `run` sends no request, so the check counts as skipped and not as passed.
     if visits.is_empty()
         && let Some(host) = ctx.snapshot.hosts.first()
     {
@@ -76,6 +77,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Marks the result as unknown for each request that was wanted and could not be sent.
 fn report_unsent(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     for (url, source) in unsent_requests(ctx) {
         if !matches!(url.why, GapReason::NotAsked { .. }) {
@@ -222,6 +224,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             remedy = or_roll_back(remedy, service, self.ctx);
         }
 
+        // The user knows the site if the URL was on the command line.
         let site = if self.visit.sent.is_typed {
             String::new()
         } else {
@@ -254,6 +257,8 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
     /// The workload whose settings lack the route, and what they lack.
     fn missing_route(&self) -> Option<(&'a str, Hypothesis)> {
         let request = self.visit.sent.request;
+        // `routing` is the line of nginx's files that handles the request. If the default site answered, the route is missing
+        // for the host as a whole, so that line is left out.
         let routing = if request.is_default_site {
             None
         } else {
@@ -284,7 +289,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             .find(|client_service| client_service.name == name)
     }
 
-    /// The workload that has the published port.
+    /// The workload that has the published port. It is called the proxy even if it serves the site itself.
     fn proxy(&self) -> Option<&'c ClientService<'a>> {
         self.client_service(self.visit.workload?)
     }

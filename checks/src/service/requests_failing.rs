@@ -34,6 +34,7 @@ check! {
     for each Cluster: run
 }
 
+/// This many failed or slow requests are needed, either in a row or as the majority on their route.
 const MIN_BAD_REQUESTS: u32 = 5;
 /// This many failures in a row are enough if no request has succeeded, or if the service repeats an error.
 const MIN_CONFIRMED_FAILURES: u32 = 3;
@@ -56,6 +57,7 @@ struct BadRoute<'a, 'c> {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    // Read the access logs of all swarm services, but of plain containers only if they are proxies.
     let loggers = client_services.iter().filter(|workload| {
         let is_swarm_service = !workload.is_plain();
         is_swarm_service || workload.is_proxy()
@@ -107,6 +109,7 @@ fn symptom_of(requests: &Requests) -> Symptom {
     }
 }
 
+/// Whether there are enough bad requests. Fewer are needed if a second sign confirms the failure.
 fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
     let Requests {
         total,
@@ -196,6 +199,7 @@ fn find_backend<'a, 'c>(
     {
         return Some(backend);
     }
+    // A backend that is slow or hangs may log nothing, so go by the proxy's routes.
     if symptom_of(requests) == Symptom::Delay
         && let Some(host) = logger.only_backend(&requests.route)
     {
@@ -247,7 +251,8 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContex
         .instances
         .iter()
         .filter_map(|task| task.age)
-        .any(|task_age| task_age - request_age < SET_UP_TIME.as_secs())
+        .map(|task_age| task_age - request_age)
+        .any(|age_at_request| age_at_request < SET_UP_TIME.as_secs())
 }
 
 fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {

@@ -44,6 +44,9 @@ const LOAD_GRACE: SignedDuration = SignedDuration::from_secs(5);
 /// Traefik reads the services every 15 s, and caddy-docker-proxy every 30 s.
 const POLL_GRACE: SignedDuration = SignedDuration::from_secs(35);
 
+/// How many routes of an unread file a finding shows as evidence.
+const MAX_ROUTES_SHOWN: usize = 3;
+
 /// The hosts, path and TLS flag of a route. Routes with the same key match the same requests.
 type RouteKey<'a> = (&'a [String], &'a str, bool);
 
@@ -57,6 +60,8 @@ enum Absence {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // A node whose containers were not read may hide a proxy. Gaps about single workloads are left out here, and an unread
+    // route table is recorded below.
     let mut proxies = client_services(ctx, |subject, gap| {
         if matches!(subject, Subject::Node(_)) {
             out.inconclusive(subject, gap);
@@ -140,8 +145,10 @@ fn assess_absence<'a>(
         .services_called(name)
         .find(|service| service.name == name);
     let age = ctx.age_of(route.changed);
-    // A route from labels (it has an owner) appears at the proxy's next poll, once its service has a task.
-    let awaits_poll = route.owner.is_some() && route.errors.is_empty() && route.obstacle.is_none();
+    // A route from labels appears at the proxy's next poll, once its service has a task, unless the proxy has refused it.
+    let is_from_labels = route.owner.is_some();
+    let is_refused = !route.errors.is_empty() || route.obstacle.is_some();
+    let awaits_poll = is_from_labels && !is_refused;
 
     let is_overdue = match service {
         Some(service) if service.replicas == Some(0) => return Absence::Expected,
@@ -209,6 +216,7 @@ fn report_files<'a>(
             ),
             remedy!("paths/correct-route-files", proxy.node(), name),
         ),
+        // nginx and Caddy read a changed file only when they are reloaded.
         (None, Some(route), Some((client, node))) if table.proxy != Proxy::Traefik => {
             let path = route.file.as_ref().map_or("", |file| &file.path);
             let shell_reload = match table.proxy {
@@ -234,7 +242,7 @@ fn report_files<'a>(
     let shown = error.cloned().into_iter().chain(
         missing
             .iter()
-            .take(3)
+            .take(MAX_ROUTES_SHOWN)
             .map(|route| describe_declaration(route)),
     );
     let Some(finding) = out.report_all(

@@ -10,7 +10,7 @@ use swarm_facts::TaskState;
 use swarm_facts::connection::access;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
 use swarm_facts::loss::Namespace;
-use swarm_facts::service::Task;
+use swarm_facts::service::{Service, Task};
 use swarm_model::Condition::{Delivery, Request, Response};
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::{ClientService, Server, Trace};
@@ -56,7 +56,8 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
         .flat_map(|backend| &backend.tasks)
         .any(|task| task.reply == front.reply);
     let is_error_of_proxy = matches!(front.reply, Reply::Status(404 | 503)) && !is_forwarded;
-    if (is_error_of_proxy || request.routing.is_some())
+    let is_nginx_routing_known = request.routing.is_some();
+    if (is_error_of_proxy || is_nginx_routing_known)
         && let Some((name, lead)) = case.missing_route()
     {
         return complete_with_lead(
@@ -79,7 +80,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     report_by_status(case, proxy, summary, out);
 }
 
-/// No backend was asked, so only the status shows where the request failed.
+/// No answer of a backend explains the failure, so only the status shows where the request failed.
 fn report_by_status<'a>(
     case: &UrlCheck<'a, '_>,
     proxy: &ClientService<'a>,
@@ -88,15 +89,17 @@ fn report_by_status<'a>(
 ) {
     let request = case.visit.sent.request;
     let reply = request.front.reply;
-    let is_gateway_error =
-        matches!(reply, Reply::Status(502..=504) | Reply::Silent) && request.backends.is_empty();
+    let is_gateway_error = matches!(reply, Reply::Status(502..=504) | Reply::Silent);
+    let is_backend_unknown = request.backends.is_empty();
+
+    // A gateway error from an unknown backend is put down to a backend that the proxy tries and fails to connect to.
     let mut traces = proxy
         .dependencies
         .iter()
         .map(|dependency| Trace::of(proxy, dependency, case.ctx));
-    if let Some(broken) =
-        traces.find(|trace| is_gateway_error && trace.is_tried() && trace.is_forwarding())
-    {
+    if let Some(broken) = traces.find(|trace| {
+        is_gateway_error && is_backend_unknown && trace.is_tried() && trace.is_forwarding()
+    }) {
         blame_workload(case, proxy.name, summary, Fault::Own, out).needs_service(broken.target());
         return;
     }
@@ -295,10 +298,12 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
     let request = case.visit.sent.request;
     let proxy = case.proxy()?;
     let ctx = case.ctx;
-    if !case.visit.sent.is_typed || !request.is_stopped_at_login() {
+    let is_url_from_command_line = case.visit.sent.is_typed;
+    if !is_url_from_command_line || !request.is_stopped_at_login() {
         return None;
     }
 
+    // After a redirect to the login page, `first_backends` has the backends of the URL that the user asked for.
     let backend = request
         .first_backends
         .first()
@@ -312,6 +317,7 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
         .into_iter()
         .flatten()
         .flat_map(|(client, _)| &client.requests);
+    // A log that omits successful requests cannot show how the last request ended.
     let last = logs
         .filter(|logged| logged.route == route && !logged.omits_successes)
         .max_by_key(|logged| logged.at)?;
@@ -437,6 +443,7 @@ fn may_lose_packets(case: &UrlCheck<'_, '_>) -> bool {
 
 /// The conditions link this finding to its possible causes: `Response` to a failing server, and `Delivery` to lost packets.
 fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Condition] {
+    // A status such as 404 rejects the request itself, so it does not point to a failing server behind the workload.
     let is_client_error = matches!(case.visit.sent.request.front.reply, Reply::Status(400..500));
     let may_be_relayed = fault == Fault::MayBeRelayed && !is_client_error;
     match (may_be_relayed, may_lose_packets(case)) {
@@ -453,13 +460,14 @@ fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<
     let mut lead = serving::find_lead(client_service, symptom_of(case), ctx);
 
     // If the proxy itself fails for no known reason and has a new config, roll that config back.
-    if let Some(proxy) = client_service
-        .service
-        .filter(|service| Some(service.name.as_str()) == case.visit.workload)
+    let has_published_port = |service: &Service| Some(service.name.as_str()) == case.visit.workload;
+    let forwards_to_backends = !request.backends.is_empty();
+    if let Some(proxy) = client_service.service
+        && has_published_port(proxy)
+        && forwards_to_backends
         && proxy.was_just_updated(ctx.snapshot.taken)
         && !proxy.replaced_configs.is_empty()
         && !lead.is_reason
-        && !request.backends.is_empty()
     {
         lead.remedy = roll_back(proxy);
     }

@@ -15,6 +15,9 @@ use swarm_model::paths::ClientService;
 use swarm_model::requests::describe_exchange;
 use swarm_model::{Condition, Findings, Flow, Severity, Target, port_option};
 
+/// How many paths of lost packets a finding shows as evidence.
+const MAX_PATHS_SHOWN: usize = 2;
+
 /// A rule or route of a node that is in the way of clients.
 struct Blocker {
     lead: Hypothesis,
@@ -46,7 +49,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     finding.with_all(
         lost_packet::all_losses(case.ctx)
             .filter_map(|(host, loss)| lost_packet::path_evidence(host, loss))
-            .take(2),
+            .take(MAX_PATHS_SHOWN),
     );
 
     let symptom = if front.is_slow() {
@@ -61,6 +64,8 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     complete_with_lead(finding, lead);
 }
 
+/// Looks on the node that got the request: first for a rule or route that blocks clients, then for the place where the
+/// node's own probe to the port was lost.
 fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Hypothesis> {
     let hosts = &case.ctx.snapshot.hosts;
     let host = hosts.iter().find(|host| host.name == case.visit.node)?;
@@ -80,7 +85,8 @@ fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Hypothesis> {
 pub(super) fn report_obstacles(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let visit = case.visit;
     for host in &case.ctx.snapshot.hosts {
-        // Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.
+        // Each node of the routing mesh is an entrance with rules of its own. A node is cleared only if it has answered a
+        // request from another node, because a request to itself bypasses its firewall.
         let answered_another_node = visit.all.iter().any(|sent| {
             sent.request.other_node.is_some()
                 && sent.node(case.ctx) == host.name
@@ -109,6 +115,7 @@ pub(super) fn report_obstacles(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) 
     }
 }
 
+/// Finds a route that keeps replies from reaching clients, or else a NAT rule that takes the published port away from Docker.
 fn find_blocker(case: &UrlCheck<'_, '_>, host: &Host) -> Option<Blocker> {
     if let Some(loss) = host
         .losses
@@ -167,6 +174,7 @@ pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Hypothesis {
         return serving::scaled_down(service);
     }
 
+    // Only the list of services can show that none of them publishes the port.
     let is_unpublished = visit.workload.is_none()
         && visit.sent.request.front.reply == Reply::Refused
         && case.ctx.snapshot.services.peek().is_some();

@@ -140,6 +140,7 @@ fn report_closed_proxy(
         .iter()
         .any(|service| service.image.contains("cloudflared"));
     let has_entrance = !proxy.ports.is_empty() || is_on_host_network || has_tunnel;
+    // A client of Traefik within the swarm may be another proxy that passes the requests on.
     if sites.is_empty() || has_entrance || has_clients(proxy, ctx) {
         return;
     }
@@ -166,7 +167,8 @@ fn report_closed_proxy(
 /// The labels for a proxy that the service had before its last update, and no longer has.
 fn removed_labels(service: &Service) -> Labels {
     let removed = service.edits.iter().filter(|edit| {
-        edit.new.is_none() && (edit.name.starts_with("traefik.") || edit.name.starts_with("caddy"))
+        let is_proxy_label = edit.name.starts_with("traefik.") || edit.name.starts_with("caddy");
+        is_proxy_label && edit.new.is_none()
     });
     removed
         .filter_map(|edit| Some((edit.name.clone(), edit.old.clone()?)))
@@ -174,6 +176,9 @@ fn removed_labels(service: &Service) -> Labels {
 }
 
 /// The hosts in the labels for Traefik and caddy-docker-proxy.
+///
+/// Traefik has them in `traefik.http.routers.NAME.rule`. Caddy has them in `caddy` or `caddy_0`, as in
+/// `caddy=https://example.com, www.example.com`, while a key with a dot, such as `caddy_0.reverse_proxy`, is a directive.
 fn declared_sites(labels: &Labels) -> BTreeSet<&str> {
     let mut sites = BTreeSet::new();
     for (key, value) in labels {

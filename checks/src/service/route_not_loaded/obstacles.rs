@@ -18,6 +18,7 @@ pub(super) fn report_all<'a>(
         let Some(obstacle) = route.obstacle else {
             continue;
         };
+        // Report only the first route of each workload.
         if !reported.insert(workload_of(route, proxy, ctx)) {
             continue;
         }
@@ -69,6 +70,7 @@ fn report_wildcard<'a>(
     out: &mut Findings<'_>,
 ) {
     let name = workload_of(route, proxy, ctx);
+    // Build a regular expression for the same hosts: `*.example.com` becomes `^[^.]+\.example\.com$`.
     let domain = route
         .hosts
         .first()

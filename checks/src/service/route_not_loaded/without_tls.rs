@@ -52,12 +52,14 @@ fn find_listen_without_ssl<'a>(
         .any(|route| route.tls && route.has_port(443));
     // A file that could not be read may have the `ssl`.
     let may_have_tls = has_tls || table.unread.is_some();
-    if may_have_tls || !proxy.published().contains(&(443, 443)) {
+    let publishes_443_to_443 = proxy.published().contains(&(443, 443));
+    if may_have_tls || !publishes_443_to_443 {
         return None;
     }
 
     for route in &table.routes {
-        if route.is_loaded != Some(false)
+        let may_be_loaded = route.is_loaded != Some(false);
+        if may_be_loaded
             && let Some(line) = route.plain_listen_line
             && let Some(file) = &route.file
         {
@@ -94,6 +96,7 @@ fn report_router<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
+    // Traefik appends the provider to the name of a router, as in `web@swarm`.
     let router = route.name.split('@').next().unwrap_or_default();
     let summary = format!(
         "{} answers 404 for https://{route} because the router {router} has no tls key",
@@ -129,6 +132,7 @@ fn command_to_add_tls(
         );
     }
 
+    // Editing the file needs a line number, which counts from 1, and the path of the file on the node (`source`).
     if let Some(FileLine {
         line: line @ 1..,
         source: Some(source),

@@ -8,6 +8,8 @@ use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::{ClientService, Server};
 
 const MAX_CHAIN_LENGTH: usize = 5;
+/// A route is failing if this many of its latest requests in a row failed or were slow.
+const MIN_BAD_STREAK: u32 = 2;
 /// The age up to which a failure in a log may belong to the request.
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
@@ -92,7 +94,7 @@ fn logs_recent_failure(server: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
     let failed_requests = client
         .requests
         .iter()
-        .filter(|requests| requests.streak >= 2)
+        .filter(|requests| requests.streak >= MIN_BAD_STREAK)
         .map(|requests| requests.at);
     let failed_connections = server
         .dependencies

@@ -40,6 +40,7 @@ fn backend_of<'a>(
 }
 
 fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    // `senders` has only one entry: the address from which most of the requests came.
     let (addr, count) = requests.senders.first_key_value()?;
     let period = requests.at?.duration_since(requests.since?);
     let rate = f64::from(*count) / period.as_secs_f64().max(1.0);
@@ -58,6 +59,7 @@ fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Op
 
     let age = ctx.age_of(client.updated);
     let is_flood = *count >= MIN_REQUESTS && rate >= MIN_REQUESTS_PER_SECOND;
+    // If the server was updated after the client came, that update may have made it slow instead.
     let is_new = age <= MAX_CLIENT_AGE && client.updated > ctx.service_meant(server)?.updated;
     if !is_flood || !is_new {
         return None;

@@ -16,6 +16,11 @@ const DEFAULT_SHM_BYTES: u64 = 64 * MIB;
 const ONE_CPU: u64 = 1000;
 /// A task that is throttled in a smaller share of its busy periods may be idle.
 const IDLE_THROTTLED_PERCENT: u64 = 25;
+
+// A remedy doubles a limit, and keeps the result within these bounds.
+const MIN_RAISED_BYTES: u64 = 256 * MIB;
+const MIN_RAISED_PROCESSES: u64 = 256;
+const MIN_RAISED_OPEN_FILES: u64 = 8192;
 const MAX_OPEN_FILES: u64 = 1 << 20;
 
 /// Finds a stopped process, or a limit that fits the symptom or the error that the program logs.
@@ -84,6 +89,7 @@ fn explains_failure(gauge: &Gauge, symptom: Symptom, error: Option<&str>) -> boo
     }
 }
 
+/// For the CPU, `used` is the percentage of busy periods in which the task was throttled.
 fn is_idle(usage: &Usage) -> bool {
     usage.gauges.iter().any(|gauge| {
         gauge.resource == Resource::Cpu && gauge.hits == 0 && gauge.used < IDLE_THROTTLED_PERCENT
@@ -106,7 +112,10 @@ pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> 
 pub(in crate::service) fn describe_reached_limit(gauge: &Gauge) -> String {
     let limit = gauge.limit;
     match &gauge.resource {
-        Resource::Cpu => format!("is throttled at its CPU limit of {}", limit as f64 / 1000.0),
+        Resource::Cpu => format!(
+            "is throttled at its CPU limit of {}",
+            limit as f64 / ONE_CPU as f64
+        ),
         Resource::Memory => format!(
             "has had processes killed at its memory limit of {}",
             format_bytes(limit)
@@ -131,7 +140,7 @@ pub fn describe_gauge(gauge: &Gauge) -> String {
         Resource::Cpu => {
             format!(
                 "CPU limit {}, throttled in {used} % of its busy periods",
-                limit as f64 / 1000.0
+                limit as f64 / ONE_CPU as f64
             )
         }
         Resource::Memory => format!(
@@ -163,24 +172,26 @@ pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
         Resource::Memory => (
             "memory",
             update_step(ServiceChange::MemoryLimit(
-                (doubled_or_at_least(256 * MIB) / MIB).cast_signed(),
+                (doubled_or_at_least(MIN_RAISED_BYTES) / MIB).cast_signed(),
             )),
         ),
         Resource::Processes => (
             "processes",
-            update_step(ServiceChange::ProcessLimit(doubled_or_at_least(256))),
+            update_step(ServiceChange::ProcessLimit(doubled_or_at_least(
+                MIN_RAISED_PROCESSES,
+            ))),
         ),
         Resource::Files => (
             "open files",
             update_step(ServiceChange::FileLimit(
-                doubled_or_at_least(8192).min(MAX_OPEN_FILES),
+                doubled_or_at_least(MIN_RAISED_OPEN_FILES).min(MAX_OPEN_FILES),
             )),
         ),
         Resource::Space(path) => {
             let mount = format!(
                 "type=tmpfs,{},tmpfs-size={}",
                 csv_field("target", path),
-                doubled_or_at_least(256 * MIB)
+                doubled_or_at_least(MIN_RAISED_BYTES)
             );
             (
                 "space",

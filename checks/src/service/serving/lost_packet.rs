@@ -105,6 +105,7 @@ fn add_place_of_loss(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckCo
     }
 }
 
+/// Whether the lost probe went to an address of this connection, and did not start in a task of another service.
 fn is_on_connection(loss: &Loss, trace: &Trace<'_, '_>) -> bool {
     if let Namespace::Task { service, .. } = &loss.origin
         && service != trace.client_service.name
@@ -144,8 +145,9 @@ fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Optio
                 .as_ref()
                 .is_some_and(|health| health.streak > 0)
     };
-    let is_stopped_as_unhealthy =
-        task.netns.is_none() && host.containers.items().iter().any(is_unhealthy);
+    // The node was examined, so a task without a network namespace no longer has a running container.
+    let has_stopped = task.netns.is_none();
+    let is_stopped_as_unhealthy = has_stopped && host.containers.items().iter().any(is_unhealthy);
     is_stopped_as_unhealthy.then(|| Hypothesis {
         clause: format!(
             " because the task of {server} on {} has failed its health check",
@@ -412,6 +414,7 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
         return None;
     };
 
+    // Docker's rules are in chains such as `DOCKER-INGRESS` with iptables, and in tables such as `docker-bridges` with nftables.
     let hides_docker_rule =
         next_match.chain.name.starts_with("DOCKER") || next_match.table.name.starts_with("docker");
     hides_docker_rule.then(|| Hypothesis {

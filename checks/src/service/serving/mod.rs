@@ -65,7 +65,8 @@ impl Hypothesis {
     /// Completes a finding whose summary is the symptom.
     pub fn complete(self, finding: &mut Finding) {
         finding.summary += &self.clause;
-        // After a mere hint, record how little is known, so that the search for the cause goes on.
+        // After a mere hint, record how little is known, so that the search for the cause goes on. A remedy that only reads,
+        // such as showing the log, means that not even the meaning of the error is known.
         if !self.is_reason {
             finding.depth = if self.remedy.effect() == Effect::Reads {
                 Depth::Symptom
@@ -151,7 +152,8 @@ pub fn find_lead<'a>(
     }
 }
 
-/// For a delay, only errors that were logged during the request count.
+/// The last error among those that the program keeps repeating and those that it logged during the request (`meanwhile`).
+/// For a delay, only the latter count.
 fn last_logged_error<'a>(
     client_service: &ClientService<'a>,
     symptom: Symptom,
@@ -282,6 +284,7 @@ fn blame_update_or_server<'a>(
     if !is_server_to_blame {
         lead = lead.with_update(client_service.service, is_update_the_cause, ctx);
     }
+    // The client's own update explains the error, so there is no need to name the server.
     if lead.is_reason {
         return lead;
     }
@@ -360,15 +363,19 @@ fn server_named_in<'a>(
 
 /// A line of a log without the date and the time at its start.
 pub(super) fn without_time(line: &str) -> &str {
+    const MIN_LENGTH: usize = "12:00:00".len();
+    // The date and the time may be separate words, as in `2025/01/31 12:00:00`.
+    const MAX_WORDS: usize = 2;
+
     let is_time = |word: &str| {
-        word.len() >= 8
+        word.len() >= MIN_LENGTH
             && word
                 .chars()
                 .all(|char| char.is_ascii_digit() || "-/:.,TZ+[]".contains(char))
     };
     let length: usize = line
         .split_inclusive(' ')
-        .take(2)
+        .take(MAX_WORDS)
         .take_while(|word| is_time(word.trim_end()))
         .map(str::len)
         .sum();

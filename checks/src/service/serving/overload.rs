@@ -10,8 +10,10 @@ pub fn find_overload(
     client: Option<&str>,
     ctx: &CheckContext<'_>,
 ) -> Option<Hypothesis> {
+    // A task whose processes were stopped by a signal drops connections too, but not because of its load.
     let (node, usage) =
         usage_of(name, ctx).find(|(_, usage)| usage.is_overloaded && usage.stopped.is_empty())?;
+    // Look for a limit behind the overload. For the CPU, earlier throttling counts too.
     let limit = usage.gauges.iter().find(|gauge| {
         gauge.is_reached() || (gauge.resource == Resource::Cpu && gauge.was_reached())
     });

@@ -101,6 +101,8 @@ impl<'a> Relayed<'a> {
         lead.with_update(Some(server), self.is_update_the_cause(), ctx)
     }
 
+    /// Whether the server's last update explains the error: the server has failed since it started, or lacks its data on a
+    /// changed mount, or has got a new config.
     fn is_update_the_cause(&self) -> bool {
         let server = self.server;
         let fails_since_update = self.fails_since_start && !server.changed.is_empty();
@@ -140,6 +142,7 @@ impl<'a> Relayed<'a> {
                 ),
             );
         } else if lead.remedy.effect() == Effect::Reads {
+            // The remedy so far only looks at things, so searching for the data is the better advice.
             let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
             lead.clause += &format!(", which runs on the volume {source}");
             lead.remedy = remedy!(
@@ -188,6 +191,7 @@ fn is_same_message(left: &str, right: &str) -> bool {
         .any(|phrase| right.windows(SHARED_WORDS).any(|other| other == phrase))
 }
 
+/// Leaves out digits and single letters, so that times and process IDs do not count as words.
 fn split_words(line: &str) -> Vec<&str> {
     line.split(|char: char| !char.is_alphabetic() && char != '_')
         .filter(|word| word.len() > 1)

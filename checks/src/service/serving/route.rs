@@ -97,6 +97,7 @@ fn explain_from_table<'a>(
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> Option<Blame<'a>> {
+    // Routes name the port in the container, while the URL has the published one.
     let port = proxy
         .published()
         .into_iter()
@@ -107,6 +108,7 @@ fn explain_from_table<'a>(
     let fit = |route: &Route| Fit {
         has_path: url.path.starts_with(&route.path),
         has_port: route.has_port(port),
+        // The scheme is compared only for Traefik, whose routers serve either HTTP or HTTPS.
         has_scheme: !is_traefik || route.tls == url.tls,
         is_loaded: route.is_loaded != Some(false),
     };
@@ -173,9 +175,10 @@ fn explain_unknown_host<'a>(
 ) -> Option<Blame<'a>> {
     // A route without hosts takes every request, so the host is not the problem.
     let has_catch_all = routes.iter().any(|route| {
-        route.hosts.is_empty()
-            && route.is_loaded != Some(false)
-            && (!route.backends.is_empty() || routes.len() == 1)
+        let may_be_loaded = route.is_loaded != Some(false);
+        // Beside other sites, a route without a backend is only the proxy's default page.
+        let serves_a_site = !route.backends.is_empty() || routes.len() == 1;
+        route.hosts.is_empty() && may_be_loaded && serves_a_site
     });
     if has_catch_all {
         return None;
@@ -339,6 +342,7 @@ fn fewest_typos_in_labels(service: &Service, url: &Url) -> Option<usize> {
     quoted.map(|host| count_typos(host, url)).min()
 }
 
+/// `Router::all` lists only routers that have a rule, while any label of a router gives its name.
 fn has_router_without_rule(service: &Service) -> bool {
     first_router_name(service).is_some()
         && Router::all(std::slice::from_ref(service)).next().is_none()
@@ -355,6 +359,7 @@ fn first_router_name(service: &Service) -> Option<&str> {
 fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
     let (log, _) = proxy.log_source?;
     let name = &service.name;
+    // Traefik logs the service `shop_web` as `shop-web`.
     let name_in_log = name.replace('_', "-");
     let (error, label) = log
         .present_errors()
@@ -362,6 +367,7 @@ fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<H
         .filter(|error| error.contains(&name_in_log))
         .find_map(|error| Some((error, label_named_by(error, service)?)))?;
 
+    // Cut off the fields that follow the message in the log line.
     let error = without_time(error).split(" container=").next()?;
     let clause = format!(" because Traefik rejects the label {label} of {name}: {error}");
     Some(blame_setting(name, clause, label))
@@ -396,6 +402,7 @@ fn blame_missing_label(name: &str, label: &str, value: &str) -> Hypothesis {
     Hypothesis::reason(format!(" because {name} lacks the label {label}"), remedy)
 }
 
+/// Without the label `traefik.enable`, Traefik's option `exposedByDefault` decides, and that is on unless it is set to false.
 fn is_enabled_for_traefik(service: &Service, options: &[(String, String)]) -> bool {
     let label = service
         .labels
@@ -439,6 +446,7 @@ fn find_flaw_in_labels(
     };
 
     let Router { label, rule, .. } = router;
+    // An entry point can turn on TLS for all of its routers.
     let has_tls = router.has_tls()
         || options
             .iter()

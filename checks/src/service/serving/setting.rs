@@ -9,6 +9,8 @@ use swarm_model::tasks::last_update::changed_files;
 
 /// A shorter word may be in an error by chance.
 const MIN_WORD_LENGTH: usize = 5;
+/// The same holds for a shorter name of a variable or file.
+const MIN_NAME_LENGTH: usize = 4;
 
 /// A setting that may cause an error.
 pub(in crate::service) struct Suspect {
@@ -37,6 +39,7 @@ pub(in crate::service) fn find_quoted_setting(
 ) -> Option<Suspect> {
     let service = client_service.service?;
     let with_value = find_setting_with_value(error, service, client_service);
+    // `quoted_words` lists the last word first, and an error usually ends with its cause.
     let in_mount = quoted_words(error)
         .first()
         .and_then(|word| find_in_mounts(word, service));
@@ -114,6 +117,7 @@ fn value_like_words(error: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Whether the word is the whole value, or a part of a URL or list, such as `shop` in `postgres://db:5432/shop`.
 fn has_part(value: &str, word: &str) -> bool {
     let is_path_or_prose = value.starts_with('/') || value.contains(' ');
     let mut parts = value.split([':', '/', '@', '?', '&', '=', ',']);
@@ -121,7 +125,8 @@ fn has_part(value: &str, word: &str) -> bool {
 }
 
 fn is_below(path: &str, folder: &str) -> bool {
-    folder.len() > 1 && folder.starts_with('/') && Path::new(path).starts_with(folder)
+    // Every absolute path is below `/`, so that folder says nothing.
+    folder != "/" && folder.starts_with('/') && Path::new(path).starts_with(folder)
 }
 
 fn find_in_variables(word: &str, service: &Service) -> Option<Suspect> {
@@ -144,7 +149,8 @@ fn find_in_variables(word: &str, service: &Service) -> Option<Suspect> {
 }
 
 fn find_in_command(word: &str, service: &Service) -> Option<Suspect> {
-    // Skip the program's name, because a program begins its errors with it.
+    // Skip the program's name, because a program begins its errors with it. A first word that starts with `-` is an option
+    // for the image's entrypoint, and not a name.
     let line = service.command.iter().chain(&service.args).enumerate();
     let mut arguments = line.filter(|(index, argument)| *index > 0 || argument.starts_with('-'));
     if !arguments.any(|(_, argument)| has_part(argument, word)) {
@@ -197,7 +203,7 @@ pub(super) fn was_edited(
 ) -> bool {
     let is_setting_named = service.changed.iter().any(|changed| match changed {
         Changed::Variable(name) | Changed::File(name) => {
-            let is_in_error = name.len() > 3 && error.contains(name);
+            let is_in_error = name.len() >= MIN_NAME_LENGTH && error.contains(name);
             is_in_error || suspect.is_some_and(|suspect| suspect.name == *name)
         }
         _ => false,
@@ -218,6 +224,7 @@ fn describe_file_line(file_line: &FileLine, error: &str) -> String {
         written,
         ..
     } = file_line;
+    // If the error quotes a word that is one typo away from the setting's name, the file has probably misspelled it.
     if quoted_words(error)
         .iter()
         .any(|word| strsim::osa_distance(word, written) == 1)

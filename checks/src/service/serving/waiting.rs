@@ -50,6 +50,7 @@ pub(super) fn describe_open_connections<'a>(
 ) -> Option<String> {
     let (server, connections) = busiest_server(client_service, ctx)?;
     let sessions = usage_of(server, ctx).flat_map(|(_, usage)| &usage.processes);
+    // PostgreSQL appends ` waiting` to the process title of a session that waits for a lock.
     let waiting_sessions: usize = sessions
         .filter(|session| session.line.ends_with(" waiting"))
         .map(|session| session.count)
