@@ -34,7 +34,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some((variable, heap)) = java_heap(env) else {
             continue;
         };
-        if limit <= 0 || heap < limit {
+        let is_unlimited = limit <= 0;
+        if is_unlimited || heap < limit {
             continue;
         }
 

@@ -61,11 +61,13 @@ struct PullFailure<'a> {
     first_task: &'a Task,
     /// The image of the task. The service may have been rolled back to another since.
     image: &'a str,
+    /// The nodes that cannot pull the image.
     nodes: Vec<NodeName>,
     /// The nodes on which tasks of the service run from its image.
     nodes_with_image: Vec<NodeName>,
     reason: Option<ErrorMatch>,
     log_evidence: Vec<Evidence>,
+    /// Whether a task stays `preparing`, and is not rejected and tried again.
     is_stalled: bool,
     /// Whether other nodes have taken over all tasks.
     is_taken_over: bool,
@@ -172,9 +174,10 @@ impl<'a> PullFailure<'a> {
     /// An image that cannot be pulled, and has neither a registry nor an owner in its name, is probably a local build.
     fn remedy_for_local_build(&self, ctx: &CheckContext<'_>) -> Option<Remedy> {
         let image = without_digest(self.image);
-        let is_local_build =
-            !image.contains('/') && self.image == self.service.image && !self.is_stalled;
-        if !is_local_build {
+        let has_registry_or_owner = image.contains('/');
+        let service_has_other_image_now = self.image != self.service.image;
+        // A pull stalls after a temporary error, such as a timeout, which does not show that the registry lacks the image.
+        if has_registry_or_owner || service_has_other_image_now || self.is_stalled {
             return None;
         }
 
@@ -194,8 +197,8 @@ impl<'a> PullFailure<'a> {
             .reason
             .as_ref()
             .is_none_or(|reason| reason.row.id == "pull/denied");
-        let needs_build =
-            self.replaced_image().is_none() && is_denied_or_unexplained && !has_digest;
+        let update_changed_image = self.replaced_image().is_some();
+        let needs_build = !update_changed_image && is_denied_or_unexplained && !has_digest;
         needs_build.then(|| {
             remedy!(
                 "service/build-image",
@@ -223,8 +226,9 @@ impl<'a> PullFailure<'a> {
         }
 
         let manager = ctx.manager()?;
-        let manager_may_have_built_it =
-            self.replaced_image().is_none() && !self.nodes.contains(&manager);
+        let update_changed_image = self.replaced_image().is_some();
+        let manager_lacks_image = self.nodes.contains(&manager);
+        let manager_may_have_built_it = !update_changed_image && !manager_lacks_image;
         manager_may_have_built_it.then(|| copy_over_ssh(image, &manager, &self.nodes, ctx))
     }
 
@@ -264,7 +268,8 @@ impl<'a> PullFailure<'a> {
         let still_runs = ctx
             .tasks_of(service)
             .any(|task| task.state == TaskState::Running && task.image == old);
-        if self.image != service.image || !still_runs {
+        let has_left_failing_image = self.image != service.image;
+        if has_left_failing_image || !still_runs {
             return None;
         }
         Some(step!(
@@ -308,6 +313,7 @@ fn rejections_on_avoided_nodes<'a>(service: &Service, ctx: &CheckContext<'a>) ->
         .collect()
 }
 
+/// Whether the node runs no task of the service, and every task that it got after `rejected` lacked the image too.
 fn is_node_unused_since(rejected: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
     ctx.tasks_of(service)
         .filter(|task| task.node == rejected.node && !lacks_image(task))

@@ -32,6 +32,9 @@ check! {
     for each Host: run
 }
 
+/// A client keeps failing if this many failed connections precede the last one in its log.
+const MIN_EARLIER_FAILURES: u32 = 2;
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let usages = host.usage.get()?;
     let mut reported_summaries = BTreeSet::new();
@@ -97,7 +100,8 @@ fn does_damage(name: &str, resource: &Resource, host: &Host, ctx: &CheckContext<
 fn shows_own_failure(task: &Client, resource: &Resource) -> bool {
     // A server without a free file descriptor cannot accept connections.
     let accepts_nothing = *resource == Resource::Files && sockets(&task.listeners).next().is_some();
-    accepts_nothing || !task.repeated.is_empty()
+    let repeats_error = !task.repeated.is_empty();
+    accepts_nothing || repeats_error
 }
 
 fn keeps_failing_to_reach(client: &Client, service: &str, ctx: &CheckContext<'_>) -> bool {
@@ -106,5 +110,8 @@ fn keeps_failing_to_reach(client: &Client, service: &str, ctx: &CheckContext<'_>
         .iter()
         .filter(|dependency| is_meant(&dependency.host, service))
         .filter_map(|dependency| dependency.failure.as_ref())
-        .any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
+        .any(|failure| {
+            failure.earlier >= MIN_EARLIER_FAILURES
+                && ctx.age_of(failure.at) <= freshness::CONTINUOUS
+        })
 }

@@ -74,6 +74,7 @@ fn count_failures_by_driver(log: &Log, now: Timestamp) -> BTreeMap<&str, Failure
             .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
         if is_recent && let Some((driver, error)) = parse_driver_and_error(line) {
             let earlier = by_driver.get(driver).map_or(0, |failures| failures.count);
+            // Syslog may have folded several equal lines into this one.
             let count = earlier + line.repeated;
             by_driver.insert(driver, Failures { count, line, error });
         }

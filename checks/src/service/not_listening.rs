@@ -42,11 +42,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     client_services.dedup_by_key(|client_service| client_service.name);
 
     for client_service in &client_services {
+        let Some((client, _)) = client_service.container else {
+            continue;
+        };
+        let has_fallen_silent = client.silent_since.is_some();
         // A program that keeps retrying is left to `service/error-repeated`.
-        if let Some((client, _)) = client_service.container
-            && client.silent_since.is_some()
-            && client.repeated.is_empty()
-        {
+        let repeats_error = !client.repeated.is_empty();
+        if has_fallen_silent && !repeats_error {
             report_halted_program(client_service, client, ctx, out);
         }
     }

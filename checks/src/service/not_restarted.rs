@@ -52,6 +52,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Whether the restart policy may have left a slot empty. Jobs and scheduled services are meant to end, so they do not count.
 fn may_lack_tasks(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if service.job || !service.has_restart_limit() {
         return false;
@@ -75,6 +76,7 @@ fn find_unreplaced_task<'a>(
     nodes: &[Node],
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a Task, Reason)> {
+    // A service that others connect to has to keep running. Any other service may be meant to exit.
     let is_needed = has_clients(service, ctx);
     not_replaced(service, ctx)
         .into_iter()

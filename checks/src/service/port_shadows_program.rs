@@ -34,6 +34,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
+    // Without the ingress network, the node has no routing mesh that could take a port.
     if !networks.iter().any(|network| network.ingress) {
         return Ok(());
     }
@@ -44,6 +45,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) => return report_from_log(host, &ports, gap, out),
     };
 
+    // A port that the engine has failed to publish on this node hides nothing.
     for port in ports.iter().filter(|port| !port.is_unpublished(host)) {
         let Some(listener) = listeners
             .iter()

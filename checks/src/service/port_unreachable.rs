@@ -44,6 +44,9 @@ check! {
     for each Cluster: run
 }
 
+/// How many failed probes a finding shows as evidence.
+const MAX_PROBES_SHOWN: usize = 3;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     // The first host is the one that has probed the ports.
@@ -84,7 +87,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 /// Whether `service/target-port-closed` reports this failure, with the sockets of the container.
 fn is_closed_target_port(failure: &PortFailure) -> bool {
-    failure.is_seen_inside && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
+    let sockets_were_read = failure.is_seen_inside;
+    let listens_elsewhere = !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent));
+    sockets_were_read && listens_elsewhere
 }
 
 /// Whether a plain container has had time to start, and listens behind the probed port.
@@ -165,7 +170,7 @@ fn report(
     let evidence = failure
         .probes
         .iter()
-        .take(3)
+        .take(MAX_PROBES_SHOWN)
         .map(|probe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome)));
     let Some(finding) = out.report_all(service, summary, evidence) else {
         return;
@@ -225,10 +230,12 @@ fn summarize(failure: &PortFailure, name: &str) -> String {
     )
 }
 
+/// A port that is not known to be broken fails only on other nodes, where a firewall may block just this manager.
 fn severity_of(failure: &PortFailure, health: Health) -> Severity {
+    let is_http_or_https_port = failure.is_of_web();
     if health == Health::Broken {
         Severity::Error
-    } else if failure.is_of_web() || failure.is_refused {
+    } else if is_http_or_https_port || failure.is_refused {
         Severity::Warning
     } else {
         Severity::Info

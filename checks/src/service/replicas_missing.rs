@@ -38,6 +38,9 @@ check! {
     for each Cluster: run
 }
 
+/// How many stuck tasks a finding shows as evidence, besides the first.
+const MAX_FURTHER_TASKS_SHOWN: usize = 3;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // While the swarm is still settling, missing tasks may come back by themselves.
     if let Some(gap) = Settling::new(ctx).unfinished(ctx) {
@@ -84,6 +87,7 @@ fn report<'a>(
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
 
+    // A task is `ready` while it waits for the restart delay, so its predecessor has ended.
     let ended = match task.state {
         TaskState::Failed | TaskState::Ready => last_ended_task(service, ctx),
         _ => None,
@@ -104,7 +108,7 @@ fn report<'a>(
     let subject = Subject::Service(service.name.clone());
     let evidence = Evidence::value(tasks, describe_task(task, ctx));
     let finding = out.report(subject, summarize(&shortage, &exit, ctx), evidence);
-    for other in stuck.iter().skip(1).take(3) {
+    for other in stuck.iter().skip(1).take(MAX_FURTHER_TASKS_SHOWN) {
         finding.with(Evidence::value(tasks, describe_task(other, ctx)));
     }
     if let Some(reason) = &shortage.unallocated {
@@ -236,7 +240,8 @@ fn remedy_for_state(service: &Service, task: &Task, node: Target) -> Remedy {
         TaskState::Starting => step!("service/read-health-output", Target::AnyManager, name),
         TaskState::Failed | TaskState::Rejected => match service.restart {
             RestartCondition::None if is_server => {
-                return without_limit(service).not_automatic(service.ports.is_empty());
+                let may_be_meant_to_exit = service.ports.is_empty();
+                return without_limit(service).not_automatic(may_be_meant_to_exit);
             }
             RestartCondition::OnFailure | RestartCondition::Any if service.restart_attempts > 0 => {
                 let text = "its restart attempts (max_attempts) are used up: fix what made it exit, then start it again without that limit";

@@ -66,5 +66,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
     }
+
+    // The rules compare networks by name, so the check cannot pass if no node has listed the networks.
     names_are_known(ctx)
 }

@@ -47,6 +47,9 @@ check! {
     for each Host: run
 }
 
+/// The first port above the well-known ones.
+const FIRST_HIGH_PORT: u16 = 1024;
+
 /// A published port, and the address of the task to which it leads.
 struct Delivery<'a> {
     container: &'a Container,
@@ -166,14 +169,16 @@ fn may_open_on_demand(
 ) -> bool {
     let mismatch =
         |port: &PublishedPort| find_listener_mismatch(&netns.listeners, &[addr], port.target);
-    if matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_))) {
+    let is_open_on_some_address =
+        matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_)));
+    if is_open_on_some_address {
         return false;
     }
 
     let is_adjacent = |other: &PublishedPort| {
         other.published.abs_diff(port.published) == 1 && other.target.abs_diff(port.target) == 1
     };
-    let is_high_udp_port = port.protocol == Some(Protocol::Udp) && port.target >= 1024;
+    let is_high_udp_port = port.protocol == Some(Protocol::Udp) && port.target >= FIRST_HIGH_PORT;
     let is_in_range = all.iter().any(is_adjacent);
     let serves_another_port = all.iter().any(|other| mismatch(other).is_none());
     (is_high_udp_port || is_in_range) && serves_another_port
@@ -196,6 +201,7 @@ fn check_plain_container(
             .iter()
             .any(|listener| listener.port == *target)
     };
+    // A container that listens on no public port may be starting, and there is no port to suggest instead.
     if open_ports.is_empty()
         || client.published.is_empty()
         || client.published.values().any(is_served)
@@ -226,7 +232,8 @@ fn check_plain_container(
         .confidence(Confidence::Medium);
     finding.leads_to.push(Subject::workload(name));
     // For a proxy this stays an error, because no visitor reaches its sites.
-    if client.routing.is_none() {
+    let is_proxy = client.routing.is_some();
+    if !is_proxy {
         finding.severity(Severity::Warning);
     }
     finding.remedy(remedy!(
@@ -403,6 +410,7 @@ impl Delivery<'_> {
         } else {
             container.ports.clone()
         };
+        // `ServiceChange::retarget` handles only TCP, so any other port gets advice without a command.
         let mut changes = Vec::new();
         if port.protocol == Some(Protocol::Tcp) {
             changes.push(ServiceChange::retarget(port, new_target, &ports));
@@ -412,6 +420,7 @@ impl Delivery<'_> {
             .then([Step::update(service, text, changes)])
     }
 
+    /// The specification of the task's service, if the list of services could be read.
     fn specification<'a>(&self, ctx: &CheckContext<'a>) -> Option<&'a Service> {
         ctx.snapshot.services.get().ok()?;
         ctx.service(&self.container.service)
@@ -420,6 +429,7 @@ impl Delivery<'_> {
 
 /// NiFi advertises the host that it binds, so 0.0.0.0 would take it out of its cluster.
 fn remedy_for_nifi(service: &str, port: u16, ctx: &CheckContext<'_>) -> Option<Remedy> {
+    // Facts that could not be read are ignored here, because this only chooses a remedy.
     let members = visible_members(ctx, &mut |_, _| {});
     let member = members.iter().find(|member| member.service == service)?;
     let is_web_port = nifi::web_server(member)?.port == Some(port);

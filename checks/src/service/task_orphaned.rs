@@ -36,6 +36,8 @@ const MIN_CONTAINER_AGE: SignedDuration = SignedDuration::from_mins(2);
 const SHUTDOWN_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// How long a task may run beside its replacement, on top of its grace period.
 const MAX_OVERLAP: SignedDuration = SignedDuration::from_mins(10);
+/// The length of a container ID as `docker ps` prints it.
+const SHORT_ID_LENGTH: usize = 12;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     check_replaced_tasks(ctx, out)?;
@@ -47,6 +49,7 @@ fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Check
     let services = ctx.snapshot.services.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
 
+    // Only a replicated service has slots in which a new task replaces an old one.
     for service in services
         .iter()
         .filter(|service| service.replicas.is_some() && !service.job)
@@ -105,8 +108,9 @@ fn check_containers(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_orphan(container: &Container, ctx: &CheckContext<'_>) -> bool {
-    let is_running_task = container.pid != 0 && !container.task.as_str().is_empty();
-    if !is_running_task {
+    let is_running = container.pid != 0;
+    let belongs_to_task = !container.task.as_str().is_empty();
+    if !is_running || !belongs_to_task {
         return false;
     }
     match ctx.task(&container.task) {
@@ -115,7 +119,8 @@ fn is_orphan(container: &Container, ctx: &CheckContext<'_>) -> bool {
     }
 }
 
-/// Whether the node reported that the container exited. After a failed health check, it may report that too early.
+/// Whether the node reported that the container exited. A task that failed its health check does not count,
+/// because the node may report its end while the container is still stopping.
 fn has_ended(task: &Task) -> bool {
     matches!(task.state, TaskState::Complete | TaskState::Failed)
         && task.exit_code.is_some()
@@ -211,7 +216,12 @@ fn report_orphan(
         ),
     };
 
-    let id: String = container.id.as_str().chars().take(12).collect();
+    let id: String = container
+        .id
+        .as_str()
+        .chars()
+        .take(SHORT_ID_LENGTH)
+        .collect();
     let shown = format!("container {id}: task {}, running", container.task);
     out.report(
         Subject::Node(host.name.clone()),

@@ -27,6 +27,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let clients = host.clients.get()?;
     super::gaps::record_unread_files_on_node(clients, out);
 
+    // A plain container has no service name, and is no task.
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let name = &client.service;
         let node = &host.name;

@@ -103,7 +103,7 @@ fn group_rejections_by_cause<'a>(
     for slot in wanted_slots(service, ctx) {
         let refused = slot.refused(ctx);
         for &task in &refused {
-            // `service/image-unavailable` reports a missing image.
+            // `service/image-unavailable` reports a missing image, also if that has since replaced the error of this task.
             if !lacks_image(task)
                 && !is_superseded(task, &refused)
                 && let Some(failure) = explain_rejection(task, service, tasks, ctx)
@@ -167,6 +167,7 @@ fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> boo
         return false;
     };
 
+    // An NFS volume has options such as `device=:/data` and `o=addr=10.0.0.1,rw`.
     options
         .get("device")
         .is_some_and(|device| names_other_path(error, device))
@@ -175,6 +176,8 @@ fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> boo
             .is_some_and(|options| names_other_server(error, options))
 }
 
+/// The error reads `mount DEVICE:TARGET, ...`, as in `mount :/data:/var/lib/docker/volumes/data/_data`. A device is compared
+/// only if it is a local path or an NFS export, and not a CIFS share such as `//server/share`.
 fn names_other_path(error: &str, device: &str) -> bool {
     let is_path = device.starts_with(['/', ':']) && !device.starts_with("//");
     let error_names_a_path = error.contains("mount ") && error.contains(":/");
@@ -270,6 +273,7 @@ fn report<'a>(
     add_stuck_task(finding, service, refused, tasks, ctx);
 }
 
+/// Whether the catalogue has no explanation, and its entry only repeats the engine's error.
 fn only_quotes_error(failure: &ErrorMatch) -> bool {
     failure.claim("error").is_some()
 }
@@ -308,6 +312,7 @@ fn remedy_for_failure(
     nodes: &[NodeName],
     twin_node: Option<&NodeName>,
 ) -> Remedy {
+    // A fault of the nodes has to be mended on each of them. Any other fault needs only one step.
     let max_nodes = if failure.is(Kind::EachNode) {
         MAX_REMEDY_NODES
     } else {
@@ -322,6 +327,7 @@ fn remedy_for_failure(
             .map(|node| start_step(failure, service, node.into()))
             .collect(),
     };
+    // The nodes of the tasks are unknown, so give the step without naming one.
     if steps.is_empty() {
         steps.push(start_step(failure, service, Target::AnyManager));
     }
