@@ -10,7 +10,7 @@ use swarm_facts::{FactGroup, Host, Sourced};
 use swarm_model::freshness;
 use swarm_model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 
-/// Reports the last line for each such check.
+/// Reports the last error line for each check that could not run. `found` are the findings of the other checks.
 pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &mut Findings<'_>) {
     for (check, line) in last_error_per_check(log) {
         let Some(meta) = built_in()
@@ -23,7 +23,7 @@ pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &m
 
         // A check that reads the log can judge the line itself.
         let reads_log = meta.needs.contains(&FactGroup::EngineLog);
-        // If a check explains nothing, it only shows a failure, and other checks read the log for the cause.
+        // A check with an empty `explains` list reports a symptom. Other checks read the log for its cause.
         let only_shows_failure = meta.role.explains.is_empty();
         let is_reported = found
             .iter()
@@ -41,8 +41,10 @@ pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &m
     }
 }
 
+/// The last recent error line for each check, by the ID of the check that judges such lines.
 fn last_error_per_check(log: &Log) -> BTreeMap<&'static str, &Line> {
     let mut errors = BTreeMap::new();
+    // Only a copied log has an end time. On a live host the checks run themselves.
     let Some(end) = log.ends else { return errors };
 
     for line in &log.lines {

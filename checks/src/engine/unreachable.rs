@@ -53,6 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let engine = host.engine.get().ok();
     let process = engine.and_then(|engine| engine.running());
+    let is_seen_not_running = engine.is_some() && process.is_none();
     match &gap.why {
         // None of these reasons shows a fault of the engine.
         GapReason::NotAsked { .. }
@@ -61,9 +62,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             return Err(gap);
         }
         // A failed dockerd leaves its socket behind, so a permission error does not prove that it runs.
-        GapReason::Denied { .. }
-            if engine.is_some() && process.is_none() && last_start_failed(host) =>
-        {
+        GapReason::Denied { .. } if is_seen_not_running && last_start_failed(host) => {
             report_not_running(host, &gap, engine, ctx, out)
         }
         GapReason::Denied { .. } => report_denied(host, &gap, engine, out),
@@ -97,10 +96,12 @@ fn ensure_not_starting_or_stopping(host: &Host, gap: &Gap, ctx: &CheckContext<'_
     let Some(process) = host.engine.get().ok().and_then(|engine| engine.running()) else {
         return Ok(());
     };
-    if !matches!(
+    // A start or a stop explains silence, but not a refusal or an invalid answer.
+    let got_no_answer = matches!(
         gap.why,
         GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
-    ) {
+    );
+    if !got_no_answer {
         return Ok(());
     }
 
@@ -139,6 +140,7 @@ fn ensure_not_booting(host: &Host, ctx: &CheckContext<'_>) -> CheckResult {
     Ok(())
 }
 
+/// The endpoint accepts no connection. The facts about dockerd's process show whether it runs, is stopped or is not installed.
 fn report_no_connection(
     host: &Host,
     gap: Gap,
@@ -149,7 +151,11 @@ fn report_no_connection(
         Ok(engine) if engine.running().is_some() => {
             report_missing_endpoint(host, &gap, engine, out)
         }
-        Ok(engine) if engine.program.is_none() && engine.socket.is_none() && !is_snap(host) => {
+        Ok(engine)
+            if engine.program.is_none()
+                && engine.socket.is_none()
+                && !is_installed_as_snap(host) =>
+        {
             report_not_installed(host, &gap, engine, out)
         }
         Ok(engine) => report_not_running(host, &gap, Some(engine), ctx, out),
@@ -163,6 +169,6 @@ fn report_no_connection(
     Ok(())
 }
 
-fn is_snap(host: &Host) -> bool {
+fn is_installed_as_snap(host: &Host) -> bool {
     host.engine_service().manager == swarm_facts::engine::ServiceManager::Snap
 }

@@ -37,6 +37,7 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
         }
     }
 
+    // An address of the overlay pool may be the VIP of a service, which the file alone does not show.
     let in_pool = hosts.0.iter().filter(|line| is_in_default_pool(line.addr));
     let mut names: Vec<&String> = in_pool.filter_map(|line| line.names.first()).collect();
     names.sort();
@@ -53,14 +54,16 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
 
 /// `first` is the first line with this name, which most programs use.
 fn describe_fault(name: &str, line: &HostsLine, first: &HostsLine) -> Option<String> {
-    // Docker writes a container's hostname once for each of its networks.
+    // Docker writes a container's hostname, by default its ID of 12 digits, once for each of its networks.
     let is_container_id = name.len() == 12 && name.chars().all(|digit| digit.is_ascii_hexdigit());
     let are_both = |kind: fn(IpAddr) -> bool| kind(first.addr) && kind(line.addr);
+    // Two addresses of the overlay pool are left to the swarm to judge, and all loopback addresses reach the same host.
     let is_harmless = are_both(is_in_default_pool)
         || are_both(|addr| addr.is_loopback())
         || name.starts_with("localhost")
         || is_container_id;
 
+    // Docker's DNS answers `tasks.SERVICE` with the current addresses of the service's tasks.
     if name.starts_with("tasks.") && is_in_default_pool(line.addr) {
         Some(format!(
             "{name} is pinned to {}, but each new task gets another address",

@@ -49,7 +49,7 @@ static WRONG_ADDRESSES: [WrongAddress; 4] = [
         matches: is_wildcard,
         effect: "so its peers connect to themselves",
     },
-    // A service on the host's network may bind an address of its node.
+    // This is only a warning, because a service on the host's network may bind an address of its node.
     WrongAddress {
         check: &binds_foreign_address::CHECK,
         severity: Severity::Warning,
@@ -66,7 +66,9 @@ pub fn check_nifi_properties(file: &File) -> Vec<Findings<'static>> {
     };
     let mut settings = Settings::default();
     settings.add_file("nifi.properties", &file.0, &|name| nifi.wants(name));
-    let config = nifi.config(&settings, None, "");
+    // A file alone names neither the version of NiFi nor its service.
+    let (version, service) = (None, "");
+    let config = nifi.config(&settings, version, service);
 
     let mut malformed = Findings::new(&setting_malformed::CHECK.meta);
     for wrong in &config.malformed {
@@ -95,6 +97,7 @@ impl WrongAddress {
             let (address, verb) = match self.usage {
                 Usage::Bound => (&endpoint.bind, "listens only on"),
                 Usage::Advertised if config.clustered => (&endpoint.advertise, "advertises"),
+                // A NiFi that is not in a cluster has no peers that would use the address.
                 Usage::Advertised => continue,
             };
             let Some(HostSetting { host, setting, .. }) = address

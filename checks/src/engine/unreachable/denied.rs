@@ -4,6 +4,9 @@ use swarm_facts::engine::EngineProcess;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::{Evidence, Findings, Severity};
 
+/// The bits of a file mode without the file type.
+const PERMISSION_BITS: u32 = 0o7777;
+
 pub(super) fn report_denied(
     host: &Host,
     ping_failure: &Gap,
@@ -20,7 +23,7 @@ pub(super) fn report_denied(
     if let Some(engine) = engine
         && let Some(socket) = &engine.socket
     {
-        let mode = socket.mode & 0o7777;
+        let mode = socket.mode & PERMISSION_BITS;
         let shown = format!(
             "{}: mode {mode:o}, uid {}, gid {}",
             socket.path, socket.uid, socket.gid
@@ -50,6 +53,7 @@ pub(super) fn report_rejected_certificate(
     let reason = tls_error
         .split_once(BAD_CERTIFICATE)
         .map_or(tls_error, |(_, reason)| reason);
+    // This leaves "certificate expired" of "certificate expired: verification time 1795375264 (UNIX), but ...".
     let reason = reason.split(": verification time").next().unwrap_or(reason);
 
     let args = engine

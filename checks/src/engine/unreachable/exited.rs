@@ -15,6 +15,9 @@ use swarm_model::{
     CheckContext, Condition, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject,
 };
 
+/// Part of dockerd's exit message when it cannot use its storage driver.
+const STORAGE_DRIVER_UNSUPPORTED: &str = "driver not supported";
+
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(
     host: &Host,
@@ -52,16 +55,18 @@ pub(super) fn report_failure(
     out: &mut Findings<'_>,
 ) {
     let mut messages = with_continuation(&log.lines, line);
-    if line.message.contains("driver not supported")
+    if line.message.contains(STORAGE_DRIVER_UNSUPPORTED)
         && let Some(storage_error) = find_storage_error(&log.lines, line)
     {
         messages = format!("{messages}\n{storage_error}");
     }
 
-    let crash = own_containerd_crash(log, line);
-    let mut known_error = crash
+    // If dockerd exited because the containerd that it started has crashed, the cause of that crash comes first.
+    let containerd_crash = own_containerd_crash(log, line);
+    let mut known_error = containerd_crash
         .and_then(|crash| containerd_cause(&log.lines, crash, host, ctx))
         .or_else(|| exit_cause(line.program, &messages, host, ctx));
+    // If containerd's message names no known cause, the stack trace after it may.
     if known_error.is_none() && line.program == Program::Containerd {
         known_error = containerd_cause(&log.lines, line, host, ctx);
     }
@@ -69,7 +74,7 @@ pub(super) fn report_failure(
     let summary = summarize_failure(line, known_error.as_ref());
     let starts = count_failed_starts(log, line);
     let finding = report_exit(host, ping_failure, summary, log, line, out);
-    if let Some(crash) = crash {
+    if let Some(crash) = containerd_crash {
         finding.with(Evidence::log(log, crash));
     }
     if starts > 1 {
@@ -91,7 +96,7 @@ pub(super) fn report_failure(
 /// If the running kernel's package was replaced, the modules for the storage driver and iptables may no longer load.
 fn may_lack_kernel_module(exit_message: &str, host: &Host) -> bool {
     let needs_module =
-        exit_message.contains("driver not supported") || exit_message.contains("iptables");
+        exit_message.contains(STORAGE_DRIVER_UNSUPPORTED) || exit_message.contains("iptables");
     needs_module
         && host
             .os
@@ -200,6 +205,7 @@ fn with_continuation(lines: &[Line], line: &Line) -> String {
 
     let mut messages = vec![line.message.as_str()];
     if let Some(index) = position_of(lines, line) {
+        // A continuation line has no log level of its own.
         let continuation = lines[index + 1..]
             .iter()
             .take(MAX_CONTINUATION_LINES)

@@ -19,6 +19,7 @@ pub(super) fn report_hang(
     let name = process.map(|process| format!("dockerd (pid {})", process.pid));
     let name = name.unwrap_or_else(|| "the engine".into());
 
+    // The letters are those of `ps`: T is stopped by a signal, t by a debugger, and D is uninterruptible sleep.
     let state = process.map(|process| process.state);
     let summary = match state {
         Some('T' | 't') => format!("{name} is stopped (SIGSTOP)"),
@@ -76,7 +77,8 @@ pub(super) fn report_missing_endpoint(
         .map(|process| process.args.join(" "))
         .unwrap_or_default();
     let configured = process.map(Process::endpoints).unwrap_or_default();
-    let elsewhere = configured
+    // `fd://` stands for a socket that systemd passes in, so it is no address that a client could use.
+    let client_endpoint = configured
         .iter()
         .find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
 
@@ -86,7 +88,7 @@ pub(super) fn report_missing_endpoint(
     );
     let is_socket_removed = engine.socket.is_none()
         && matches!(&ping_failure.why, GapReason::Unreachable { what } if what.contains("No such file"));
-    let (summary, remedy) = match elsewhere {
+    let (summary, remedy) = match client_endpoint {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
             format!(
                 "{symptom}: it is configured to listen at {}",

@@ -35,6 +35,7 @@ pub(super) fn check_copied_log(
 ) -> CheckResult {
     let log = host.log.get()?;
     let mut reason = exit_reason(log);
+    // Without a failure of its own, dockerd may still be down because containerd has exited.
     if matches!(reason, Some(ExitReason::Stopped(_)) | None)
         && let Some(exit) = blocking_containerd_exit(log)
     {
@@ -43,6 +44,7 @@ pub(super) fn check_copied_log(
 
     match reason {
         Some(ExitReason::Panicked(line)) => report_panic(host, ping_failure, log, line, out),
+        // dockerd cannot start without containerd, so an exit of containerd takes precedence.
         Some(ExitReason::Failed(line)) => report_failure(
             host,
             ping_failure,
@@ -56,12 +58,13 @@ pub(super) fn check_copied_log(
         {
             report_stopped_by_upgrade(host, ping_failure, log, line, out);
         }
+        // The doctor was given a single log file, which cannot show whether dockerd was started again later.
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_))
             if host.vantage() == Vantage::File =>
         {
             return Err(log.undecidable("the log ends with dockerd stopped; run swarm-doctor on its host to see whether it runs again"));
         }
-        // dockerd is restarted after an OOM kill, and an operator who stopped it already knows.
+        // The check stays undecided, because dockerd is restarted after an OOM kill, and a stop is usually intended.
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_)) | None => {
             return Err(ping_failure.clone());
         }
@@ -69,6 +72,7 @@ pub(super) fn check_copied_log(
     Ok(())
 }
 
+/// Reports that dockerd is down, with the reason from its log. `engine` is `None` if the doctor cannot see its process.
 pub(super) fn report_not_running(
     host: &Host,
     ping_failure: &Gap,
@@ -150,8 +154,9 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
         return "dockerd is not running".to_owned();
     };
 
+    let hit_start_limit = start_limit(log).is_some();
     let because = match reason {
-        None if start_limit(log).is_none() => return "dockerd is not running".to_owned(),
+        None if !hit_start_limit => return "dockerd is not running".to_owned(),
         // The caller reports current failures itself, so this one is about settings that have changed since.
         Some(ExitReason::Failed(_)) => {
             "it was not started again after its settings were changed".to_owned()
@@ -165,7 +170,7 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
                 describe_time(line, host)
             )
         }
-        Some(ExitReason::Stopped(line)) if start_limit(log).is_none() => {
+        Some(ExitReason::Stopped(line)) if !hit_start_limit => {
             let containerd_note = if stopped_with_containerd(log, line) {
                 ", together with containerd"
             } else {
@@ -183,8 +188,10 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
 
 /// Whether systemd stopped containerd together with dockerd, as for an update of its package.
 fn stopped_with_containerd(log: &Log, signal: &Line) -> bool {
+    let max_seconds_apart = 30;
     log.lines.iter().any(|line| {
-        let near = time_between(line, signal).is_some_and(|delay| delay.as_secs() <= 30);
+        let near =
+            time_between(line, signal).is_some_and(|delay| delay.as_secs() <= max_seconds_apart);
         line.program == Program::Systemd && near && shows(Kind::ContainerdStops, &line.message)
     })
 }
@@ -220,6 +227,7 @@ fn start_engine(
     engine: Option<&Sourced<EngineProcess>>,
     masked_service: Option<&EngineService>,
 ) -> Remedy {
+    // With only its API, the doctor cannot tell a stopped engine from one that it cannot reach.
     if host.vantage() == Vantage::Api {
         return remedy!(
             "engine/reach-engine",
@@ -229,7 +237,8 @@ fn start_engine(
     }
 
     let Some(service) = masked_service else {
-        return if engine.is_some() {
+        let is_seen_not_running = engine.is_some();
+        return if is_seen_not_running {
             remedy!("engine/start", host)
         } else {
             remedy!("engine/start-and-read-log", host)
@@ -253,7 +262,7 @@ fn describe_time(line: &Line, host: &Host) -> String {
         .unwrap_or_default()
 }
 
-/// Whether the log ends with a failure of dockerd. A missing process alone may be hidden from this user.
+/// Whether the log ends with a failure of dockerd. The process list alone is no proof, because it may hide dockerd from this user.
 pub(super) fn last_start_failed(host: &Host) -> bool {
     let reason = host.log.get().ok().and_then(|log| exit_reason(log));
     matches!(
