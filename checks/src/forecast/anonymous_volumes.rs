@@ -32,7 +32,8 @@ pub(super) fn lost_with_task(
     possible_loss_without_container(service, &site, outlook)
 }
 
-/// The container of a task that has ended keeps its volumes, until swarm removes it from the history.
+/// The container of a task that has ended keeps its volumes until swarm removes it from the history, so an update can still
+/// leave files behind.
 pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     if !outlook.replaces_tasks_of(&service.name) {
         return None;
@@ -65,11 +66,15 @@ fn possible_loss_without_container(
         .updates()
         .filter(|update| update.service == *name)
         .find_map(|update| update.image_volumes.as_ref());
-    if image_volumes.is_some_and(|paths| !gets_anonymous_volume(present, paths)) {
+    // If the volumes of the image are unknown, a loss stays possible.
+    let is_known_to_have_none =
+        image_volumes.is_some_and(|paths| !gets_anonymous_volume(present, paths));
+    if is_known_to_have_none {
         return None;
     }
 
-    let hint = if site.host.is_none() {
+    let is_node_unexamined = site.host.is_none();
+    let hint = if is_node_unexamined {
         ". Add --all-nodes to look there"
     } else {
         ""
@@ -81,6 +86,7 @@ fn possible_loss_without_container(
     Some(Loss::unknown(LossKind::AnonymousVolume, name, summary))
 }
 
+/// Docker creates an anonymous volume for each `VOLUME` of the image that no mount covers, and for a mount without a source.
 fn gets_anonymous_volume(service: &Service, image_volumes: &[String]) -> bool {
     let targets: Vec<&str> = service
         .mounts

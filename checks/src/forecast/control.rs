@@ -47,7 +47,7 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     for (site, impact) in outlook.plan {
         match impact {
             Impact::Demote(node) => losses.extend(quorum_lost_by_demoting(node, outlook)),
-            Impact::Promote(node) => losses.extend(absent_new_manager(node, outlook)),
+            Impact::Promote(node) => losses.extend(promoted_node_not_ready(node, outlook)),
             Impact::Leave => losses.extend(membership::lost_by_leaving(site, outlook)),
             Impact::RemoveNode(node) => losses.extend(membership::lost_with_entry(node, outlook)),
             Impact::Move => forecast.notes.extend(membership::pins_to_rewrite(outlook)),
@@ -69,6 +69,7 @@ fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<
     };
 
     let votes = Votes::among(&nodes.value);
+    // A worker or a manager that is unreachable already takes no vote away.
     let is_voter = Votes::can_vote(site.node?);
     // A swarm with one manager has no quorum during any restart of that manager, so this does not count as a loss.
     let is_only_manager = votes.all == 1;
@@ -93,10 +94,11 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<L
         GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
     );
     let remembered = site.host?.remembered_managers.listed();
-    let is_alone = remembered.is_ok_and(|managers| managers.len() <= 1);
+    let is_only_manager = remembered.is_ok_and(|managers| managers.len() <= 1);
+    // A plan that forces a new cluster or replaces the state does not need the old quorum.
     let abandons_other_managers = outlook
         .has_impact(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
-    let may_be_needed_for_quorum = site.is_manager() && got_no_answer && !is_alone;
+    let may_be_needed_for_quorum = site.is_manager() && got_no_answer && !is_only_manager;
     if !may_be_needed_for_quorum || abandons_other_managers {
         return None;
     }
@@ -126,7 +128,7 @@ fn quorum_lost_by_demoting(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
     Some(Loss::new(LossKind::Quorum, &demoted.name, summary))
 }
 
-fn absent_new_manager(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
+fn promoted_node_not_ready(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
     let node = outlook.node_after(id)?;
     if node.state == NodeState::Ready {
         return None;

@@ -56,6 +56,7 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &m
 fn add_container_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let knows_placement = outlook.ctx.snapshot.services.peek().is_some()
         && outlook.ctx.snapshot.nodes.peek().is_some();
+    // Without the managers' lists, as on a worker, it is unknown whether a service is pinned to this node.
     for site in outlook.emptied_sites() {
         for container in task_containers(site).unwrap_or_default() {
             forecast.add_all(anonymous_volumes::lost_with_container(
@@ -86,6 +87,7 @@ pub(super) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]
 
 /// Whether the plan makes the scheduler choose a node for the service.
 fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'_>) -> bool {
+    // A global service has no replica count and its tasks never move. A service that is scaled to 0 gets no task.
     let Some(wanted) = outlook
         .service_after(service)
         .replicas
@@ -93,21 +95,25 @@ fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'
     else {
         return false;
     };
+    // A service has a fate only if the plan stops one of its tasks.
     if let Some(fate) = fate {
         return !fate.moved.is_empty();
     }
+    // A job runs again only if the plan replaces its tasks.
     if service.job {
         return outlook.replaces_tasks_of(&service.name);
     }
 
+    // No task stops, but a missing one may start on a node that becomes eligible, or after an update.
     let gains_node = outlook
         .eligible_nodes(service)
         .iter()
         .any(|node| !was_eligible(node, service, outlook));
     let lacks_task = (outlook.ctx.state_of(service).running.len() as u64) < wanted;
     let is_updated = outlook.updated.contains_key(service.name.as_str());
-    (lacks_task && (gains_node || is_updated))
-        || outlook.has_impact(|impact| *impact == Impact::Move)
+    // Moving the only manager to a new address brings its workers back, so any service may get a task there.
+    let brings_workers_back = outlook.has_impact(|impact| *impact == Impact::Move);
+    (lacks_task && (gains_node || is_updated)) || brings_workers_back
 }
 
 fn was_eligible(node: &Node, service: &Service, outlook: &Outlook<'_>) -> bool {
@@ -151,19 +157,23 @@ fn start_away_from_data(
     }
 
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
+    // `kept_by` leaves out read-only bind mounts. A node without such a path rejects the task, which matters only if the task
+    // cannot return to its old node.
     let data = if must_move {
         used_data
     } else {
         LocalData::kept_by(service)?
     };
 
-    // While one node is away, its replica can join another one on that node's volume.
+    // While a node's tasks are stopped, its replica can start next to another replica, and use the volume of that one.
     let may_share_node = after.placement.max_replicas != 1 && !outlook.emptied_sites().is_empty();
-    let may_swap_slots =
-        eligible.len() > 1 && (may_share_node || data.source().contains(".Task.Slot"));
+    // With a source such as `data-{{.Task.Slot}}`, each replica has its own volume, which exists only on its own node.
+    let has_volume_per_slot = data.source().contains(".Task.Slot");
+    let may_swap_slots = eligible.len() > 1 && (may_share_node || has_volume_per_slot);
     let may_move = may_swap_slots || !eligible.iter().all(|node| is_among(node, &holders));
     let data_is_at_risk = must_move || may_move;
-    if eligible.is_empty() || !data_is_at_risk {
+    let can_start_somewhere = !eligible.is_empty();
+    if !can_start_somewhere || !data_is_at_risk {
         return None;
     }
 
@@ -201,7 +211,8 @@ pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outloo
         .prevented_by(Prevention::Pin(pin))
 }
 
-/// A node gets a new ID when it rejoins, so replacing one pin by ID with another loses nothing.
+/// Whether the plan removes a constraint. Replacing one `node.id==` with another does not count, because a node gets a new ID
+/// when it rejoins.
 fn loses_constraint(before: &Service, after: &Service) -> bool {
     let is_by_id = |constraint: &String| constraint.replace(' ', "").starts_with("node.id==");
     let is_kept = |old: &String| {
@@ -220,6 +231,7 @@ fn is_unpinned(service: &Service, outlook: &Outlook<'_>) -> bool {
         && outlook.eligible_nodes(service).len() > 1
 }
 
+/// Whether the service has a running task and is not just recovering from a crash.
 pub(super) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
     let state = outlook.ctx.state_of(service);
     !state.running.is_empty() && state.phase != Phase::AfterCrash
@@ -233,6 +245,7 @@ fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
         .mounts
         .iter()
         .any(|mount| LocalData::behind(mount) == Some(data));
+    // Only a running task of the present version can have written to the mount.
     let has_used_mount = outlook.ctx.tasks_of(service).any(|task| {
         task.state == TaskState::Running && task.unplaced_template == service.unplaced_template
     });
@@ -309,9 +322,9 @@ fn note_on_data_since_outage(
     let data = LocalData::kept_by(service)?;
     let stand_in = *data_holders(service, outlook.ctx).first()?;
     let original = *holders_for_plan(service, outlook).first()?;
-    let returns =
+    let returns_to_original =
         original.id != stand_in.id && fate.moved.iter().all(|node| node.id == original.id);
-    returns.then(|| {
+    returns_to_original.then(|| {
         format!(
             "{} has run on {} since the outage. What it wrote to {data} there stays behind.",
             service.name, stand_in.name
@@ -337,6 +350,7 @@ pub(super) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
 }
 
 fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
+    // The task of a global service comes back on its own node.
     if container.is_global {
         return None;
     }

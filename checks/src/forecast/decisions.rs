@@ -8,8 +8,9 @@ use swarm_facts::swarm::Node;
 pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     let nodes_before = outlook.ctx.snapshot.nodes.items();
     for (before, after) in nodes_before.iter().zip(outlook.nodes.iter()) {
-        if before.availability != Availability::Active && after.availability == Availability::Active
-        {
+        let ends_drain_or_pause = before.availability != Availability::Active
+            && after.availability == Availability::Active;
+        if ends_drain_or_pause {
             let summary = format!(
                 "somebody has set {} to {}, and this would end that",
                 before.name, before.availability
@@ -80,6 +81,7 @@ fn protected_nodes<'a>(outlook: &Outlook<'a>) -> Vec<&'a str> {
                     names.push(node.name.as_str());
                 }
             }
+            // Any other impact changes the machine on which it runs.
             _ if site.node.is_some_and(is_protected) || has_protected_engine(site) => {
                 names.push(site.name.as_str())
             }

@@ -50,7 +50,8 @@ fn displaced_rules(chain: &Chain) -> &[Rule] {
         }
         name if name.starts_with("DOCKER") => &chain.rules,
         "FORWARD" => {
-            // The jump to DOCKER-USER accepts nothing, so a rule right after it is in effect too.
+            // The rules above the engine's first jump decide first now, and dockerd puts its jumps back in front of them.
+            // The jump to DOCKER-USER does not count, because it accepts nothing.
             let first_engine_jump = chain.rules.iter().position(|rule| {
                 jump_target(rule).is_some_and(|to| to.starts_with("DOCKER") && to != "DOCKER-USER")
             });
@@ -62,6 +63,7 @@ fn displaced_rules(chain: &Chain) -> &[Rule] {
 
 /// Whether a rule may stop some packets on their way to or from containers.
 fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
+    // `FirstPorts` matches a port before DNAT, as `--ctorigdstport` does.
     let names_original_port = rule.exprs.iter().any(|expr| {
         matches!(
             expr,
@@ -76,10 +78,11 @@ fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
         || !values_in_rule::<IpAddr>(table, rule, &Field::Source).is_empty()
         || !values_in_rule::<IpAddr>(table, rule, &Field::Destination).is_empty();
 
-    // The engine's own drop rules name only interfaces, and never come before its jumps. Any other rule is the user's.
+    // The engine's own drop rules name only interfaces, and never come before its jumps in FORWARD. So a rule is the user's
+    // if it names a port or an address, or if it comes before those jumps.
     let is_above_engine =
         chain.name == "FORWARD" && displaced_rules(chain).len() < chain.rules.len();
-    let (rule_conditions, ..) = conditions(table, rule);
+    let (rule_conditions, _) = conditions(table, rule);
     let has_conditions = !rule_conditions.is_empty();
     let is_selective = names_port_or_address || (is_above_engine && has_conditions);
 

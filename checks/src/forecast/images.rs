@@ -28,7 +28,7 @@ impl<'a> Images<'a> {
     pub(super) fn is_available(&self, image: &str, node: &NodeId) -> bool {
         match self.0.get(&(image, node)) {
             Some(task) => task.container.is_some(),
-            // A deployment adds the digest when it finds the image in a registry.
+            // A deployment adds a digest (`nginx@sha256:...`) only if it finds the image in a registry.
             None => image.contains('@'),
         }
     }

@@ -11,6 +11,7 @@ use swarm_model::{Repair, ServiceChange, shell_quote};
 
 pub(super) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
     let name = &site.name;
+    // Without the node's entry from a manager, its labels and pins are unknown.
     let Some(node) = site.node else {
         let summary = format!(
             "{name} gets a new ID, and lacks any labels and pins until `run --fix` on a manager copies them from its old entry"
@@ -47,6 +48,8 @@ fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
     Loss::new(LossKind::Quorum, name, summary)
 }
 
+/// The labels and the constraints on its ID that go with a node's old entry. If the node has rejoined, they can be moved to
+/// its new entry.
 pub(super) fn lost_with_entry(id: &NodeId, outlook: &Outlook<'_>) -> Vec<Loss> {
     let Ok(Some(old)) = outlook.ctx.node(id) else {
         return Vec::new();

@@ -28,17 +28,18 @@ pub(super) fn ambiguous_name(
     }
 
     let mut names_in_use = names_on(&old_networks, before, outlook);
+    // The service also resolves its own name. Each pair is a name and the service behind it.
     names_in_use.push((&before.name, &before.name));
     for (name, newcomer) in names_on(&added_networks, before, outlook) {
-        let Some((_, meant)) = names_in_use
+        let Some((_, present_owner)) = names_in_use
             .iter()
-            .find(|(known_name, server)| *known_name == name && *server != newcomer)
+            .find(|(known_name, owner)| *known_name == name && *owner != newcomer)
         else {
             continue;
         };
 
         let summary = format!(
-            "with {} on {}, the name {name} would mean both {meant} and {newcomer}",
+            "with {} on {}, the name {name} would mean both {present_owner} and {newcomer}",
             before.name,
             join_names(&added_networks)
         );

@@ -83,18 +83,19 @@ fn add_container_changes(
 fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &fate.service.name;
     let present = outlook.present_service(name)?;
-    let has_failed = |task: &Task| {
+    let is_failed_new_version = |task: &Task| {
         task.unplaced_template == present.unplaced_template
             && matches!(task.state, TaskState::Failed | TaskState::Rejected)
     };
     let is_unfinished = match present.update_state() {
         UpdateState::Paused | UpdateState::RollbackPaused => true,
-        UpdateState::Updating => outlook.ctx.tasks_of(present).any(has_failed),
+        UpdateState::Updating => outlook.ctx.tasks_of(present).any(is_failed_new_version),
         _ => false,
     };
     let stops_old_version = fate.stopped.iter().any(|task| {
         task.state == TaskState::Running && task.unplaced_template != present.unplaced_template
     });
+    // A plan that replaces the tasks anyway supersedes the unfinished update.
     if !is_unfinished || !stops_old_version || outlook.replaces_tasks_of(name) {
         return None;
     }
@@ -115,6 +116,7 @@ fn bind_source_on_unexamined_node(
     let name = &fate.service.name;
     let node = outlook.node_of(task)?;
     let is_examined = Site::of_node(node, outlook.ctx).host.is_some();
+    // On an examined node the container itself is checked. A service that does not run steadily has no working start to lose.
     if is_examined
         || task.state != TaskState::Running
         || !runs_steadily(outlook.present_service(name)?, outlook)
@@ -147,7 +149,7 @@ fn network_added_by_hand(
     let (Some(present), Some(node_id)) = (outlook.present_service(name), &task.node) else {
         return Ok(None);
     };
-    // A task of an earlier version has the networks of that version.
+    // A task of an earlier version has the networks of that version, which would be mistaken for ones added by hand.
     if task.unplaced_template != present.unplaced_template {
         return Ok(None);
     }
@@ -206,7 +208,7 @@ fn find_extra_attachment<'a>(
     Ok(None)
 }
 
-/// A container keeps the old content of a mounted file that an editor has replaced.
+/// Completes "a new task ..." if an editor has replaced a mounted file. The running container still sees the old content.
 fn describe_replaced_file(
     container: &TaskContainer,
     host: &Host,
@@ -231,6 +233,7 @@ fn describe_change_since_start(container: &TaskContainer, outlook: &Outlook<'_>)
     let after = before.map(|service| outlook.service_after(service));
 
     let mut missing = container.missing_sources.iter();
+    // If the service is unknown, as on a worker, it is assumed to keep its mounts.
     if let Some(source) =
         missing.find(|source| after.is_none_or(|service| mounts_source(service, source)))
     {

@@ -74,6 +74,7 @@ impl<'a> Outlook<'a> {
                 self.edit_node(Some(node), |node| node.state = NodeState::Down);
             }
             Impact::Leave => self.edit_node(site_id, |node| node.state = NodeState::Down),
+            // A node that is down is assumed to come back with its engine.
             Impact::RestartEngine => self.edit_node(site_id, |node| node.state = NodeState::Ready),
             Impact::Join { availability } => self.edit_node(site_id, |node| {
                 node.state = NodeState::Ready;
@@ -111,6 +112,7 @@ impl<'a> Outlook<'a> {
         }
     }
 
+    /// Does nothing to the nodes if `id` is `None`, which is the case for a machine without an entry in the node list.
     fn edit_node(&mut self, id: Option<&NodeId>, edit: impl FnOnce(&mut Node)) {
         if let Some(node) = self
             .nodes
@@ -238,6 +240,7 @@ impl<'a> Outlook<'a> {
         let was_kept = keeps_tasks(node_before)
             && satisfies_constraints(&service.placement.constraints, node_before);
         let is_kept = keeps_tasks(node_after) && still_fits;
+        // Only a change of the node is an eviction, and only if the node would have kept the task without the plan.
         if node_after != node_before && was_kept && !is_kept {
             return Some(StopReason::Eviction);
         }

@@ -33,7 +33,8 @@ use swarm_model::phrase::joined;
 const MAX_BANS: usize = 64;
 
 /// The ports that are tried for a rule that names none.
-const SAMPLE_PORTS: [u16; 2] = [22, 443];
+const SAMPLE_PORTS: [u16; 2] = [SSH_PORT, 443];
+const SSH_PORT: u16 = 22;
 
 /// A documentation address, which stands for any host behind the default route of IPv6.
 const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
@@ -104,8 +105,8 @@ fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     for (from, source) in &uplinks {
         for (to, destination) in uplinks.iter().filter(|(to, _)| to.index != from.index) {
             let packet = Packet {
-                onward: sample_packet(Direction::Forward, to, *source, *destination).link,
-                destination_port: Some(SAMPLE_PORTS[0]),
+                onward: Some(link_of(to)),
+                destination_port: Some(SSH_PORT),
                 ..sample_packet(Direction::Forward, from, *source, *destination)
             };
             if evaluate(&host.firewall.get()?.value, &packet) == Outcome::Passes {
@@ -202,7 +203,7 @@ impl<'a> Comparison<'a> {
                 named_ports
             });
             original_ports.extend(original_port_in(rule));
-            // A remedy names a single sender only if that is a node.
+            // The doctor's remedies admit a single sender only if it is a node, so a source in the rule counts as a node.
             node_addrs.extend(values_in_rule::<IpAddr>(table, rule, &Field::Source));
         }
 
@@ -223,6 +224,7 @@ impl<'a> Comparison<'a> {
         {
             return true;
         }
+        // A rule with `--ctorigdstport` matches only a redirected packet that arrived at that port.
         packet.redirected
             && self
                 .original_ports
@@ -334,6 +336,7 @@ impl<'a> Comparison<'a> {
                 singles_out_traffic(&location)
                     || is_egress_policy(self.before, forwarding, &location)
             }
+            // If the rules cannot be evaluated, they may hold a deliberate block. A packet that passes already opens nothing below.
             _ => true,
         };
         if !is_deliberate || self.opened_ports(&packet).is_none() {
@@ -342,7 +345,7 @@ impl<'a> Comparison<'a> {
         Some("containers from connecting to any outside host".to_owned())
     }
 
-    /// A rule for all containers can overtake one that keeps them from a single destination.
+    /// A new rule that accepts all traffic of containers can come before a rule that bans a single destination.
     fn opening_to_banned_host(&self, forwarding: &Forwarding) -> Option<String> {
         let [outgoing, ..] = forwarding.outward();
         let bans = all_rules(self.before).filter(|(table, rule)| drops_or_rejects(table, rule));
@@ -361,6 +364,7 @@ impl<'a> Comparison<'a> {
             };
 
             let bans_specific_target = tcp != outgoing;
+            // The sample packet has an IPv4 source, so it cannot test the ban of an IPv6 address.
             if bans_specific_target
                 && tcp.destination.is_ipv4()
                 && (self.escapes_ban(&tcp, rule) || self.escapes_ban(&udp, rule))
@@ -374,6 +378,7 @@ impl<'a> Comparison<'a> {
         None
     }
 
+    /// Whether `ban` is the rule that blocks the packet now, and the plan opens a way for the packet.
     fn escapes_ban(&self, packet: &Packet, ban: &Rule) -> bool {
         let Outcome::Blocked { location, .. } = evaluate(self.before, packet) else {
             return false;
@@ -454,12 +459,15 @@ fn sample_packet(
     source: IpAddr,
     destination: IpAddr,
 ) -> Packet {
-    let link = Some(Link {
+    Packet {
+        link: Some(link_of(interface)),
+        ..Packet::first(direction, Protocol::Tcp, source, destination, None)
+    }
+}
+
+fn link_of(interface: &Interface) -> Link {
+    Link {
         name: interface.name.clone(),
         index: interface.index,
-    });
-    Packet {
-        link,
-        ..Packet::first(direction, Protocol::Tcp, source, destination, None)
     }
 }

@@ -74,7 +74,9 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
     };
 
     let mut losses = Vec::new();
-    if process.started.is_some() && engine.unit_written > process.started {
+    let is_unit_edited_since_start =
+        process.started.is_some() && engine.unit_written > process.started;
+    if is_unit_edited_since_start {
         losses.push(unknown(format!(
             "the unit of dockerd on {name} was edited after its start, and a restart activates that"
         )));
@@ -82,6 +84,7 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
 
     let is_in_effect = match file {
         Some(file) => engine.accepted(file),
+        // There is no daemon.json now, but it may have been removed after dockerd started.
         None => engine.settings_changed <= process.started,
     };
     if is_in_effect {
@@ -133,6 +136,7 @@ fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
         return Ok(Some(Loss::new(LossKind::PendingSetting, name, summary)));
     }
 
+    // If dockerd started after the last edit of the file, a reload brings nothing new.
     if engine.accepted(file) {
         return Ok(None);
     }
@@ -198,6 +202,7 @@ fn options_untouched_by_plan(
     outlook: &Outlook<'_>,
 ) -> Map<String, Value> {
     let mut options = written.clone();
+    // An option that was removed from the file returns to its default, unless a flag sets it.
     for (key, default) in STATE_OPTION_DEFAULTS {
         if process.flag(key).is_none() {
             options.entry(key).or_insert(default.into());
@@ -228,7 +233,7 @@ fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Optio
         .any(|option| option.contains("name=userns"));
     Some(match key {
         "data-root" => {
-            // With remapped users, the engine works in a folder below its data root.
+            // With remapped users, `docker info` shows a folder below the data root, such as /var/lib/docker/100000.100000.
             let root = if is_remapped {
                 info.data_root.rsplit_once('/')?.0
             } else {

@@ -9,7 +9,8 @@ use swarm_model::tasks::task_slots::Slot;
 ///
 /// The API does not show the count. The count follows from the older tasks of the slot, of which swarm keeps one for each attempt.
 pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) -> bool {
-    if service.restart_attempts == 0 {
+    let has_unlimited_attempts = service.restart_attempts == 0;
+    if has_unlimited_attempts {
         return false;
     }
 
@@ -18,6 +19,7 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
         .update
         .as_ref()
         .map_or(service.updated, |update| update.started);
+    // `None` means that no restart has followed the change, so the old count still applies.
     let count_began = if changed_at < current.created {
         changed_at
     } else {
@@ -30,7 +32,8 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
         // A change without an update status replaced no task, so every task after it comes from a restart.
         let is_restart = replaced.template == task.template
             || (service.update.is_none() && count_began.is_some());
-        if !is_restart || task.created < count_began || is_before_window(service, task, current) {
+        let is_before_count = task.created < count_began;
+        if !is_restart || is_before_count || is_before_window(service, task, current) {
             break;
         }
         restarts += 1;

@@ -8,7 +8,7 @@ use swarm_facts::firewall::{
 use swarm_facts::host::Address;
 use swarm_model::FirewallChange;
 
-/// The bits of conntrack for established and related connections.
+/// The state bits of conntrack for established (2) and related (4) connections.
 const ESTABLISHED_OR_RELATED: u32 = 2 | 4;
 
 /// One change of one chain.
@@ -75,6 +75,7 @@ impl RuleEdit {
                 ..
             } => Some(delete_rule(
                 iptables_chain(program, table, chain),
+                // iptables counts its rules from 1.
                 Position::Index(number.checked_sub(1)?),
             )),
             FirewallChange::NftInsert {
@@ -122,6 +123,7 @@ impl RuleEdit {
                 insert_in_ufw(ufw_hook(*out), Position::START, &rule_for_port(port))
             }
             FirewallChange::FirewalldRichRule { zone, rule, .. } => {
+                // The last word of the rich rule is `drop` or `reject`.
                 let (without_verdict, _) = rule.rsplit_once(' ')?;
                 insert_in_zone(zone.clone(), "_deny", without_verdict)
             }
@@ -146,7 +148,8 @@ impl RuleEdit {
         changed
     }
 
-    /// A position refers to the old chain, which earlier edits may have shifted in the new one.
+    /// Edits `rules`, the new version of the chain `old`. Earlier edits may have shifted them, so the position is first resolved
+    /// to a rule of `old`, the anchor, which is then looked up in `rules`.
     fn apply_to_chain<'a>(&'a self, old: &'a Chain, rules: &mut Vec<Rule>) -> Option<&'a Rule> {
         let anchor = match self.position {
             Position::Index(index) => old.rules.get(index),
@@ -231,6 +234,7 @@ impl ChainName {
                 } else {
                     Family::Ip
                 };
+                // Plain `iptables` means the legacy backend on a host that has no other tables.
                 let is_legacy =
                     program.ends_with("legacy") || ruleset.tables.iter().all(|table| table.legacy);
                 name == wanted
@@ -256,6 +260,7 @@ impl ChainName {
 
 /// Parses a rule that accepts packets, in the syntax of iptables, nft, ufw or firewalld. They differ only in their keywords.
 fn parse_rule(text: &str) -> Option<Rule> {
+    // This turns firewalld's `port port="80" protocol="tcp"` into the words `port 80 protocol tcp`.
     let text = text.replace("port port=", "port=").replace(['=', '"'], " ");
     let mut words = text.split_whitespace();
     let mut exprs = Vec::new();

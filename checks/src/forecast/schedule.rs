@@ -71,6 +71,7 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
     for (fate, replacements) in &mut unplaced {
         place_tasks(fate, *replacements, &mut candidates, &images);
+        // A paused node does not take its own tasks back, which is then the reason to give for each stranded task.
         if fate
             .stopped
             .iter()
@@ -125,13 +126,15 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
         if let Some(obstacle) = obstacle {
             fate.stranded.push(obstacle);
         } else if (replacements as u64) < wanted_replicas {
+            // If the plan scales the service down, fewer tasks start than stop.
             replacements += 1;
         }
     }
 
     // A global service is meant to lose its task on a node that it may no longer use.
     // That counts as a loss only if the service is left without any task.
-    if fate.elsewhere + fate.moved.len() > 0 {
+    let remaining_tasks = fate.elsewhere + fate.moved.len();
+    if remaining_tasks > 0 {
         fate.stranded
             .retain(|obstacle| *obstacle != Obstacle::Global);
     }
@@ -184,6 +187,7 @@ pub(super) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> b
         return false;
     }
 
+    // The old tasks still run when the first new one needs its place.
     candidate_nodes(outlook, |task, _| task.state == TaskState::Running)
         .values()
         .all(|candidate| candidate.obstacle(service).is_some())
@@ -194,9 +198,10 @@ fn candidate_nodes<'a>(
     outlook: &'a Outlook<'a>,
     stays: impl Fn(&Task, &Service) -> bool,
 ) -> Candidates<'a> {
-    let open = outlook.nodes.iter().filter(|node| accepts_tasks(node));
-    let mut candidates: Candidates<'a> =
-        open.map(|node| (&node.id, Candidate::new(node))).collect();
+    let accepting = outlook.nodes.iter().filter(|node| accepts_tasks(node));
+    let mut candidates: Candidates<'a> = accepting
+        .map(|node| (&node.id, Candidate::new(node)))
+        .collect();
 
     for service in outlook.ctx.known_services() {
         for slot in wanted_slots(service, outlook.ctx) {
@@ -351,6 +356,7 @@ impl<'a> Candidate<'a> {
     }
 }
 
+/// The ports that a task occupies on its node. Ingress ports occupy none, and for the port 0 the engine chooses a free one.
 fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
     let fixed = service
         .ports

@@ -6,6 +6,8 @@ use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{NodeName, Snapshot, Timestamp};
 use swarm_model::ServiceChange;
 
+const NANO_CPUS_PER_TENTH: i64 = 100_000_000;
+
 /// A new specification of a service.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServiceUpdate {
@@ -54,6 +56,7 @@ impl ServiceUpdate {
                     [node_list, service_list, task_list],
                 );
                 let updated = parsed.services.into_value()?.pop()?;
+                // A specification has no ports that the managers assigned, so the wanted ones stand in for them.
                 Some(Service {
                     ports: updated.wanted_ports.clone(),
                     ..updated
@@ -70,6 +73,7 @@ impl ServiceUpdate {
     }
 }
 
+/// Whether swarm leaves the tasks running whose nodes still fit. Scaling to 0 stops them all.
 fn keeps_tasks(change: &ServiceChange) -> bool {
     use ServiceChange::{Constraint, ConstraintGone, Label, LabelGone, Replicas, StopFirst};
 
@@ -109,7 +113,9 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
         ServiceChange::Network(name) => service.networks.push(name.clone()),
         ServiceChange::MemoryLimit(mib) => service.limits.memory_bytes = mib << 20,
         ServiceChange::MemoryReservation(mib) => service.reserved.memory_bytes = mib << 20,
-        ServiceChange::CpuReservation(tenths) => service.reserved.nano_cpus = tenths * 100_000_000,
+        ServiceChange::CpuReservation(tenths) => {
+            service.reserved.nano_cpus = tenths * NANO_CPUS_PER_TENTH
+        }
         ServiceChange::RestartAny => service.restart = RestartCondition::Any,
         ServiceChange::AttemptsUnlimited => service.restart_attempts = 0,
         ServiceChange::HealthCommand(line) => {
@@ -119,6 +125,7 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
         ServiceChange::Replicas(count) => service.replicas = Some(*count),
         ServiceChange::Image(image) => {
             service.image.clone_from(image);
+            // The platforms of the new image are unknown, which an empty list stands for.
             service.placement.platforms.clear();
         }
         ServiceChange::Unprinted { change, .. } => apply_change(change, service),

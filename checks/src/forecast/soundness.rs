@@ -115,6 +115,7 @@ fn repairs_membership(impact: &Impact) -> bool {
 fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
     let mut next = host.clone();
     if let Fact::Seen(info) = &mut next.info {
+        // Whether the next dockerd has live restore depends only on its settings, not on what the running one reports.
         info.value.live_restore = false;
     }
     for impact in outlook.impacts_on(site) {
@@ -137,6 +138,7 @@ fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
         |role: &Role| breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN);
 
     let mut found = run_checks(&snapshot, |meta| is_read_at_start(&meta.role));
+    // A single finding can have another role than its check, so the role is tested again.
     found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.role));
     found
 }
@@ -213,6 +215,7 @@ fn swarm_settings(outlook: &Outlook<'_>) -> Snapshot {
 fn run_checks(snapshot: &Snapshot, is_wanted: impl Fn(&Meta) -> bool) -> Vec<Finding> {
     let ctx = CheckContext::new(snapshot);
     let mut found = Vec::new();
+    // A `remaining` check needs the findings of all the others, which this partial run does not have.
     for check in built_in().filter(|check| !check.meta.remaining && is_wanted(&check.meta)) {
         let mut findings = Findings::new(&check.meta);
         check.judge(&ctx, &mut findings);

@@ -138,10 +138,12 @@ fn hanging_update(service: &str) -> Loss {
 /// Clients reach a port in host mode at the address of one node, and swarm may choose another for the next task.
 fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let service = fate.service;
+    // Only a fixed port in host mode ties clients to one node.
     let port = service
         .ports
         .iter()
         .find(|port| !port.ingress && port.published != 0)?;
+    // A pin to one node suits only a service with a single task.
     let [task] = fate.stopped[..] else {
         return None;
     };
@@ -189,14 +191,15 @@ fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
         forecast.add(Loss::new(LossKind::Task, name, summary));
     }
 
+    // A missing image counts as a loss only if the service has been running that image so far.
     let ran_this_image = fate.stopped.iter().any(|task| {
         task.state == TaskState::Running
             && name_and_tag(&task.image) == name_and_tag(&fate.service.image)
     });
     if ran_this_image && let Some(node) = fate.may_lack_image {
-        let image = fate.service.image.split('@').next().unwrap_or_default();
+        let image_without_digest = fate.service.image.split('@').next().unwrap_or_default();
         let summary = format!(
-            "{name} would move to {}, which may be unable to get its image {image}",
+            "{name} would move to {}, which may be unable to get its image {image_without_digest}",
             node.name
         );
         forecast.add(Loss::new(LossKind::Image, name, summary));
@@ -227,6 +230,7 @@ fn plain_containers_lost(
         } else if container.is_paused {
             "is paused, and would lose its frozen processes"
         } else if container.is_attached && !container.anonymous_volumes.is_empty() {
+            // A `docker run` in the foreground, as in a systemd unit, ends with dockerd and may then be run again.
             "has files in an anonymous volume, and the program that runs it may create it anew without them"
         } else if container.starts_with_engine {
             // dockerd starts the container again, so nothing is lost.

@@ -15,6 +15,7 @@ pub(super) fn impacts_of_step(
     ctx: &CheckContext<'_>,
 ) -> Vec<Impact> {
     match step {
+        // The forecast predicts no loss for these steps.
         Step::SetSysctl { .. }
         | Step::LoadModule { .. }
         | Step::ReloadEngine { .. }
@@ -39,6 +40,7 @@ pub(super) fn impacts_of_step(
         Step::UpdateService {
             service, changes, ..
         } => vec![service_update(service, changes.clone())],
+        // Each service with a published port is updated, which replaces its tasks.
         Step::RecreateIngress { published, .. } => published
             .iter()
             .map(|(service, _)| service_update(service, vec![ServiceChange::Force]))
@@ -93,9 +95,11 @@ fn edit_daemon_json(
 }
 
 fn impacts_of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> Vec<Impact> {
+    // Only commands can be pasted, so advice in words has no impact.
     if instruction.commands.is_empty() {
         return Vec::new();
     }
+    // If the instruction carries its update as data, its commands need not be parsed.
     if let [Repair::Update { service, changes }] = instruction.repairs.as_slice() {
         return vec![service_update(service, changes.clone())];
     }

@@ -67,6 +67,7 @@ fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
         .finding
         .as_ref()
         .is_some_and(|finding| finding.check == remedied_check);
+    // A printed remedy lists only certain losses, and a person who pastes it is not an unattended fix.
     !is_own_finding && !loss.is_unknown && !loss.matters_only_unattended()
 }
 
@@ -88,6 +89,7 @@ pub fn forecast_steps<'s>(
     for step in steps {
         let site = match step.target() {
             Target::Node(name) => Site::named(name, ctx),
+            // A target such as "any manager" names no single machine, so it has no facts.
             other => Site {
                 name: NodeName(other.to_string()),
                 host: None,
