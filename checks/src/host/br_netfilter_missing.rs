@@ -34,13 +34,14 @@ const KEY: &str = "net.bridge.bridge-nf-call-iptables";
 const MODULE_MISSING_ERROR: &str = "ensure that br_netfilter kernel module is loaded";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // The log can show the fault even if the modules or the engine's info cannot be read, so their errors are raised later.
     let modules = host.modules.get();
     let log = host.log.get()?;
     let info = host.info.get();
-    if info
+    let is_outside_swarm = info
         .as_ref()
-        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
-    {
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive);
+    if is_outside_swarm {
         return Ok(());
     }
 
@@ -52,7 +53,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .iter()
             .rfind(|line| contains(line, MODULE_MISSING_ERROR))
     {
-        // The module may have been loaded since, so there is no verdict if the modules cannot be read.
+        // The module may have been loaded since, so there is no verdict if reading the modules failed.
+        // If the run did not try to read them, the log line is enough.
         host.modules.if_collected()?;
 
         let load = Step::LoadModule {

@@ -54,6 +54,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .iter()
         .any(|address| subnets.iter().any(|subnet| subnet.covers(address.addr)));
 
+    // Without a subnet, it is unknown which address the bridge should have.
     if !has_address && !subnets.is_empty() {
         report_missing_address(host, network, bridge, interfaces, out);
     } else if let Some(file) = &bridge.network_file {

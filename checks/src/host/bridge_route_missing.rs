@@ -25,6 +25,7 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // Other checks report a bridge that is down or has no address. One without a carrier (`running`) passes no traffic anyway.
     let Some((_, address)) = working_gateway_bridge(host)?.filter(|(bridge, _)| bridge.running)
     else {
         return Ok(());
@@ -41,9 +42,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else {
         return Ok(());
     };
-    let Some(subnet) = network.subnets.iter().find(|subnet| !subnet.contains(':')) else {
+    let is_ipv4 = |subnet: &str| !subnet.contains(':');
+    let Some(subnet) = network.subnets.iter().find(|subnet| is_ipv4(subnet)) else {
         return Ok(());
     };
+    // The engine may not have added the route yet if it has only just created the network.
     ensure_set_up(network, networks, ctx)?;
 
     let summary = format!(

@@ -27,6 +27,8 @@ check! {
 
 /// The kernel evicts entries early, so a table under pressure stays just below its limit.
 const FULL_PERCENT: u64 = 98;
+/// The remedy multiplies the limit by this factor, and raises it to at least `MIN_RECOMMENDED_LIMIT`.
+const GROWTH_FACTOR: u64 = 4;
 const MIN_RECOMMENDED_LIMIT: u64 = 262_144;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -54,7 +56,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let larger = table_limit(host)
         .unwrap_or(0)
-        .saturating_mul(4)
+        .saturating_mul(GROWTH_FACTOR)
         .max(MIN_RECOMMENDED_LIMIT);
     finding.remedy(remedy!("host/raise-conntrack-max", host, larger));
     Ok(())

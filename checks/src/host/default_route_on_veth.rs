@@ -31,7 +31,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let interfaces = host.interfaces.get()?;
     let preferred = preferred_default_routes(routes);
 
-    // The uplink of a system container is a veth too, but it is not attached to a bridge.
+    // A container's veth has a bridge as its master. If the node is itself a system container, its uplink is a veth without one.
     let mut ports = interfaces
         .iter()
         .filter(|interface| interface.kind == "veth" && interface.master.is_some());
@@ -53,6 +53,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         summary,
         Evidence::value(routes, format!("default dev {}", veth.name)),
     )
+    // Among several routes with the same metric, another one may come first.
     .confidence(if preferred.len() == 1 {
         Confidence::High
     } else {

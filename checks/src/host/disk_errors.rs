@@ -35,6 +35,9 @@ check! {
     for each Host: run
 }
 
+/// How many log lines a finding quotes after the first one.
+const MAX_FURTHER_LINES: usize = 3;
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let errors: Vec<_> = recent_kernel_lines(log, ctx, freshness::DAMAGE)
@@ -78,7 +81,7 @@ fn report_errors(
             .iter()
             .skip(1)
             .chain(hung)
-            .take(3)
+            .take(MAX_FURTHER_LINES)
             .map(|line| Evidence::log(log, line)),
     );
     if let Ok(disk) = host.disk.get() {
@@ -107,7 +110,7 @@ fn report_hung_processes(host: &Host, log: &Sourced<Log>, hung: &[&Line], out: &
     finding.with_all(
         hung.iter()
             .skip(1)
-            .take(3)
+            .take(MAX_FURTHER_LINES)
             .map(|line| Evidence::log(log, line)),
     );
     finding
@@ -130,6 +133,7 @@ fn parse_device(line: &Line) -> Option<&str> {
 
 /// The subject and verb of the summary, such as "dockerd:812 and 2 other processes were".
 fn describe_blocked(first: &Line, count: usize) -> String {
+    // The line reads "INFO: task dockerd:812 blocked for more than 120 seconds."
     let process = first
         .message
         .split("task ")

@@ -78,6 +78,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let has_large_task_database = disk
         .task_database_bytes
         .is_some_and(|bytes| bytes > disk.size_bytes / 4);
+    // A tasks.db that takes a quarter of the disk can explain why it is full, but not why it is read-only.
     if has_large_task_database && !disk.read_only {
         finding.rests_on(Condition::TaskDatabase);
     }
@@ -139,7 +140,8 @@ fn choose_remedy(host: &Host, disk: &Disk, culprit: &Culprit<'_>) -> Remedy {
             // The journal of a database also ends in .log and must not be emptied, so require a log folder too.
             let is_log_file =
                 bulk.is_file && bulk.path.ends_with(".log") && bulk.path.contains("/log/");
-            if is_log_file && !bulk.is_inside {
+            let is_in_data_root = bulk.is_inside;
+            if is_log_file && !is_in_data_root {
                 remedy!("host/empty-other-log", host, path = bulk.path)
             } else {
                 remedy!("host/shrink-bulk", host, path = bulk.path)
@@ -259,7 +261,8 @@ fn report_from_log(
         return Err(gap);
     };
     let failure_count = failed.iter().map(|(line, _)| line.repeated).sum();
-    if log.shows_less(failure_count, MIN_FAILED_WRITES) {
+    let has_too_few_failures = log.shows_less(failure_count, MIN_FAILED_WRITES);
+    if has_too_few_failures {
         return Err(gap);
     }
 
@@ -284,6 +287,8 @@ fn find_failed_write(line: &Line) -> Option<FailedWrite<'_>> {
     parse_failed_write(&line.message).or_else(|| parse_failed_write(line.error()))
 }
 
+/// Finds the data root in a text such as `write /var/lib/docker/image/x: no space left on device`.
+///
 /// Accepts only dockerd's own files, because control groups and paths that services mount cause the same errors.
 fn parse_failed_write(text: &str) -> Option<FailedWrite<'_>> {
     let read_only = text.contains(": read-only file system");
@@ -293,7 +298,7 @@ fn parse_failed_write(text: &str) -> Option<FailedWrite<'_>> {
     let start = text.get(..at)?.rfind(char::is_whitespace)? + 1;
     let path = text.get(start..at)?;
 
-    let folders = [
+    let folders_in_data_root = [
         "/containers/",
         "/overlay2/",
         "/image/",
@@ -301,7 +306,7 @@ fn parse_failed_write(text: &str) -> Option<FailedWrite<'_>> {
         "/network/files/",
         "/tmp/",
     ];
-    let end = folders
+    let end = folders_in_data_root
         .iter()
         .filter_map(|folder| path.find(folder))
         .min()?;
@@ -353,9 +358,11 @@ fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)
             "is on a file system that is mounted read-only".to_owned(),
         ));
     }
-    if disk.size_bytes > 0 && disk.available_bytes < RAFT_SEGMENT_BYTES {
+    let is_size_known = disk.size_bytes > 0;
+    if is_size_known && disk.available_bytes < RAFT_SEGMENT_BYTES {
         return Some((Severity::Error, format!("is full: {free} free")));
     }
+    // Less than 1% of free inodes counts as none.
     if disk.inodes_free < disk.inodes / 100 {
         return Some((
             Severity::Error,

@@ -57,6 +57,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let firewall = host.firewall.get()?;
 
     let mut missing_rules = describe_missing_jumps(host, firewall);
+    // The NAT rule can be flushed on its own, so it is checked if all jumps are in place.
     if missing_rules.is_empty()
         && let Some(Address { addr, prefix }) =
             subnet_without_nat(&host.networks.get()?.value, firewall)
@@ -65,6 +66,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "no rule in nat POSTROUTING does NAT for {GATEWAY} ({addr}/{prefix})"
         ));
     }
+    // An engine that uses nftables, or writes no rules, is not expected to have any in iptables.
     if missing_rules.is_empty() || rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
@@ -79,7 +81,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         summary,
         Evidence::value(firewall, missing_rules.join("; ")),
     );
-    // A later engine may have other names for its chains.
+    // An engine that is newer than the tested ones may have other names for its chains, so this is only a warning.
     if is_newer_than_tested(&node, ctx.snapshot) {
         finding.severity(swarm_model::Severity::Warning);
     }

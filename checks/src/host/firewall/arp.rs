@@ -24,11 +24,12 @@ pub(in crate::host) fn report_dropped_arp(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let firewall = host.firewall.get()?;
-    if !firewall
+    // Without an ARP table, the check must not become undecided for lack of the facts below.
+    let has_arp_table = firewall
         .tables
         .iter()
-        .any(|table| table.family == Family::Arp)
-    {
+        .any(|table| table.family == Family::Arp);
+    if !has_arp_table {
         return Ok(());
     }
 
@@ -133,6 +134,7 @@ fn find_arp_drop<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<ArpDrop<
                 .rules
                 .iter()
                 .find(|rule| drops(rule) && applies_to(rule, between));
+            // `base.drops` is the chain's policy, which applies if no rule drops the packet first.
             if rule.is_some() || base.drops {
                 return Some(ArpDrop { table, chain, rule });
             }
@@ -157,6 +159,7 @@ fn applies_to(rule: &Rule, between: &[IpAddr]) -> bool {
     rule.exprs.iter().all(|expr| match expr {
         Expr::Compare { data, .. } => match <[u8; 4]>::try_from(data.0.as_slice()) {
             Ok(octets) => between.contains(&IpAddr::from(octets)),
+            // A value that is not four bytes long is no IPv4 address.
             Err(_) => true,
         },
         _ => true,

@@ -101,6 +101,7 @@ fn filters_single_hosts(flow: &RequiredFlow, flows: &[RequiredFlow], ruleset: &R
         return false;
     };
     let subnet = Address { addr, prefix };
+    // A ban of a host that is not a node is deliberate, and admitting the whole subnet would lift it.
     let bans_neighbour =
         banned_hosts(ruleset, subnet).any(|host| flows.iter().all(|other| other.peer.addr != host));
     bans_neighbour || admits_single_hosts(ruleset, &flow.packet, subnet)
@@ -224,7 +225,7 @@ fn sender_to_admit(
     }
 }
 
-/// The largest number of peers that any one kind of flow has.
+/// The largest number of peers that any one kind of flow has. A summary calls that many peers "every other node".
 fn count_peers(flows: &[RequiredFlow]) -> usize {
     let mut peers: BTreeMap<(FlowKind, Port), BTreeSet<&Peer>> = BTreeMap::new();
     for flow in flows {
@@ -236,7 +237,7 @@ fn count_peers(flows: &[RequiredFlow]) -> usize {
     peers.values().map(BTreeSet::len).max().unwrap_or(0)
 }
 
-/// Blames a rule that cannot be evaluated, if packets of the flow were really lost.
+/// Blames a rule that cannot be evaluated, if packets of the flow were really lost. `suspect` is the rule that would block them.
 fn confirm_by_lost_packets<'a>(
     host: &Host,
     flow: &RequiredFlow,
@@ -420,8 +421,8 @@ fn add_affected_links(
         .map(|peer| ctx.name_of_peer(peer))
         .collect();
 
-    // Only a blocked data port predicts an outage that can be measured. An overlay echo goes through the rules of both nodes,
-    // but no probe from this node goes through its own rules for the other ports.
+    // An outage is recorded only for the VXLAN port, where a measurement can confirm it: an overlay echo passes the rules of
+    // both nodes. For the other ports, the probes of this node do not pass its own inbound rules.
     let is_data_port =
         |port: &Port| port.protocol == Protocol::Udp && port.number == host.data_path_port();
     if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data_port(port)) {
@@ -450,6 +451,7 @@ fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -
             .rule
             .is_none_or(|(_, rule)| !has_conditions(location.table, rule))
     };
+    // A zone of firewalld closes every port that it does not list.
     let is_closed_by_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
         || blocked
             .rules
@@ -461,6 +463,7 @@ fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -
         .keys()
         .filter(|(kind, _)| *kind == FlowKind::InboundRequest)
         .map(|(_, port)| port);
+    // Gossip and VXLAN are needed on every node, whereas the manager port is needed only on managers.
     let ports: Vec<_> = inbound
         .filter(|port| port.number == GOSSIP_PORT || port.protocol == Protocol::Udp)
         .collect();
@@ -558,6 +561,8 @@ fn describe_direction(kind: FlowKind, ports: &str) -> String {
 
 /// The rule or policy that decides, in the terms of its owner.
 fn describe_rule(owner: &RuleOwner, location: &Location<'_>) -> String {
+    // A location without a rule is the policy of its chain. firewalld keeps blocking rich rules in chains such as
+    // `filter_IN_public_deny`.
     match (owner, location.rule) {
         (RuleOwner::Firewalld { panic: true, .. }, _) => "firewalld is in panic mode".to_owned(),
         (

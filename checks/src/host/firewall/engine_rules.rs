@@ -18,6 +18,7 @@ pub(in crate::host) enum RuleBackend {
 pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
     let engine = host.engine.get()?;
     let file_options = host.daemon_options()?;
+    // A flag takes precedence over the file. A JSON value such as `false` becomes its text.
     let option = |name: &str| {
         if let Some(flag) = engine.running().and_then(|process| process.flag(name)) {
             return Some(flag.to_owned());
@@ -30,6 +31,7 @@ pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
         )
     };
 
+    // These are the spellings of false in a flag of a Go program.
     let is_disabled = option("iptables")
         .is_some_and(|value| matches!(value.to_lowercase().as_str(), "false" | "f" | "0"));
     Ok(if is_disabled {

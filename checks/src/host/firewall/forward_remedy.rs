@@ -65,6 +65,7 @@ impl Obstacle<'_> {
                 .collect(),
         );
 
+        // A person may delete the blocking rule instead.
         let deletion = if only_replies {
             None
         } else {
@@ -76,8 +77,10 @@ impl Obstacle<'_> {
     /// Ends the block of one task.
     pub(in crate::host) fn let_task_out(&self, task: IpAddr) -> Remedy {
         match (self.chain(), self.deletion_step()) {
+            // Another program writes these rules.
             (None, _) => self.remedy_through_owner(&task.to_string()),
             (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
+            // A policy blocks the task, so there is no rule to delete. Accepting rules would cover all containers, so a person decides.
             (_, None) => self.let_out(Flow::New).not_automatic(true),
         }
     }
@@ -93,6 +96,7 @@ impl Obstacle<'_> {
                 .not_automatic(true);
         };
 
+        // An allow list restricts the clients on purpose, so only the web ports are offered for opening then.
         let has_allow_list = filters_by_client(self.location);
         let opened = Vec::from_iter(
             ports
@@ -180,7 +184,7 @@ impl Obstacle<'_> {
         }
     }
 
-    /// Before routing, a packet still has the published port and no output interface.
+    /// Whether the blocking rule sees the packet after routing. Before that, it still has the published port and no output interface.
     fn is_after_routing(&self) -> bool {
         let entry_chain = self
             .location
@@ -285,7 +289,8 @@ impl Obstacle<'_> {
     }
 }
 
-/// The published port that a new rule is limited to. Several published ports may lead to the same port of their containers.
+/// The published port that a new rule is limited to, because several published ports may lead to the same container port.
+/// `None` for nft, whose rule has no such match, and if DNAT leaves the port unchanged.
 fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
     let is_iptables = matches!(chain, RuleChain::Iptables { .. });
     (is_iptables && port.port != port.forwarded()).then_some(port.port)
@@ -293,6 +298,7 @@ fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
 
 /// Restarts the containers behind host-mode ports, because the engine writes their rules when it starts a container.
 pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
+    // For the port of a standalone container, `service` holds the container's name, and there is no service to update.
     let mut containers = host.clients.peek().into_iter().flatten();
     if let Some(standalone) =
         containers.find(|client| ports.iter().any(|port| port.service == client.name))

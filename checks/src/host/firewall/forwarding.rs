@@ -27,7 +27,7 @@ impl Forwarding {
                 .find(|interface| interface.name == name && interface.up)
         };
 
-        // The default route, or another route that leaves the node.
+        // The route with the shortest prefix leads outside, which is the default route if there is one. Routes over bridges lead to containers.
         let routes = host.routes.get()?.value.iter().filter_map(|route| {
             let interface = find_interface(route.interface.as_ref()?)
                 .filter(|interface| interface.kind != "bridge")?;
@@ -47,6 +47,7 @@ impl Forwarding {
             return Ok(None);
         };
 
+        // Without a default route, the first host of the routed network stands for the outside.
         let outside = if prefix == 0 {
             OUTSIDE
         } else {
@@ -79,6 +80,7 @@ impl Forwarding {
 
     /// Whether the rules may treat tasks differently, because one uses a set or names a task's address in the subnet.
     pub(crate) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
+        // `self.container` is the ingress sandbox here, and the tasks get the addresses after it.
         let is_task_address = |addr: IpAddr| addr > self.container && subnet.covers(addr);
         let rules = ruleset
             .tables
@@ -104,7 +106,7 @@ impl Forwarding {
         })
     }
 
-    /// A connection from a container to the outside, packet by packet.
+    /// A connection from a container to the outside: its first packet, the reply, and the next outgoing packet.
     pub(crate) fn outward(&self) -> [Packet; 3] {
         let outgoing = |flow| Packet {
             flow,
@@ -118,6 +120,7 @@ impl Forwarding {
                 Some(HTTPS),
             )
         };
+        // The reply takes the way of an inward packet. The port 0 is a placeholder, which `destination_port` overrides.
         let reply = Packet {
             flow: Flow::Answer,
             source_port: Some(HTTPS),
@@ -171,7 +174,7 @@ impl Forwarding {
     }
 }
 
-/// The address that a container has in the subnet of the bridge.
+/// The address that a container has in the subnet of the bridge. `subnet.addr` is the bridge's own address.
 pub(crate) fn address_on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
     let mut addresses = interfaces
         .iter()

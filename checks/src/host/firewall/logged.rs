@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::host::{Address, Protocol};
 use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::links::gossip::gossip_members::joined_addr;
 use swarm_model::links::local_addresses::is_private;
@@ -15,6 +16,8 @@ use swarm_model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject, f
 const MAX_PACKET_AGE: SignedDuration = freshness::PERIODIC;
 /// Fewer packets than this from one node to one port are ignored.
 const MIN_PACKETS: u32 = 3;
+/// How many log lines a finding quotes after the first one.
+const MAX_FURTHER_LINES: usize = 3;
 
 /// A packet in the log of the kernel (`nf_log`).
 #[derive(Debug, PartialEq, Eq)]
@@ -28,6 +31,8 @@ struct Packet {
 
 impl Packet {
     /// Parses a blocked incoming packet to a swarm port. Returns `None` for any other message.
+    ///
+    /// A message reads `[UFW BLOCK] IN=ens3 OUT= SRC=192.0.2.11 DST=192.0.2.10 PROTO=UDP DPT=4789`.
     fn parse(message: &str) -> Option<Self> {
         let (prefix, fields) = message.split_once("IN=")?;
         if !shows(Kind::PacketBlocked, prefix) {
@@ -53,11 +58,13 @@ impl Packet {
         let port = field("DPT")?.parse().ok()?;
         let is_swarm_port = matches!(
             (port, protocol),
-            (2377 | 7946, Protocol::Tcp) | (7946 | 4789, Protocol::Udp)
+            (MANAGER_PORT | GOSSIP_PORT, Protocol::Tcp)
+                | (GOSSIP_PORT | DATA_PATH_PORT, Protocol::Udp)
         );
 
         let from: IpAddr = field("SRC")?.parse().ok()?;
         let to: IpAddr = field("DST")?.parse().ok()?;
+        // The log does not show the length of the prefix, so the usual one is assumed.
         let is_from_same_subnet = Address {
             addr: to,
             prefix: if to.is_ipv4() { 24 } else { 64 },
@@ -158,7 +165,7 @@ pub(in crate::host) fn report_logged(
         blocked
             .values()
             .skip(1)
-            .take(3)
+            .take(MAX_FURTHER_LINES)
             .map(|tally| Evidence::log(log, tally.last)),
     );
     for (from, port, protocol) in blocked.keys() {

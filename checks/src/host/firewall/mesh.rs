@@ -69,7 +69,8 @@ impl<'a> MeshPath<'a> {
         &self,
         port: &PortInMesh<'_>,
     ) -> Result<Option<Obstacle<'_>>, Gap> {
-        if port.certainty != Certainty::Assumed {
+        let is_protocol_known = port.certainty != Certainty::Assumed;
+        if is_protocol_known {
             return self.follow_packet(port);
         }
 
@@ -87,6 +88,7 @@ impl<'a> MeshPath<'a> {
         let mut forwarded = self.forwarding.inward(port.protocol, port.published);
         forwarded.destination = self.balancer_addr.unwrap_or(forwarded.destination);
         let interfaces = self.host.interfaces.listed()?;
+        // An uplink without an IPv4 address receives no packet that could be followed.
         let Some(arrival) = Forwarding::arrival(&forwarded, port.published, interfaces) else {
             return Ok(None);
         };
@@ -100,6 +102,7 @@ impl<'a> MeshPath<'a> {
                 return Err(self.firewall.undecidable(reason));
             }
             Outcome::Passes => {
+                // Nothing redirects the packet. The port still works if docker-proxy listens there and the firewall lets the packet in.
                 let is_admitted =
                     !matches!(evaluate(self.firewall, &arrival), Outcome::Blocked { .. });
                 if self.has_proxy(port)? && is_admitted {
@@ -154,7 +157,7 @@ impl<'a> MeshPath<'a> {
     }
 }
 
-/// The address of the load balancer on docker_gwbridge. It is not always the first one.
+/// The address of the load balancer on docker_gwbridge. It is not always the first address after the gateway.
 pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, Gap> {
     let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(None);

@@ -15,6 +15,12 @@ use swarm_facts::host::Address;
 /// The most addresses or rules that are tried. A list of bans can have thousands.
 const MAX_TRIALS: usize = 64;
 
+/// How many members of sets are tried as destinations of a rule that names no address.
+const MAX_SET_MEMBERS: usize = MAX_TRIALS / 8;
+
+/// How far from the end of a subnet an unused address is looked for.
+const MAX_OFFSET_FROM_END: u32 = 256;
+
 /// The addresses or ports that a rule compares with a field. A subnet or a range gives its first value.
 pub(crate) fn values_in_rule<T: std::str::FromStr>(
     table: &Table,
@@ -41,6 +47,7 @@ pub(crate) fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rul
     })
 }
 
+/// The addresses in all nftables sets and ipsets. A range gives its first address.
 fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
     let elements = ruleset
         .tables
@@ -83,12 +90,14 @@ pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<
     let named = bans
         .flat_map(|(table, rule)| values_in_rule(table, rule, &Field::Source))
         .chain(set_members(ruleset));
+    // A rule for the whole subnet yields its network address, which is not a single host.
     named.filter(move |addr| subnet.covers(*addr) && *addr != subnet.network())
 }
 
 /// Picks an address near the end of the subnet that belongs to no known host.
 pub(crate) fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
-    (1..=256)
+    // Offset 0 would be the broadcast address.
+    (1..=MAX_OFFSET_FROM_END)
         .filter_map(|offset| address_before_end(subnet, offset))
         .find(|addr| subnet.covers(*addr) && *addr != subnet.addr && !known.contains(addr))
 }
@@ -142,6 +151,8 @@ pub(crate) fn is_egress_policy(
     }
 
     let [outgoing, ..] = forwarding.outward();
+    // This is a container's reply to a client of a published port. If it passes while new connections are singled out,
+    // the rules let containers answer but not connect.
     let reply = Packet {
         flow: Flow::Answer,
         source_port: outgoing.destination_port,
@@ -155,6 +166,7 @@ pub(crate) fn is_egress_policy(
 
 /// Whether a rule blocks by interface, address or port. One that blocks everything may be older than Docker on this host.
 pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
+    // Without a rule, the chain's policy blocks, and that applies to all traffic.
     let Some((_, blocking_rule)) = blocking.rule else {
         return false;
     };
@@ -177,6 +189,7 @@ pub(super) fn has_conditions(table: &Table, rule: &Rule) -> bool {
     !matches.is_empty()
 }
 
+/// Whether the rule has an action such as `jump CHAIN` or `goto CHAIN`.
 fn jumps_to(table: &Table, rule: &Rule, chain: &str) -> bool {
     let (_, actions) = conditions(table, rule);
     actions
@@ -213,7 +226,7 @@ fn named_destinations(
     outgoing: &Packet,
     blocking: &Location<'_>,
 ) -> BTreeSet<(IpAddr, Option<u16>)> {
-    let mut fallbacks: Vec<IpAddr> = set_members(ruleset).take(MAX_TRIALS / 8).collect();
+    let mut fallbacks: Vec<IpAddr> = set_members(ruleset).take(MAX_SET_MEMBERS).collect();
     fallbacks.push(outgoing.destination);
     let chains_on_path = blocking
         .table

@@ -70,6 +70,7 @@ impl Published<'_> {
                 .all(|packet| matches!(self.follow(packet, interfaces, rules), Ok(Some(_))))
         };
         let is_host_mode = self.task_addr.is_some();
+        // A host-mode port may be meant for some clients only, such as those of an allow list or a VPN.
         block.stops_all_clients = block.lacks_engine_rule
             || (is_host_mode && !filters_by_client(&block.location) && stops_all_neighbours());
         Ok(Some(block))
@@ -90,6 +91,7 @@ impl Published<'_> {
                 Outcome::Blocked {
                     location, rejected, ..
                 } => return Ok(Some(Block::new(location, rejected))),
+                // A rule of another program takes the packet away before the engine's DNAT rule sees it.
                 Outcome::Redirected { location, .. }
                     if is_host_mode && !is_engine_rule(&location) =>
                 {
@@ -99,6 +101,7 @@ impl Published<'_> {
                     }));
                 }
                 Outcome::Redirected { .. } => is_redirected = true,
+                // The engine writes its NAT rules in iptables, yet none of them has redirected the packet.
                 Outcome::Passes if is_host_mode && has_chain(rules, "nat", "DOCKER") => {
                     return Ok(self.follow_to_proxy(&arrival, rules));
                 }
@@ -110,9 +113,10 @@ impl Published<'_> {
             Outcome::Blocked {
                 location, rejected, ..
             } => {
-                // The policy of another table says nothing about the engine's rules.
-                let is_at_own_policy = location.rule.is_none() && location.chain.name == "FORWARD";
-                let passed_port_rules = is_at_own_policy || location.path.contains(&"DOCKER");
+                // A packet that reaches the policy of FORWARD has passed the engine's rules. The policy of another chain does not show that.
+                let is_at_forward_policy =
+                    location.rule.is_none() && location.chain.name == "FORWARD";
+                let passed_port_rules = is_at_forward_policy || location.path.contains(&"DOCKER");
                 if is_host_mode && passed_port_rules {
                     // The chain DOCKER should accept each host-mode port. If a redirected packet gets past it, that rule is missing.
                     let block = Block {
@@ -233,7 +237,8 @@ fn is_engine_rule(location: &Location<'_>) -> bool {
     location.chain.name.starts_with("DOCKER") || location.table.name.starts_with("docker")
 }
 
-/// Whether a rule on the packet's path matches the client's address, as an allow list does. Other dropping rules do not count.
+/// Whether a rule on the packet's path matches the client's address, as an allow list does. Of the dropping rules, only the one
+/// that blocks this packet counts.
 pub(super) fn filters_by_client(location: &Location<'_>) -> bool {
     let chains_on_path = location
         .table
@@ -283,6 +288,7 @@ pub(in crate::host) fn published_ports<'a>(
     let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(ports);
     };
+    // Host-mode ports of tasks, and ports of standalone containers, count only if they are forwarded over docker_gwbridge.
     let containers = host.containers.listed()?.iter();
     for container in containers.filter(|container| !container.ports.is_empty()) {
         let netns = container.netns.get().ok();

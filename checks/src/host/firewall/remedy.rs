@@ -161,7 +161,8 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
     let zone = || zone.map(str::to_owned);
 
     for blocker in blocking {
-        // Rich rules that drop or reject come before those that accept, unless these have a priority.
+        // A zone's `_deny` chain holds the rich rules that drop or reject, and its `_pre` chain those with a negative priority.
+        // Both come before an accepting rich rule, unless that has a priority too.
         let is_denied = ["_deny", "_pre"]
             .iter()
             .any(|end| blocker.location.chain.name.ends_with(end));
@@ -197,6 +198,7 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         }
     }
 
+    // The changes above cover only inbound requests and rich rules, so without any, a person has to find the rule.
     if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
@@ -257,6 +259,7 @@ fn ufw_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes: Vec<_> = blocking.iter().flat_map(ufw_changes).collect();
     let mut text =
         "allow the port for the nodes in ufw; the rule persists across restarts".to_owned();
+    // `ufw_changes` covers all requests, so without a change only replies are blocked.
     if changes.is_empty() {
         text = "find the rule before or after those of ufw that blocks replies".to_owned();
         changes.push(Change::Manual(
@@ -269,8 +272,9 @@ fn ufw_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
 fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
     let location = &blocker.location;
     // ufw appends a new rule after the denying one, and ignores it if both match the same packets. So the new rule must go
-    // first, and an identical denying rule must be deleted.
-    let deny_rule = if location.chain.name.contains("user") {
+    // first, and an identical denying rule must be deleted. The user's rules are in chains such as `ufw-user-input`.
+    let is_in_user_chain = location.chain.name.contains("user");
+    let deny_rule = if is_in_user_chain {
         location.rule
     } else {
         None
@@ -289,9 +293,9 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
     let mut changes = Vec::new();
     for &(port, sender) in &blocker.inbound {
         let packets = sender.ufw_match(port.flow());
-        if denied_value(Field::Source) == Some(sender.to_string().as_str())
-            && denied_value(Field::DestinationPort).is_some()
-        {
+        let denies_same_packets = denied_value(Field::Source) == Some(sender.to_string().as_str())
+            && denied_value(Field::DestinationPort).is_some();
+        if denies_same_packets {
             changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
         }
         changes.push(Change::accepting(
@@ -308,7 +312,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
         .iter()
         .filter(|(kind, _)| *kind == FlowKind::OutboundRequest)
     {
-        if !has_number(port) {
+        if !has_port_number(port) {
             changes.push(Change::Manual(
                 "ufw allow out proto esp from any to any".to_owned(),
             ));
@@ -344,6 +348,7 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
             continue;
         }
 
+        // The new rule goes into the built-in chain by which the packet entered the table.
         let chain = location.path.first().copied().unwrap_or("INPUT");
         let insert = |rule: &str| iptables_insert(program, location, chain, rule);
         for &(port, sender) in &blocker.inbound {
@@ -484,7 +489,7 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
 }
 
 fn nft_accept(port: &Port) -> String {
-    if has_number(port) {
+    if has_port_number(port) {
         format!("{} dport {} accept", port.protocol, port.number)
     } else {
         format!("meta l4proto {} accept", port.protocol)
@@ -492,7 +497,7 @@ fn nft_accept(port: &Port) -> String {
 }
 
 /// ESP has no ports.
-fn has_number(port: &Port) -> bool {
+fn has_port_number(port: &Port) -> bool {
     port.protocol != Protocol::Esp
 }
 
@@ -506,6 +511,7 @@ fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
         return false;
     };
     let (matches, actions) = conditions(blocker.location.table, rule);
+    // A rule that leads to another chain may do more there than block these flows.
     if actions
         .iter()
         .any(|action| action.starts_with("jump") || action.starts_with("goto"))
@@ -537,6 +543,7 @@ fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
         return ports.iter().all(|port| swarm_ports.contains(port));
     }
 
+    // A rule without ports is safe to delete only if it is limited to ESP, or to single hosts and not subnets.
     let addresses = required_values(&matches, &[Field::Source, Field::Destination]);
     let names_single_hosts =
         !addresses.is_empty() && addresses.iter().all(|addr| addr.parse::<IpAddr>().is_ok());

@@ -120,6 +120,7 @@ pub(in crate::host) fn required_flows(
     let node_addr = match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Inactive => return Ok(Vec::new()),
         Ok(info) if info.swarm.state == LocalState::Active => info.swarm.node_addr,
+        // In any other state, such as locked, the address comes from the saved state below.
         Ok(_) => None,
         // A stopped engine is still a member if its files say so.
         Err(_) if host.swarm_state.get()?.is_none() => return Ok(Vec::new()),
@@ -151,12 +152,17 @@ pub(in crate::host) fn required_flows(
             .collect::<BTreeSet<_>>(),
         None => peers.into_iter().collect::<BTreeSet<_>>(),
     };
-    let local = LocalEnd {
+    let local_data_end = LocalEnd {
         addr: separate_data_addr.or(local.addr),
         ..local
     };
     for peer in &data_path_peers {
-        flows.extend(overlay_flows(&local, peer, host.data_path_port(), overlays));
+        flows.extend(overlay_flows(
+            &local_data_end,
+            peer,
+            host.data_path_port(),
+            overlays,
+        ));
     }
     Ok(flows)
 }
@@ -218,7 +224,7 @@ fn data_planes(overlays: &[Overlay]) -> impl Iterator<Item = (&Overlay, &DataPla
         .filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?)))
 }
 
-/// Whether a node did not answer an echo over this overlay.
+/// Whether a node did not answer even a small echo over this overlay.
 fn has_unanswered_echo(plane: &DataPlane, node: IpAddr) -> bool {
     plane
         .peers
@@ -240,12 +246,13 @@ pub(in crate::host) fn joining_flows(
     snapshot: &Snapshot,
     host: &Host,
 ) -> Result<Vec<RequiredFlow>, Gap> {
-    let info = host
+    let lone_manager = host
         .info
         .get()
         .ok()
         .filter(|info| info.swarm.control_available && peers_of(snapshot).is_empty());
-    let Some(IpAddr::V4(local_addr)) = info
+    // No node can join a manager that advertises a loopback address.
+    let Some(IpAddr::V4(local_addr)) = lone_manager
         .and_then(|info| info.swarm.node_addr)
         .filter(|local_addr| !local_addr.is_loopback())
     else {
@@ -260,6 +267,7 @@ pub(in crate::host) fn joining_flows(
         routes,
         neighbours: &[],
     };
+    // After x.x.x.254 comes the broadcast address of a /24, so the previous address is used there.
     let next_addr_bits = if local_addr.octets()[3] < 254 {
         local_addr.to_bits() + 1
     } else {
