@@ -58,7 +58,8 @@ enum Cause {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
-    // A node that answers over an overlay without encryption shows that the path is open for UDP.
+    // Only nodes that were pinged over an encrypted overlay and that answer over a plain one can be compared. The answer
+    // shows that the path is open for UDP.
     let comparable: Vec<&NodeEchoes<'_>> = nodes
         .iter()
         .filter(|node| node.answers(PLAIN) && node.over(ENCRYPTED).next().is_some())
@@ -80,7 +81,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let affects_all =
         cut_off.len() == comparable.len() && (cut_off.len() > 1 || key_error.is_some());
     for ((node, reach), group) in group_paths(&cut_off, affects_all) {
-        let Some(first) = node.over(ENCRYPTED).next() else {
+        let Some(first_echo) = node.over(ENCRYPTED).next() else {
             continue;
         };
         let (cause, confidence) = match key_error {
@@ -91,7 +92,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = subject_and_peers(host, &to, affects_all);
         let here = &host.name;
-        let network = &first.overlay.name;
+        let network = &first_echo.overlay.name;
         let summary = format!(
             "the encrypted network {network} is blocked between {here} and {peers} because {}",
             describe_cause(here, cause)
@@ -101,9 +102,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let other_echoes = node
             .echoes
             .iter()
-            .filter(|echo| !std::ptr::eq(*echo, first));
+            .filter(|echo| !std::ptr::eq(*echo, first_echo));
         let echoes_of_other_nodes = group[1..].iter().flat_map(|(node, _)| &node.echoes);
-        out.report(subject, summary, quote(first))
+        out.report(subject, summary, quote(first_echo))
             .with_all(other_echoes.map(quote))
             .with_all(key_error.clone())
             .with_all(echoes_of_other_nodes.map(quote))
@@ -112,7 +113,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .remedy(allow_esp(host, (!affects_all).then_some(&to), cause));
     }
 
-    // Without the log, a finding is still true but may lack its reason.
+    // The log may name the cause of a finding, so a failure to read it is reported beside the findings.
     if !cut_off.is_empty() {
         log?;
     }
@@ -158,7 +159,7 @@ fn find_cut_off_nodes<'a>(
     cut_off
 }
 
-/// The last line in which the engine logs that the kernel refused its keys (`overlay/encryption.go`).
+/// The last line since the engine's start in which it logs that the kernel refused its keys (`overlay/encryption.go`).
 fn find_key_error(log: &Log) -> Option<&Line> {
     let mut lines = log
         .lines
@@ -197,6 +198,7 @@ fn allow_esp(host: &Host, to: Option<&NodeName>, cause: Cause) -> Remedy {
         return remedy!("network/load-esp", here).then(steps);
     };
 
+    // ESP has no ports.
     let esp = swarm_model::Flow {
         protocol: swarm_facts::host::Protocol::Esp,
         port: 0,

@@ -109,11 +109,15 @@ fn check_overlay(
         .filter(|addr| overlay.ingress || announced.contains(addr))
         .copied()
         .collect();
+    // `plane.peers` lists only the probed nodes, so a node that was not probed would seem to lack its entry.
+    let are_all_nodes_probed = plane.not_probed == 0;
     // An entry with an unlisted address may belong to a node with a separate data-path address, which then only seems missing.
-    if plane.not_probed == 0 && entry_addresses.is_subset(node_addresses) {
+    let are_all_entries_listed = entry_addresses.is_subset(node_addresses);
+    if are_all_nodes_probed && are_all_entries_listed {
         report_missing_nodes(host, ctx, (overlay, plane), &with_endpoint, out)?;
     }
 
+    // An entry is wrong if nothing answers at its address, and neither the swarm nor gossip knows that address.
     let is_unknown = |addr: &IpAddr| !node_addresses.contains(addr) && !announced.contains(addr);
     for peer in plane
         .peers
@@ -184,12 +188,13 @@ fn report_lost_entries(
     let overlays = host.overlays.get()?;
     let networks = host.networks.get()?;
 
+    // If a node does not answer at all, the fault is not in a single entry.
     for peer in plane.peers.iter().filter(|peer| peer.answers()) {
-        let lost = network.records.iter().flatten().filter(|record| {
+        let lost_records = network.records.iter().flatten().filter(|record| {
             record.host == Some(peer.node)
                 && plane.unforwarded.iter().any(|addr| *addr == record.addr)
         });
-        let lost = joined(lost.map(|record| format!("{} ({})", record.addr, record.name)));
+        let lost = joined(lost_records.map(|record| format!("{} ({})", record.addr, record.name)));
         if lost.is_empty() {
             continue;
         }
@@ -237,9 +242,10 @@ fn report_refused_entries(
     };
 
     let lines = since_start(log);
-    let mut judged = BTreeSet::new();
+    let mut seen_endpoints = BTreeSet::new();
     for (index, line) in lines.iter().enumerate() {
-        let Some(endpoint) = parse_refused_endpoint(line, lines[..index].last()) else {
+        let previous_line = lines[..index].last();
+        let Some(endpoint) = parse_refused_endpoint(line, previous_line) else {
             continue;
         };
         // The error matters only while gossip still lists the endpoint on some node.
@@ -248,7 +254,7 @@ fn report_refused_entries(
         };
         let Some(node) = record.host else { continue };
 
-        let is_first_error = judged.insert(endpoint);
+        let is_first_error = seen_endpoints.insert(endpoint);
         if !is_first_error || !is_refusal_confirmed(line, endpoint, node, host) {
             continue;
         }
@@ -365,6 +371,7 @@ fn report_unknown_endpoints(
     networks: &Sourced<Vec<Network>>,
     out: &mut Findings<'_>,
 ) {
+    // `report_refused_entries` has already recorded a log that cannot be read.
     let Ok(log) = host.log.get() else { return };
 
     for (addr, last) in find_repeated_misses(log, ctx) {
@@ -480,7 +487,8 @@ fn select_settled_nodes(
     let Some(log) = out.known(host, host.log.get()) else {
         return Ok(Vec::new());
     };
-    let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
+    let (join_grace, rejoin_grace) = (SYNC_GRACE, SYNC_GRACE);
+    let joins = Joins::lately(log, ctx.snapshot.taken, join_grace, rejoin_grace);
     let mut settled = Vec::new();
     for addr in candidates {
         match joins.too_early(Some(addr)) {

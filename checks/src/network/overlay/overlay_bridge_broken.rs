@@ -33,6 +33,10 @@ check! {
 
 /// The bridge in the namespace of each overlay.
 const BRIDGE: &str = "br0";
+/// The port of that bridge that leads to the other nodes.
+const VXLAN_DEVICE: &str = "vxlan0";
+/// The number by which `bridge link set` names the port state "forwarding".
+const STATE_FORWARDING: u8 = 3;
 
 /// What is wrong in the namespace of one overlay.
 struct Damage<'a> {
@@ -62,8 +66,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             continue;
         };
 
-        let may_be_transient =
-            damage.part.starts_with("veth") && has_starting_or_stopping_task(network, host);
+        let is_task_interface = damage.part.starts_with("veth");
+        let may_be_transient = is_task_interface && has_starting_or_stopping_task(network, host);
         if !may_be_transient {
             report(host, network, damage, namespaces, out);
         }
@@ -133,7 +137,7 @@ fn find_idle_interface<'a>(
             "is down".to_owned()
         },
         effect: match worst.name.as_str() {
-            "vxlan0" => "local tasks cannot reach other nodes",
+            VXLAN_DEVICE => "local tasks cannot reach other nodes",
             BRIDGE => "local tasks are cut off",
             _ => "a local task is cut off",
         },
@@ -162,7 +166,7 @@ fn describe_idle(interface: &IdleInterface) -> String {
 fn repair_commands(idle: &[&IdleInterface]) -> Vec<String> {
     let is_vxlan_down = idle
         .iter()
-        .any(|interface| !interface.up && interface.name == "vxlan0");
+        .any(|interface| !interface.up && interface.name == VXLAN_DEVICE);
     if is_vxlan_down {
         return Vec::new();
     }
@@ -173,12 +177,16 @@ fn repair_command(interface: &IdleInterface) -> String {
     if !interface.up {
         format!("ip link set {} up", interface.name)
     } else if interface.blocked {
-        format!("bridge link set dev {} state 3", interface.name)
+        format!(
+            "bridge link set dev {} state {STATE_FORWARDING}",
+            interface.name
+        )
     } else {
         format!("ip link set {} master {BRIDGE}", interface.name)
     }
 }
 
+/// Runs a sample TCP packet that crosses the bridge through the firewall of the overlay's namespace.
 fn find_dropping_rule<'a>(
     network: &Network,
     namespaces: &'a EngineNamespaces,
@@ -187,7 +195,9 @@ fn find_dropping_rule<'a>(
         .filtered
         .iter()
         .find(|overlay| network.has_namespace(&overlay.namespace))?;
-    let addr = network.cidrs().next()?.addr;
+    // Both ends of the packet are on the overlay, so the address of its subnet stands for both.
+    let source = network.cidrs().next()?.addr;
+    let destination = source;
 
     let bridge = Link {
         name: BRIDGE.to_owned(),
@@ -196,7 +206,7 @@ fn find_dropping_rule<'a>(
     let packet = Packet {
         link: Some(bridge.clone()),
         onward: Some(bridge),
-        ..Packet::first(Direction::Forward, Protocol::Tcp, addr, addr, None)
+        ..Packet::first(Direction::Forward, Protocol::Tcp, source, destination, None)
     };
     let Outcome::Blocked { location, .. } = evaluate(&overlay.firewall, &packet) else {
         return None;
@@ -212,6 +222,7 @@ fn find_dropping_rule<'a>(
     })
 }
 
+/// Finds an interface whose MTU is smaller than that of the other ports of the bridge (`others`).
 fn find_small_mtu<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
     let interface = namespaces
         .narrow

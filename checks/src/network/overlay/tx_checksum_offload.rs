@@ -57,17 +57,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
+    let peer_names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
     let evidence = echoes
         .iter()
         .map(|echo| Evidence::value(overlays, echo.describe()))
         .collect();
-    report(host, &names, evidence, out)
+    report(host, &peer_names, evidence, out)
 }
 
 fn report(
     host: &Host,
-    names: &str,
+    peer_names: &str,
     evidence: Vec<Evidence>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
@@ -88,7 +88,7 @@ fn report(
         String::new()
     };
     let summary = format!(
-        "overlay TCP from {} does not reach {names}, but ICMP does{reason}",
+        "overlay TCP from {} does not reach {peer_names}, but ICMP does{reason}",
         host.name
     );
     let Some(finding) = out.report_all(host, summary, evidence) else {
@@ -115,7 +115,8 @@ fn report(
         finding.confidence(Confidence::Medium).suspect(guess);
     }
 
-    // If the driver uses other checksum features, `tx` makes ethtool switch off all of them.
+    // The generic feature is assumed if the features are unknown. If the driver uses only other checksum features, `tx`
+    // makes ethtool switch off all of them.
     let feature = if offloads.is_empty() || offloads.contains(&GENERIC_OFFLOAD) {
         GENERIC_OFFLOAD
     } else {

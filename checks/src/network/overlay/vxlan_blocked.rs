@@ -135,7 +135,7 @@ fn find_live_nodes<'a>(
         let is_live = match reach_of(reaches, node) {
             Some(reach) => is_up(reach),
             // Addresses on a separate data-path network are not probed, because the swarm does not list them.
-            // Such a node counts as live if it answers any echo.
+            // Such a node counts as live if it answers an echo, outside the overlays or inside one.
             None => is_on_separate_network && (node.answers_on_underlay() || !node.is_silent()),
         };
         if is_live {
@@ -166,10 +166,11 @@ fn find_silent_nodes<'a>(
             Some(reach) => ctx.name_of_peer(reach.peer),
             None => ctx.name_of(node.node),
         };
-        let gossip_addr = reach.map(|_| node.node);
+        // Only an address that the swarm lists is probed. For any other node, the advertised address is unknown.
+        let advertised_addr = reach.is_some().then_some(node.node);
         match joins
             .as_ref()
-            .and_then(|joins| joins.too_early(gossip_addr))
+            .and_then(|joins| joins.too_early(advertised_addr))
         {
             Some(gap) => out.inconclusive(Subject::link(host, name), gap),
             None => silent.push(SilentNode {
@@ -336,6 +337,7 @@ impl Blockage<'_> {
             return allow_outgoing_packets(&here, echo);
         }
 
+        // The steps on the peer come first. They replace the steps of `remedy`, which open the port on this node.
         let mut steps = open_port(to.clone(), port, Direction::InOnPeer, host).steps;
         if path == Some(EchoPath::Lost) {
             let reason = "if the port is open everywhere, an earlier rule or bridge network may have changed the addresses of open flows";
@@ -373,6 +375,7 @@ fn open_port_in_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
     .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
 }
 
+/// Whether the node is a VMware guest: `vmxnet3` is the driver of VMware's virtual network card.
 fn is_vmware(host: &Host) -> bool {
     underlay_interface(host)
         .ok()

@@ -49,6 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let overlays = host.overlays.get()?;
     let port = host.data_path_port();
     let namespaces = host.engine_namespaces.get().ok();
+    // The kernel accepts a VNI once for each UDP port, so a device on another port is no conflict.
     let devices: Vec<&VxlanDevice> = namespaces
         .iter()
         .flat_map(|namespaces| &namespaces.vxlans)
@@ -79,6 +80,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .any(|overlay| overlay.id == network.id && overlay.data_plane.is_ok());
             match network_error {
                 Some((log, line)) => finding.with(Evidence::log(log, line)),
+                // The overlay already exists on this node, so the other device does no harm at present.
                 None if overlay_works => finding
                     .severity(Severity::Info)
                     .confidence(Confidence::Medium),
@@ -130,13 +132,17 @@ fn report_unmatched_error(
 /// Whether the engine may be creating this device for the network right now. It creates a device as `vx-VNI-ID` in the host's
 /// namespace, and then moves it to the network's namespace (`libnetwork/drivers/overlay/ov_network.go`, `generateVxlanName`).
 fn may_be_under_construction(device: &VxlanDevice, network: &Network) -> bool {
+    /// The name ends with at least this many characters from the start of the network's id.
+    const MIN_ID_PREFIX_LEN: usize = 5;
+
     let id = device
         .name
         .strip_prefix("vx-")
         .and_then(|rest| rest.split_once('-'))
         .map(|(_, id)| id);
-    device.namespace.is_none()
-        && id.is_some_and(|id| id.len() >= 5 && network.id.as_str().starts_with(id))
+    let is_in_host_namespace = device.namespace.is_none();
+    is_in_host_namespace
+        && id.is_some_and(|id| id.len() >= MIN_ID_PREFIX_LEN && network.id.as_str().starts_with(id))
 }
 
 /// The last task that failed because a VXLAN device exists, if that is recent.
@@ -208,7 +214,7 @@ fn report_device<'f>(
     }
 
     let mut remedy = remedy!("network/delete-vxlan-device", host, name).running(commands);
-    // The engine sets up the ingress network once, at its start.
+    // The engine sets up the ingress network once, at its start. An unknown network may be the ingress network.
     if network.is_none_or(|network| network.ingress) {
         remedy.steps.push(Step::restart_engine(host));
         remedy.warn("All tasks on this node restart.");

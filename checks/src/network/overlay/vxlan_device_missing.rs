@@ -33,6 +33,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let namespaces = host.engine_namespaces.get()?;
 
     for network in networks.iter().filter(|network| is_overlay_in_use(network)) {
+        // The namespace of an overlay has a name such as `1-9mg6tgpzvs`, with the start of the network's id.
         let has_namespace = namespaces
             .names
             .iter()
@@ -70,11 +71,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The load balancer's endpoint alone does not count, because a network that is being removed keeps it longer than its device.
+/// Whether this node has an endpoint on the overlay. Except on the ingress network, the load balancer's endpoint alone does not
+/// count, because a network that is being removed keeps it longer than its device.
 fn is_overlay_in_use(network: &Network) -> bool {
+    // The load balancer of the network `app` has the endpoint `app-endpoint`.
+    let is_load_balancer = |name: &str| name.strip_suffix("-endpoint") == Some(&network.name);
     network.driver == "overlay"
         && network
             .endpoints
             .iter()
-            .any(|name| network.ingress || name.strip_suffix("-endpoint") != Some(&network.name))
+            .any(|name| network.ingress || !is_load_balancer(name))
 }

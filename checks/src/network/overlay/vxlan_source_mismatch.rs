@@ -123,7 +123,8 @@ fn report_own_source(
     Ok(true)
 }
 
-/// Finds the first silent peer whose route has another source than `advertised`, with that route and source.
+/// Finds the first silent peer whose route has another source than `advertised`, with that route and source. A source of the
+/// other IP version does not count.
 fn find_wrong_source<'a>(
     advertised: IpAddr,
     peers: &'a [NodeEchoes<'a>],
@@ -159,7 +160,10 @@ fn advertised_on_other_network(
     let local = others
         .flat_map(|other| &other.addresses)
         .find(|local| local.addr == advertised)?;
-    (route.gateway.is_none() && local.network() != local.addr).then_some(*local)
+    let is_peer_directly_attached = route.gateway.is_none();
+    // An address that is its own network, such as 10.0.0.5/32, has no subnet that the peer could join.
+    let has_subnet = local.network() != local.addr;
+    (is_peer_directly_attached && has_subnet).then_some(*local)
 }
 
 /// A worker joins again with `source`, its address in the peer's network. A manager stays, and the peer rejoins in the network of `local`.
@@ -216,6 +220,7 @@ fn route_and_source<'r>(
         return Some((route, source));
     }
 
+    // The route names no source, so the first address of its interface with the right IP version is taken.
     let interface = interfaces
         .iter()
         .find(|interface| Some(&interface.name) == route.interface.as_ref())?;
@@ -265,8 +270,9 @@ fn report_peer_source(
         "{} connects to the managers from {session_addr}, but its VXLAN packets are accepted from {} only",
         node.name, peer.node
     );
-    // If the kernel merely preferred another source, the advertised address would still answer.
-    let behind_nat = node.manager.is_none() && matches!(echo.peer.underlay, Some(Echo::Lost));
+    let is_worker = node.manager.is_none();
+    // If the kernel merely preferred another source, the advertised address would still answer. So its silence points to NAT.
+    let behind_nat = is_worker && matches!(echo.peer.underlay, Some(Echo::Lost));
     let nat_note = if behind_nat {
         ", which does not answer this node: it is probably behind NAT"
     } else {
