@@ -70,7 +70,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // These facts could show that the error is over, so there is no verdict without them.
     host.containers.listed()?;
     host.info.if_collected()?;
-    if ctx.snapshot.services.peek().is_some() {
+    let was_manager_examined = ctx.snapshot.services.peek().is_some();
+    if was_manager_examined {
         ctx.snapshot.tasks.listed()?;
     }
 
@@ -124,9 +125,8 @@ fn has_started_since(error: &Line, host: &Host) -> bool {
     let containers = host.containers.get();
     containers.is_ok_and(|containers| {
         containers.iter().any(|container| {
-            container.service.as_str() == service
-                && container.created > error.at
-                && container.pid != 0
+            let is_running = container.pid != 0;
+            container.service.as_str() == service && container.created > error.at && is_running
         })
     })
 }
@@ -152,9 +152,9 @@ fn report_no_free_pool<'f>(
     let routes = host.routes.get()?;
     // The remedy proposes a free subnet, so the host's addresses must be known.
     host.interfaces.get()?;
-    let file = host.daemon_json.get()?;
+    let daemon_json = host.daemon_json.get()?;
     let free = subnet_to_print(host);
-    let pools = file
+    let pools = daemon_json
         .value
         .as_ref()
         .and_then(|file| file.key("default-address-pools"));
@@ -184,7 +184,7 @@ fn report_no_free_pool<'f>(
     }
     if let Some(pools) = pools {
         finding.with(Evidence::value(
-            file,
+            daemon_json,
             format!("\"default-address-pools\": {pools}"),
         ));
     }
@@ -262,7 +262,7 @@ fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
             ),
         );
     }
-    // The engine refuses to remove its network `bridge`.
+    // The engine refuses to remove its network `bridge`, so that subnet is changed in daemon.json.
     if !predefined.is_empty() {
         steps.push(step!(
             "network/move-docker0",
@@ -302,7 +302,8 @@ fn have_common_addresses(left: &Network, right: &Network) -> bool {
         .any(|subnet| right.cidrs().any(|other| other.overlaps(&subnet)))
 }
 
-/// Moving the overlays leaves the containers on the bridges alone. It needs the list of services, which only a manager has.
+/// The remedy that gives each overlay on a bridge's subnet a free subnet. It leaves the containers on the bridges alone.
+/// Returns `None` if there is no such overlay, or without the list of services, which only a manager has.
 fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy> {
     ctx.snapshot.services.get().ok()?;
     let mut moved: Vec<Network> = Vec::new();

@@ -51,6 +51,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .collect();
     for demand in demands.iter().filter(|demand| demand.is_full()) {
         let network = demand.network;
+        // These services run fewer tasks than they should. A global service has no `replicas`, and needs a task on each node.
         let incomplete: Vec<&Service> = demand
             .services
             .iter()

@@ -45,7 +45,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for demand in overlays.filter_map(|network| Demand::of(network, services, node_count)) {
         let is_below_threshold =
             demand.needed().saturating_mul(100) < demand.capacity.saturating_mul(threshold);
-        if demand.tasks == 0 || is_below_threshold {
+        let is_unused = demand.tasks == 0;
+        if is_unused || is_below_threshold {
             continue;
         }
 

@@ -87,12 +87,12 @@ impl Holder<'_> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut holders = Holders::new();
-    add_tasks_and_vips(ctx, &mut holders, out);
-    add_containers(ctx, &mut holders, out);
-    add_balancers(ctx, &mut holders);
+    let mut holders_by_address = Holders::new();
+    add_tasks_and_vips(ctx, &mut holders_by_address, out);
+    add_containers(ctx, &mut holders_by_address, out);
+    add_balancers(ctx, &mut holders_by_address);
 
-    for ((network, addr), holders) in &holders {
+    for ((network, addr), holders) in &holders_by_address {
         if let [first, second, ..] = holders.as_slice() {
             report(network, *addr, holders, (first, second), ctx, out);
         }
@@ -136,7 +136,7 @@ fn add_tasks_and_vips<'a>(
     }
 }
 
-/// Addresses on swarm-scoped networks of other drivers, of the containers on the examined nodes.
+/// Addresses on swarm-scoped networks of other drivers, of the running containers (`pid != 0`) on the examined nodes.
 fn add_containers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
     for host in &ctx.snapshot.hosts {
         let Some(containers) = out.known(host, host.containers.get()) else {
@@ -159,13 +159,13 @@ fn add_containers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &m
                     continue;
                 };
 
-                let holders = holders.entry((network.id.clone(), addr)).or_default();
+                let address_holders = holders.entry((network.id.clone(), addr)).or_default();
                 // The task list may already have contributed this container's task.
                 let is_same = |holder: &Holder<'_>| matches!(holder, Holder::Task(task, _) if task.id == container.task);
-                if holders.iter().any(is_same) {
+                if address_holders.iter().any(is_same) {
                     continue;
                 }
-                holders.push(Holder::Container {
+                address_holders.push(Holder::Container {
                     service: &container.service_name,
                     name: &container.name,
                     node: &host.name,
@@ -177,6 +177,8 @@ fn add_containers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &m
     }
 }
 
+/// Whether each node assigns the network's addresses by itself, as for macvlan. A network with an empty driver is one that the
+/// managers have not allocated.
 fn is_assigned_by_nodes(network: &Network) -> bool {
     network.scope == "swarm" && !matches!(network.driver.as_str(), "" | "overlay")
 }
@@ -297,6 +299,8 @@ fn quote_holder(
     }
 }
 
+/// Chooses which of two holders gets another address. A task is replaced rather than a VIP, and a VIP is renewed rather than
+/// a node rejoined. A `Container` has its address from its node, so the nodes need separate ranges.
 fn choose_remedy(first: &Holder<'_>, second: &Holder<'_>, ctx: &CheckContext<'_>) -> Remedy {
     match (first, second) {
         (

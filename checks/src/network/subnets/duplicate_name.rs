@@ -28,8 +28,12 @@ check! {
     for each Host: run
 }
 
+/// The length of an id as `docker network ls` prints it.
+const SHORT_ID_LEN: usize = 12;
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
+    // The services only add to a finding, so the check also runs on a worker, which cannot list them.
     let services = ctx
         .snapshot
         .services
@@ -72,7 +76,14 @@ fn report(
     let are_all_ingress = duplicates.iter().all(|network| network.ingress);
     let ids: Vec<_> = duplicates
         .iter()
-        .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
+        .map(|network| {
+            network
+                .id
+                .as_str()
+                .get(..SHORT_ID_LEN)
+                .unwrap_or("")
+                .to_owned()
+        })
         .collect();
     let kind = if are_all_ingress {
         "ingress networks"
@@ -127,6 +138,7 @@ fn removal_commands(duplicates: &[&Network], ids: &[String]) -> Vec<String> {
         .iter()
         .filter(|network| network.endpoints.is_empty() && !network.ingress);
     match (unused.next(), unused.next()) {
+        // A swarm network without an endpoint on this node may still be in use on another node.
         (Some(only), None) if only.scope != "swarm" => vec![save_and_remove(only.id.as_str())],
         _ => {
             let inspect = ids

@@ -29,8 +29,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for host in &ctx.snapshot.hosts {
         let info = host.info.get()?;
         let networks = host.networks.get()?;
-        // Addresses cannot clash in a swarm of one node. A worker always has a manager beside it.
-        let is_only_node = info.swarm.control_available && info.swarm.node_count <= 1;
+        // Addresses cannot clash in a swarm of one node. That node is a manager, because a worker is never alone.
+        let is_manager = info.swarm.control_available;
+        let is_only_node = is_manager && info.swarm.node_count <= 1;
         if is_only_node {
             continue;
         }
@@ -42,6 +43,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let Some(subnet) = ipv6_subnet(network) else {
                 continue;
             };
+            // Several hosts list the same network, and it is reported only once.
             if !reported.insert(&network.id) {
                 continue;
             }

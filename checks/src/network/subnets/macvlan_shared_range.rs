@@ -56,12 +56,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 continue;
             }
 
-            let names: Vec<_> = nodes
+            let node_names: Vec<_> = nodes
                 .iter()
                 .filter(|node| task_nodes.contains(&node.id))
                 .map(|node| node.name.to_string())
                 .collect();
-            let summary = summarize(network, &names, &ranges);
+            let summary = summarize(network, &node_names, &ranges);
             let shown = format!(
                 "{}: driver {}, scope {}",
                 network.name, network.driver, network.scope
@@ -83,6 +83,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Whether tasks may get wrong or duplicate addresses. `ranges` holds pairs of a node name and that node's range.
 fn has_address_risk(
     network: &Network,
     nodes_with_tasks: usize,
@@ -115,8 +116,8 @@ fn nodes_running(services: &[&Service], tasks: &[Task]) -> BTreeSet<NodeId> {
         .collect()
 }
 
-fn summarize(network: &Network, names: &[String], ranges: &[(String, String)]) -> String {
-    let each = if names.len() > 1 {
+fn summarize(network: &Network, node_names: &[String], ranges: &[(String, String)]) -> String {
+    let each = if node_names.len() > 1 {
         "every node"
     } else {
         "the node"
@@ -129,7 +130,7 @@ fn summarize(network: &Network, names: &[String], ranges: &[(String, String)]) -
         "the {} network {} has tasks on {}, and {assignment}",
         network.driver,
         network.name,
-        names.join(", ")
+        node_names.join(", ")
     );
 
     if network.config_from.is_some() {
@@ -139,7 +140,7 @@ fn summarize(network: &Network, names: &[String], ranges: &[(String, String)]) -
     }
 }
 
-/// The range of the network on each examined node: the IP range, otherwise the subnet.
+/// The name of each examined node with its range of the network: the IP range, otherwise the subnet.
 fn ranges_by_node(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
     let mut ranges = Vec::new();
     for host in &ctx.snapshot.hosts {

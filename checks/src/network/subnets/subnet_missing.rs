@@ -62,6 +62,7 @@ fn is_new(network: &Network, ctx: &CheckContext<'_>) -> bool {
         .is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
 }
 
+/// The last log line about the network, which it names by its id. The reason is in the line's field `error`.
 fn find_allocation_error<'a>(
     host: &'a Host,
     network: &Network,
@@ -94,10 +95,10 @@ fn report(
     let logged = find_allocation_error(host, network);
     let error = logged.and_then(|(_, line)| line.fields.get("error"));
     // The managers allocate IPv4 subnets only, and engines from 29 fail at an IPv6 one: `poolID:fd00::/64/invalid Prefix`.
-    let is_ipv6 =
+    let has_ipv6_subnet =
         error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
     let reason = match error {
-        Some(_) if is_ipv6 => {
+        Some(_) if has_ipv6_subnet => {
             " because it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
         }
         Some(error) => format!(": {error}"),
@@ -124,17 +125,23 @@ fn report(
             .into_iter()
             .map(|service| Subject::Service(service.to_owned())),
     );
-    finding.remedy(recreate_with_subnet(host, network, networks, is_ipv6, ctx));
+    finding.remedy(recreate_with_subnet(
+        host,
+        network,
+        networks,
+        has_ipv6_subnet,
+        ctx,
+    ));
 }
 
 fn recreate_with_subnet(
     host: &Host,
     network: &Network,
     networks: &[Network],
-    is_ipv6: bool,
+    has_ipv6_subnet: bool,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let text = if is_ipv6 {
+    let text = if has_ipv6_subnet {
         "re-create the network without --ipv6 and its IPv6 subnet, and update the stack file too"
     } else {
         "re-create the network with a free subnet, and update the stack file too"
@@ -147,7 +154,7 @@ fn recreate_with_subnet(
         ctx,
     );
 
-    // The docker client inspects a network before it detaches a service from it. From API 1.52 on, that fails with
+    // The docker client inspects a network before it detaches a service from it. From API 1.52 (engine 29) on, that fails with
     // "not found" if the network has no subnet, so the commands use API 1.51.
     if EngineVersion::of_host(host).is_some_and(|EngineVersion(major, ..)| major >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());

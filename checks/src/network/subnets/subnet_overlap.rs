@@ -39,6 +39,8 @@ const WIDER_BITS: u8 = 8;
 /// Networks with these drivers share the subnet of the host's LAN on purpose, and add no route to the host. The engine lists a
 /// config-only network, which holds the subnet for such a network of the swarm, with the driver `null`.
 const LAN_DRIVERS: [&str; 3] = ["macvlan", "ipvlan", "null"];
+/// How many overlaps a summary names. The evidence lists all of them.
+const MAX_IN_SUMMARY: usize = 2;
 /// The prefix length of a subnet that a remedy proposes.
 const NEW_SUBNET_PREFIX: u8 = 24;
 
@@ -134,6 +136,7 @@ fn find_overlapping_links(
         }
     }
 
+    // Routes with a gateway lead to further networks, beyond those of the interfaces.
     for route in routes.iter().filter(|route| route.gateway.is_some()) {
         let uses_interface = interfaces
             .iter()
@@ -142,8 +145,8 @@ fn find_overlapping_links(
             addr: route.network,
             prefix: route.prefix,
         };
-        let is_narrow = destination.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
-        if uses_interface && destination.overlaps(subnet) && is_narrow {
+        let is_narrow_enough = destination.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
+        if uses_interface && destination.overlaps(subnet) && is_narrow_enough {
             overlaps.push(Overlap {
                 description: format!("route to {}/{}", destination.addr, destination.prefix),
                 in_use: false,
@@ -184,15 +187,17 @@ fn overlap_with_gateway_bridge(
     })
 }
 
-/// An interface with a network that overlaps the subnet.
+/// The overlap of an interface's network with the subnet. A much wider network (see [`WIDER_BITS`]) counts only if the
+/// interface's own address lies in the subnet.
 fn overlap_with_interface(
     interface: &Interface,
     addr: &Address,
     subnet: &Address,
 ) -> Option<Overlap> {
     let in_use = subnet.covers(addr.addr);
-    let is_narrow = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
-    let is_overlap = !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || is_narrow);
+    let is_narrow_enough = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
+    let is_overlap =
+        !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || is_narrow_enough);
     is_overlap.then(|| Overlap {
         description: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix),
         in_use,
@@ -259,7 +264,7 @@ fn report(
     } else {
         format!(
             "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
-            descriptions[..descriptions.len().min(2)].join(", "),
+            descriptions[..descriptions.len().min(MAX_IN_SUMMARY)].join(", "),
             network.name
         )
     };
@@ -294,15 +299,17 @@ fn report(
 fn covered_nodes_still_answer(bridge: &Network, host: &Host) -> bool {
     let mut peers = probes_by_peer(host.probes.items());
     peers.retain(|reach| bridge.subnet_of(reach.peer.addr).is_some());
+    // If this host has a peer's address itself, the answer comes from its own engine and proves nothing.
+    let is_own_address = |addr: IpAddr| {
+        host.interfaces
+            .items()
+            .iter()
+            .any(|interface| interface.holds(addr))
+    };
     !peers.is_empty()
-        && peers.iter().all(|reach| {
-            reach.engine_answers()
-                && host
-                    .interfaces
-                    .items()
-                    .iter()
-                    .all(|interface| !interface.holds(reach.peer.addr))
-        })
+        && peers
+            .iter()
+            .all(|reach| reach.engine_answers() && !is_own_address(reach.peer.addr))
 }
 
 fn holds_name_server(host: &Host, network: &Network) -> bool {
@@ -425,6 +432,7 @@ fn unused_subnet(host: &Host, networks: &[Network]) -> String {
         taken.extend(interfaces.iter().flat_map(|interface| &interface.addresses));
     }
     if let Ok(routes) = host.routes.get() {
+        // The default route covers every subnet, so it is left out.
         for route in routes.iter().filter(|route| route.prefix > 0) {
             taken.push(Address {
                 addr: route.network,
