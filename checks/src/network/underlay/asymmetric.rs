@@ -148,11 +148,9 @@ fn quote_capture(
     traffic: &PeerCapture,
     addr: IpAddr,
 ) -> Evidence {
-    let seconds = format!(
-        "{}.{}",
-        capture.listened_ms / 1000,
-        capture.listened_ms % 1000 / 100
-    );
+    let whole_seconds = capture.listened_ms / 1000;
+    let tenths = capture.listened_ms % 1000 / 100;
+    let seconds = format!("{whole_seconds}.{tenths}");
     let shown = format!(
         "{GOSSIP_PORT}/udp with {addr}, captured for {seconds} s: {} received, {} sent ({} got no reply)",
         traffic.received, traffic.sent, traffic.unanswered
@@ -162,13 +160,15 @@ fn quote_capture(
 
 /// Whether no probe is answered, not even with a refusal.
 fn answers_no_probe(reach: &Reach<'_>) -> bool {
-    reach.gossip().is_some() && !reach.host_answers()
+    let was_probed = reach.gossip().is_some();
+    was_probed && !reach.host_answers()
 }
 
 fn has_one_way_overlay(node: &NodeEchoes<'_>) -> bool {
     node.path(PLAIN) == Some(EchoPath::OneWay) || node.path(ENCRYPTED) == Some(EchoPath::OneWay)
 }
 
+/// The captured traffic with a peer whose datagrams arrive, but which never answers those of this node (`Gossip::Deaf`).
 fn find_one_way_gossip(
     capture: &Sourced<GossipCapture>,
     addr: IpAddr,

@@ -130,7 +130,8 @@ fn addresses_of_other_nodes(
         .map(|peer| (peer.addr, describe(peer.addr, &peer.name)))
         .collect();
     // If gossip does not know this node by its advertised address, any of the peers may be this node itself.
-    if others.remove(&advertised).is_none() {
+    let gossip_lists_this_node = others.remove(&advertised).is_some();
+    if !gossip_lists_this_node {
         others.clear();
     }
 
@@ -142,6 +143,8 @@ fn addresses_of_other_nodes(
         .filter(|manager| manager.node_id != info.swarm.node_id)
     {
         let addr = manager.addr.ip();
+        // A manager counts only if this host has its address as a second address in the advertised subnet. Addresses that
+        // every host has for itself, such as that of docker0, were not taken from the manager.
         if is_beside_own(host, addr)? {
             let shown = format!(
                 "Swarm.RemoteManagers: {} at {}",

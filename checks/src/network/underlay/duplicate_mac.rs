@@ -153,7 +153,10 @@ fn find_peers<'a>(
         .filter(|reach| reach.host_answers())
         .map(|reach| ctx.name_of_peer(reach.peer))
         .collect();
-    peers
-        .retain(|reach| reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer)));
+    peers.retain(|reach| {
+        let is_old_address =
+            !reach.host_answers() && answering.contains(&ctx.name_of_peer(reach.peer));
+        !is_old_address
+    });
     peers
 }

@@ -30,6 +30,7 @@ check! {
     for each Host: run
 }
 
+/// An interface is reported from this many events of one kind within an hour.
 const MIN_EVENTS: usize = 3;
 /// Lines closer together than this are one event, because a driver logs a hang every two seconds until the reset.
 const MIN_EVENT_GAP: SignedDuration = SignedDuration::from_secs(30);
@@ -89,9 +90,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             host.name,
             event.cause()
         );
+        let gist_of_single_line = "";
         let finding = out
             .report(host, summary, Evidence::log(log, last))
-            .counts_lines("");
+            .counts_lines(gist_of_single_line);
         finding.with(Evidence::log(log, first)).remedy(remedy);
         if !may_carry_swarm_traffic(host, &name) {
             finding.severity(Severity::Warning);

@@ -36,28 +36,36 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     note_untested(host, probes, |peer| peer.manager_port, out);
     let reaches = probes_by_peer(probes);
-    let is_manager =
-        |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
+    let is_manager = |reach: &&Reach<'_>| {
+        let was_manager_port_probed = reach.manager().is_some();
+        was_manager_port_probed && !is_stale_entry(ctx, reach.peer)
+    };
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
 
-    let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
+    let mut blocked_by_port: BTreeMap<u16, Vec<_>> = BTreeMap::new();
     for reach in &managers {
         let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else {
             continue;
         };
         // If the engine answers on another port, a refusal does not come from a stopped engine.
-        let is_refused = matches!(outcome, Outcome::Refused { .. }) && reach.engine_answers();
-        if reach.is_blocked(outcome) || (is_refused && !is_being_promoted(ctx, reach.peer)) {
-            blocked.entry(port).or_default().push((*reach, outcome));
+        let is_rejected_by_firewall =
+            matches!(outcome, Outcome::Refused { .. }) && reach.engine_answers();
+        if reach.is_blocked(outcome)
+            || (is_rejected_by_firewall && !is_being_promoted(ctx, reach.peer))
+        {
+            blocked_by_port
+                .entry(port)
+                .or_default()
+                .push((*reach, outcome));
         }
     }
 
-    for (port, blocked) in blocked {
+    for (port, blocked) in blocked_by_port {
         let assumed_manager = blocked
             .iter()
             .map(|(reach, _)| *reach)
-            .find(|reach| is_assumed_manager(reach, ctx));
-        let assumed_manager = assumed_manager.map(|reach| reach.peer.addr);
+            .find(|reach| is_assumed_manager(reach, ctx))
+            .map(|reach| reach.peer.addr);
         report_blocked_port(
             host,
             ctx,
@@ -107,6 +115,7 @@ fn with_steps_to_finish_join(
         host.name
     )
     .into();
+    // If the peer may not be a manager, the command must not repeat the address of the failed join.
     let manager_addr = match assumed_manager {
         Some(_) => None,
         None => failed_join.remote_addr.parse().ok(),

@@ -90,6 +90,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let interfaces = host.interfaces.get()?;
     // Bundles of older versions lack the rules.
     let rules = host.policy_rules.get();
+    // Rules that apply only to some protocols or ports are left out.
     let address_rules: Vec<_> = rules
         .iter()
         .flat_map(|rules| &rules.value)
@@ -258,7 +259,8 @@ fn was_refused_with(reach: &Reach<'_>, errnos: &[i32]) -> bool {
     })
 }
 
-/// Why no packet gets to a peer, if the reason is on this node.
+/// Why no packet gets to a peer, if the reason is on this node. The kernel answers EINVAL for a blackhole route, even if that
+/// is in another table, and ENETUNREACH if no route matches.
 fn find_local_reason<'a>(
     reach: &Reach<'_>,
     routes: &[Route],
@@ -267,7 +269,7 @@ fn find_local_reason<'a>(
 ) -> Option<Reason<'a>> {
     let peer = reach.peer.addr;
     match Route::to(peer, routes) {
-        // A route of a rejecting kind is blamed only if a probe failed with that kind's error.
+        // A route that does not forward packets, such as `unreachable`, is blamed only if a probe failed with its kind's error.
         Some(route) if !route.kind.leads() => was_refused_with(reach, &[route.kind.errno()?])
             .then_some(Reason::RejectingRoute {
                 kind: route.kind,
@@ -292,6 +294,7 @@ fn is_on_network_of(peer: IpAddr, interface: &Interface) -> bool {
         .any(|address| address.covers(peer))
 }
 
+/// Blames the route if it bypasses a working interface that is on the peer's own network, as the route of a VPN may.
 fn find_detour<'a>(
     peer: IpAddr,
     route: &Route,
@@ -320,6 +323,9 @@ fn find_interface_fault<'a>(
         .iter()
         .find(|other| Some(other.index) == interface.master);
     let name = &interface.name;
+    // An interface without a MAC address, such as a tunnel, never uses ARP.
+    let needs_arp_for_peer = route.gateway.is_none() && !interface.mac.is_empty();
+    let lacks_carrier = interface.up && !interface.running;
 
     if let Some(master) = master
         && matches!(master.kind.as_str(), "bridge" | "bond")
@@ -328,9 +334,9 @@ fn find_interface_fault<'a>(
             name,
             master: &master.name,
         })
-    } else if interface.no_arp && route.gateway.is_none() && !interface.mac.is_empty() {
+    } else if interface.no_arp && needs_arp_for_peer {
         Some(Reason::NoArp(name))
-    } else if interface.up && !interface.running {
+    } else if lacks_carrier {
         Some(Reason::NoCarrier(name))
     } else if ignores_arp(host, name) {
         Some(Reason::ArpIgnored(name))

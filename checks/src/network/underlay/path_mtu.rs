@@ -53,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let overlays = probed_overlays(host, out)?;
     let nodes = echoes_by_node(overlays);
 
-    // Encrypted overlays come last: ESP adds more overhead.
+    // Take the first limit found for each node. Plain overlays are tried before encrypted ones, to which ESP adds more overhead.
     let mut limited = Vec::new();
     for node in &nodes {
         let mut echoes = node.over(PLAIN).chain(node.over(ENCRYPTED));
@@ -167,6 +167,7 @@ fn align_mtu(
     overlays: &[&Overlay],
     ctx: &CheckContext<'_>,
 ) -> Remedy {
+    // The MTU that the path between the nodes needs to carry the overlay's largest packets.
     let wanted = echo.plane.mtu + OVERHEAD;
     let names: Vec<&str> = overlays
         .iter()
@@ -177,6 +178,7 @@ fn align_mtu(
     // The first of these is recommended, and the others are offered as alternatives.
     let mut choices = Vec::new();
     if let Some(passes) = limit.passes {
+        // The MTU option of an overlay takes the MTU of the path, which includes the VXLAN overhead.
         let resized: Vec<_> = overlays
             .iter()
             .map(|overlay| with_mtu(host, overlay, passes + OVERHEAD))
@@ -194,7 +196,8 @@ fn align_mtu(
     if limit.passes.is_none() && narrow_interface.is_none() {
         choices.push(run_on_peer(ctx.name_of(echo.peer.node)));
     }
-    // A tunnel needs its smaller MTU for its own headers, and the provider's network under it can seldom be changed.
+    // A larger MTU is not offered for a tunnel: it needs the smaller one for its own headers, and the provider's
+    // network under it can seldom be changed.
     if !narrow_interface.is_some_and(is_tunnel) {
         choices.push(match narrow_interface {
             Some(Interface { name, mtu, .. }) => {
@@ -227,8 +230,12 @@ fn align_mtu(
         ));
     }
     plan.extend(choices.next());
-    // Tasks reach the outside through docker_gwbridge, which keeps its MTU whatever the overlays have.
-    if narrow_interface.is_some_and(|interface| !is_tunnel(interface)) && limit.passes.is_some() {
+    // Smaller overlays do not help connections to the outside: these pass docker_gwbridge, which keeps its MTU. So their
+    // TCP segments are limited too.
+    let recommends_smaller_overlays = limit.passes.is_some();
+    if narrow_interface.is_some_and(|interface| !is_tunnel(interface))
+        && recommends_smaller_overlays
+    {
         plan.extend(remedy!("network/clamp-tcp-mss", host).steps);
     }
     plan.extend(choices.map(Step::instead));

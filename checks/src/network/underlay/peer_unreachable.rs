@@ -51,13 +51,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_worker = nodes
         .as_ref()
         .is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
-    let local_managers = 0;
-    let knows_no_manager = is_worker
-        && Managers::seen_from(host, local_managers).is_ok_and(|managers| managers.present() == 0);
+    // A worker has no vote of its own, so `present` counts only the other managers that answer.
+    let own_votes = 0;
+    let reaches_no_manager = is_worker
+        && Managers::seen_from(host, own_votes).is_ok_and(|managers| managers.present() == 0);
 
     for reach in probes_by_peer(probes) {
         // A peer that is not in the node list was removed or has moved, and only gossip still remembers it.
-        if nodes.is_ok() && reach.peer.node_id.is_none() {
+        let is_missing_from_node_list = nodes.is_ok() && reach.peer.node_id.is_none();
+        if is_missing_from_node_list {
             continue;
         }
         let has_open_port =
@@ -68,27 +70,36 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let is_refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
-        // If the engine runs, it is a firewall that rejects the port, and another check reports that.
-        if is_refused && out.known(host, engine_runs(host, &reach, ctx)) != Some(false) {
-            continue;
+        if is_refused {
+            // If the engine runs, it is a firewall that rejects the port, and another check reports that. If it is unknown
+            // whether the engine runs, `known` records the gap.
+            let is_engine_stopped = out.known(host, engine_runs(host, &reach, ctx)) == Some(false);
+            if !is_engine_stopped {
+                continue;
+            }
         }
 
         let to = ctx.name_of_peer(reach.peer);
-        let arp_entry = match &neighbours {
-            Ok(neighbours) if !is_refused => find_current_entry(neighbours, &reach),
-            _ => None,
-        };
-        let join_addr = if arp_entry.is_none() && !is_refused {
-            joined_through(host, &reach)
+        // A refusal shows that the host is up. For a silent host, the ARP entry helps to explain the silence. Without such
+        // an entry, the host may be behind NAT.
+        let (arp_entry, join_addr) = if is_refused {
+            (None, None)
         } else {
-            None
+            let entry = neighbours
+                .as_ref()
+                .ok()
+                .and_then(|neighbours| find_current_entry(neighbours, &reach));
+            match entry {
+                Some(entry) => (Some(entry), None),
+                None => (None, joined_through(host, &reach)),
+            }
         };
         // If the host answers other probes, its blocked ports have separate findings.
         if !is_refused && reach.host_answers() {
             continue;
         }
 
-        let is_needed_manager = knows_no_manager && reach.peer.manager_port.is_some();
+        let is_needed_manager = reaches_no_manager && reach.peer.manager_port.is_some();
         let (summary, mut remedy) =
             if is_refused && is_needed_manager && has_left(host, &reach, ctx) {
                 explain_departed_manager(&to)
@@ -174,10 +185,10 @@ fn explain_silence(
         == Some(&Outcome::Unreachable {
             errno: EHOSTUNREACH,
         });
-    let is_rejected = got_icmp_error
-        && reach
-            .outcomes()
-            .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
+    let has_unsent_probe = reach
+        .outcomes()
+        .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
+    let is_rejected = got_icmp_error && has_unsent_probe;
 
     match arp_entry.map(|arp_entry| arp_entry.state) {
         Some(NeighbourState::Failed) => (
@@ -223,7 +234,8 @@ fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
         .any(|probe| probe.peer.addr == join_addr.ip());
     let fails = |line: &Line| line.message == "agent: session failed";
     let session_fails = since_start(host.log.get().ok()?).iter().any(fails);
-    (reach.peer.manager_port.is_some() && !is_advertised && !session_fails).then_some(join_addr)
+    let is_manager = reach.peer.manager_port.is_some();
+    (is_manager && !is_advertised && !session_fails).then_some(join_addr)
 }
 
 /// The entry of the kernel's neighbour table.

@@ -71,7 +71,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             let finding = out.report(host, summary, Evidence::value(listeners, shown));
             finding.about(Flow { protocol, port });
             // Outside a swarm, the port matters only if the host is meant to join one.
-            if !membership.is_member && host.join.get().is_err() {
+            if !membership.is_member && !is_asked_to_join(host) {
                 finding.severity(Severity::Warning);
             }
             finding.remedy(remedy!(
@@ -96,6 +96,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         });
     }
     Ok(())
+}
+
+fn is_asked_to_join(host: &Host) -> bool {
+    host.join.get().is_ok()
 }
 
 fn find_other_program<'a>(
@@ -136,6 +140,7 @@ fn needed_ports(
     swarm_ports
 }
 
+/// Some packages name the engine's program `dockerd-current` or `docker-current`.
 fn is_engine_program(name: &str) -> bool {
     name.starts_with("dockerd") || name.starts_with("docker-current")
 }
@@ -169,7 +174,8 @@ struct Membership {
     is_manager: bool,
 }
 
-/// Asks the engine, or reads its files if it does not answer.
+/// Asks the engine, or reads its saved swarm state if it does not answer. Only an active member reports its role, so in
+/// any other case the role comes from the node's certificate.
 fn membership(host: &Host) -> Membership {
     let is_member = match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Active => {

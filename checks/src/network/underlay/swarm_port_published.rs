@@ -54,18 +54,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn report(conflict: Conflict, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let Conflict {
         service,
-        port: spec,
+        port: published_port,
         proof,
     } = conflict;
-    let port = spec.published;
+    let port = published_port.published;
+    // Without a replacement, the commands only remove the port.
     let replacement = None;
     let commands = port_option::replace_port_commands(
         &service,
-        &spec,
+        &published_port,
         replacement,
         &port_option::ports_of(&service, ctx),
     );
-    let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
+    let protocol = published_port.protocol.unwrap_or(Protocol::Tcp);
     let purpose = if port == GOSSIP_PORT {
         "gossip"
     } else {

@@ -52,14 +52,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             })
             .collect();
 
-        // A silent host may simply be down, so it is proof only if it still answers ARP.
-        let has_proof = shaped_paths.iter().any(|path| {
+        // A silent host may simply be down, so its path counts as impaired only if it still answers ARP.
+        let has_impaired_path = shaped_paths.iter().any(|path| {
             path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path, neighbours))
         });
         let has_good_path = shaped_paths
             .iter()
             .any(|path| !path.is_bad(ctx) && path.reach.host_answers());
-        if !has_proof || has_good_path {
+        // The queueing discipline acts on the whole interface, so a single good path clears it.
+        if !has_impaired_path || has_good_path {
             continue;
         }
 
