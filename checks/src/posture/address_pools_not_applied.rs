@@ -28,7 +28,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .value
             .as_ref()
             .and_then(|file| file.key("default-address-pools"));
-        if cluster.address_pools != ["10.0.0.0/8"] {
+        let has_default_swarm_pool = cluster.address_pools == ["10.0.0.0/8"];
+        if !has_default_swarm_pool {
             continue;
         }
         let Some(pools) = pools else { continue };

@@ -1,3 +1,4 @@
+use std::ops::RangeInclusive;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
@@ -22,13 +23,15 @@ check! {
 
 /// A day in seconds.
 const DAY: u64 = 86_400;
+/// The lifetimes that are not reported, in seconds.
+const USUAL_LIFETIMES: RangeInclusive<u64> = DAY..=400 * DAY;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
     let Some(seconds) = cluster.certificate_seconds else {
         return Ok(());
     };
-    if !(DAY..=400 * DAY).contains(&seconds) {
+    if !USUAL_LIFETIMES.contains(&seconds) {
         let summary = format!("node certificates are valid for {} h", seconds / 3600);
         let shown = format!("CAConfig.NodeCertExpiry: {seconds} s");
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))

@@ -46,11 +46,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Apart from 25.0, older releases get no updates.
+const OLDEST_MAINTAINED: EngineVersion = EngineVersion(29, 0, 0);
 /// The end of 2026-12-04, the last day of the long-term support of 25.0.
 const END_OF_25: Timestamp = Timestamp::constant(1_796_428_800, 0);
 
 fn is_end_of_life(engine: &str, now: Timestamp) -> bool {
-    // Debian maintains its own builds.
+    // Debian maintains its own builds, which have versions such as `20.10.24+dfsg1`.
     if engine.contains("dfsg") {
         return false;
     }
@@ -60,5 +62,5 @@ fn is_end_of_life(engine: &str, now: Timestamp) -> bool {
 
     let EngineVersion(major, ..) = version;
     let has_long_term_support = major == 25 && now < END_OF_25;
-    version < EngineVersion(29, 0, 0) && !has_long_term_support
+    version < OLDEST_MAINTAINED && !has_long_term_support
 }

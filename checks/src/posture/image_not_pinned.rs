@@ -23,9 +23,12 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services.iter().filter(|service| {
-        !service.image.is_empty() && !service.image.contains("@sha256:") && !service.job
-    }) {
+    for service in services.iter().filter(|service| !service.job) {
+        let lacks_digest = !service.image.is_empty() && !service.image.contains("@sha256:");
+        if !lacks_digest {
+            continue;
+        }
+
         let summary = format!("{} runs {} without a digest", service.name, service.image);
         let shown = format!("Image: {}", service.image);
         out.report(service, summary, Evidence::value(services, shown))

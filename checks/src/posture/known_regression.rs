@@ -23,5 +23,6 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // A certain regression strikes as soon as the nodes talk to each other. This check lists only those that might strike.
     report_concerns(|condition| !condition.is_certain(), host, ctx.snapshot, out)
 }

@@ -30,14 +30,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    if nodes.iter().all(|node| node.manager.is_some()) {
+    let has_workers = nodes.iter().any(|node| node.manager.is_none());
+    if !has_workers {
         return Ok(());
     }
 
     for manager in nodes.iter().filter(|node| node.manager.is_some()) {
         let hosted: Vec<_> = services
             .iter()
-            .filter(|service| service.replicas.is_some() && runs_on(service, manager, ctx))
+            .filter(|service| is_replicated(service) && runs_on(service, manager, ctx))
             .collect();
         if hosted.is_empty() {
             continue;
@@ -72,6 +73,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn is_replicated(service: &Service) -> bool {
+    service.replicas.is_some()
+}
+
 fn runs_on(service: &Service, node: &Node, ctx: &CheckContext<'_>) -> bool {
     ctx.tasks_of(service)
         .any(|task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id))
@@ -81,7 +86,9 @@ fn can_move_to_worker(service: &Service, nodes: &[Node]) -> bool {
     let fits_worker = nodes
         .iter()
         .any(|node| node.manager.is_none() && has_to_run(service, node));
-    fits_worker && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
+    // The data of a volume or a bind mount would stay behind on the manager.
+    let has_no_stored_data = service.mounts.iter().all(|mount| mount.kind == "tmpfs");
+    fits_worker && has_no_stored_data
 }
 
 fn constrain_to_workers(service: &Service) -> String {

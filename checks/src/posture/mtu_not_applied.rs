@@ -22,6 +22,9 @@ check! {
     for each Host: run
 }
 
+/// Only an MTU below this one shows that the path is narrower than Docker's networks assume.
+const DEFAULT_MTU: u64 = 1500;
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
@@ -31,7 +34,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .value
         .as_ref()
         .and_then(|file| file.key("mtu")?.as_u64());
-    if let Some(mtu) = mtu.filter(|mtu| *mtu < 1500) {
+    if let Some(mtu) = mtu.filter(|mtu| *mtu < DEFAULT_MTU) {
         let summary = format!(
             "\"mtu\": {mtu} on {} does not apply to overlay networks",
             host.name

@@ -30,6 +30,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let firewall = host.firewall.get()?;
     let networks = host.networks.get()?;
+    // ufw is recognised by the chain in which it keeps the user's rules.
     let ufw = firewall
         .tables
         .iter()

@@ -21,13 +21,17 @@ check! {
     for each Cluster: run
 }
 
+/// Promoting this many workers gives the swarm three managers.
+const WORKERS_TO_PROMOTE: usize = 2;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> = nodes.iter().filter(|node| node.manager.is_some()).collect();
     let [manager] = managers[..] else {
         return Ok(());
     };
-    if nodes.len() < 2 {
+    let has_workers = nodes.len() > 1;
+    if !has_workers {
         return Ok(());
     }
 
@@ -39,12 +43,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let workers: Vec<String> = nodes
         .iter()
         .filter(|node| node.manager.is_none())
-        .take(2)
+        .take(WORKERS_TO_PROMOTE)
         .map(|node| shell_quote(node.name.as_str()))
         .collect();
 
     // Two managers are worse than one, because the loss of either ends the quorum.
-    let remedy = if workers.len() < 2 {
+    let remedy = if workers.len() < WORKERS_TO_PROMOTE {
         remedy!("posture/add-third-node", Target::AnyManager)
     } else {
         remedy!(

@@ -47,7 +47,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Each task gets its own tmpfs and its own anonymous volume. Neither has a source.
+/// Whether the old and the new task can both write to the mount. A mount without a source is a tmpfs or an anonymous volume,
+/// of which each task gets its own.
 fn is_shared_data(mount: &Mount) -> bool {
     !mount.source.is_empty() && !mount.read_only
 }

@@ -22,6 +22,9 @@ check! {
     for each Cluster: run
 }
 
+/// The engine's default grace period. Only a longer one passes.
+const DEFAULT_GRACE_SECONDS: u64 = 10;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services
@@ -29,7 +32,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|service| is_stateful(&service.image))
     {
         let grace = service.stop_seconds();
-        if grace > 10 {
+        if grace > DEFAULT_GRACE_SECONDS {
             continue;
         }
         let summary = format!("{} has {grace} s to stop before it is killed", service.name);

@@ -20,9 +20,15 @@ check! {
     for each Cluster: run
 }
 
+/// The longest task history that is not reported.
+const MAX_TASKS_PER_SLOT: i64 = 20;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
-    if let Some(limit) = cluster.task_history.filter(|limit| *limit > 20) {
+    if let Some(limit) = cluster
+        .task_history
+        .filter(|limit| *limit > MAX_TASKS_PER_SLOT)
+    {
         let summary = format!("the managers store {limit} old tasks for each slot");
         let shown = format!("Orchestration.TaskHistoryRetentionLimit: {limit}");
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))
