@@ -36,6 +36,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
 
+    // Besides the refusals that the engine logs itself, a line may quote one as the docker command printed it.
     let cli_errors = log
         .lines
         .iter()
@@ -51,7 +52,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(error) = ctx.errors.find(ErrorSource::Deployment, reason) else {
             continue;
         };
-        if !is_no_older(at, now, freshness::EVENT) || !reported_errors.insert(&error.row.id) {
+        if !is_no_older(at, now, freshness::EVENT) {
+            continue;
+        }
+        let is_first_of_its_kind = reported_errors.insert(&error.row.id);
+        if !is_first_of_its_kind {
             continue;
         }
 

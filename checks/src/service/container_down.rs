@@ -40,6 +40,7 @@ const TRAEFIK_IMAGE: &str = "\"$( (echo traefik:v3; docker images --format '{{.R
 const WEB_PORTS: [u16; 2] = [80, 443];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // `clients` are the running containers that were examined.
     let clients = host.clients.get()?;
     let stopped = host.stopped.if_collected()?;
     let dokploy_panel = host
@@ -159,7 +160,8 @@ fn report_stopped(
     } = container;
     let is_proxy = Proxy::in_image(&container.image).is_some() && includes_web_port(ports);
     let is_routed = has_route(container, host);
-    let is_meant_to_run = container.restarts || is_routed;
+    let has_restart_policy = container.restarts;
+    let is_meant_to_run = has_restart_policy || is_routed;
     let is_worth_reporting = is_proxy || (container.has_failed() && is_meant_to_run);
     if !is_worth_reporting {
         return;
@@ -197,6 +199,7 @@ fn report_stopped(
     });
 }
 
+/// Whether a proxy is meant to send requests to the container.
 fn has_route(container: &StoppedContainer, host: &Host) -> bool {
     let mut backends = host
         .clients
@@ -205,7 +208,8 @@ fn has_route(container: &StoppedContainer, host: &Host) -> bool {
         .flat_map(|client| &client.routing)
         .flat_map(|table| &table.routes)
         .flat_map(|route| &route.backends);
-    !container.hosts.is_empty() || backends.any(|backend| backend.host == container.name)
+    let has_traefik_host_label = !container.hosts.is_empty();
+    has_traefik_host_label || backends.any(|backend| backend.host == container.name)
 }
 
 /// Completes the sentence "the container NAME ...".

@@ -59,7 +59,8 @@ struct RepeatedFailure<'a> {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // If a manager's list of tasks is known, `service/task-rejected` and `service/image-unavailable` report these failures.
-    if ctx.snapshot.tasks.get().is_ok() {
+    let is_task_list_known = ctx.snapshot.tasks.get().is_ok();
+    if is_task_list_known {
         return Ok(());
     }
 
@@ -120,9 +121,11 @@ fn is_still_failing(
     host: &Host,
 ) -> bool {
     let last = repeated.last;
-    // The engine pulls after it has set up mounts and networks, so a later task that lacks its image has passed those steps.
+    // The engine pulls after it has set up mounts and networks. So if a later task failed only for lack of its image, those
+    // steps work again.
     let later_task_got_further = last.is_task_failure() && got_to_its_image(log, last);
     let is_over = later_task_got_further || has_started_since(last, host);
+    // `shows_less` compares the two numbers, but waives the minimum if the user asks about a single message.
     let is_frequent = !log.shows_less(repeated.count, MIN_FAILURES);
     let is_recent = last
         .at
@@ -184,7 +187,8 @@ fn has_started_since(failure: &Line, host: &Host) -> bool {
         let is_newer = container
             .created
             .is_some_and(|created| created.as_second() >= failed_at.as_second());
-        container.service.as_str() == service_id && container.pid != 0 && is_newer
+        let is_running = container.pid != 0;
+        container.service.as_str() == service_id && is_running && is_newer
     })
 }
 

@@ -45,7 +45,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                     continue;
                 }
             };
-            if !netns.stopped {
+            // The state of the container's first process is collected together with its network namespace.
+            let is_stopped_by_signal = netns.stopped;
+            if !is_stopped_by_signal {
                 continue;
             }
 

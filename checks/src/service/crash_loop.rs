@@ -51,6 +51,10 @@ const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(1
 const KILLED: i64 = 137;
 /// The exit code after SIGILL.
 const ILLEGAL_INSTRUCTION: i64 = 132;
+/// How many exits a finding quotes besides the last one.
+const EARLIER_EXITS_SHOWN: usize = 2;
+/// A slot has recovered once its task has run one and a half times as long as any crashed one, plus this margin.
+const RECOVERY_MARGIN_SECS: i64 = 10;
 
 /// Looks at each slot (one replica and its earlier tasks) of each service. A slot loops if its last two or three tasks crashed
 /// and the current one has not outlived them. The reason comes from the program's output, its health check or its exit code.
@@ -102,13 +106,15 @@ impl<'a> CrashLoop<'a> {
         let exits = looping.iter().max_by_key(|exits| exits.len())?.clone();
         let last = *exits.first()?;
 
-        // The examined node may run another slot, so search the exits of all slots.
+        // Containers are known only on examined nodes, which may run another slot. So search the exits of all slots, starting
+        // with `exits`.
         let all_exits: Vec<&Task> = exits
             .iter()
             .chain(looping.iter().flatten())
             .copied()
             .collect();
         let exited_container = find_container_of_tasks(&all_exits, ctx);
+        // `exited.health` is the output of a health check that failed.
         let is_stopped_by_health_check = last.state == TaskState::Complete
             && exited_container.is_some_and(|(_, exited)| !exited.health.is_empty());
         let health = if failed_health_check(last) || is_stopped_by_health_check {
@@ -149,7 +155,7 @@ impl<'a> CrashLoop<'a> {
             self.summary(ctx),
             evidence,
         );
-        for task in self.exits.iter().skip(1).take(2) {
+        for task in self.exits.iter().skip(1).take(EARLIER_EXITS_SHOWN) {
             finding.with(Evidence::value(tasks, describe_exit(task, ctx)));
         }
         if self.may_be_temporary(ctx) {
@@ -193,7 +199,7 @@ impl<'a> CrashLoop<'a> {
         } else if failed_health_check(last)
             && let [_, command @ ..] = &service.health_test[..]
         {
-            // The output of the health check is on another node, so show its command.
+            // The output of the health check is on another node, so show its command, which follows `CMD` or `CMD-SHELL`.
             finding.with(Evidence::value(
                 services,
                 format!("its health check: {}", command.join(" ")),
@@ -243,6 +249,8 @@ impl<'a> CrashLoop<'a> {
             return format!("{name}'s health check fails on {nodes}");
         }
 
+        // `health_test` is `CMD` or `CMD-SHELL` followed by the command, or `NONE` alone.
+        let has_health_check = service.health_test.len() > 1;
         match self.last.exit_code {
             Some(KILLED) if service.limits.memory_bytes > 0 => {
                 let limit = service.limits.memory_bytes / (1 << 20);
@@ -253,7 +261,7 @@ impl<'a> CrashLoop<'a> {
             }
             Some(KILLED) => format!("{name} is killed on {nodes}"),
             // A failed health check also leaves exit code 0, if the program exits cleanly on SIGTERM.
-            Some(0) if service.health_test.len() > 1 => {
+            Some(0) if has_health_check => {
                 format!("{name} exits on {nodes}, by itself or because its health check fails")
             }
             Some(0) => format!("{name} exits by itself on {nodes}"),
@@ -302,6 +310,7 @@ impl<'a> CrashLoop<'a> {
         (self.is_given_up() && needed.came_after(self.last)).then_some(needed.service.name.as_str())
     }
 
+    /// Whether swarm has stopped restarting the service because it reached the limit of its restart policy.
     fn is_given_up(&self) -> bool {
         self.service.has_restart_limit() && self.slots.iter().all(|slot| slot.current().is_none())
     }
@@ -319,6 +328,7 @@ impl<'a> CrashLoop<'a> {
             return true;
         }
 
+        // Kills from outside, such as `docker rm -f`, are over once every slot has had a running task for a while.
         let is_steady = |slot: &Slot<'_>| {
             slot.running()
                 .is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME)
@@ -389,11 +399,11 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
     is_restarting && Exit::new(service, &last_exits, nothing_explains_kill, ctx).will_repeat()
 }
 
-/// The exits in a row that make a loop, the newest first.
+/// The exits in a row that make a loop, the newest first. If the service `is_down_for_good`, a single exit is enough.
 fn find_looping_exits<'a>(
     service: &Service,
     slot: &Slot<'a>,
-    is_down: bool,
+    is_down_for_good: bool,
     ctx: &CheckContext<'_>,
 ) -> Option<Vec<&'a Task>> {
     // Between two exits a container may fail to start at all, for example when memory is short.
@@ -418,7 +428,7 @@ fn find_looping_exits<'a>(
     } else {
         3
     };
-    if exits.len() < min_exits && !is_down {
+    if exits.len() < min_exits && !is_down_for_good {
         return None;
     }
 
@@ -428,9 +438,10 @@ fn find_looping_exits<'a>(
         .map(|task| lifetime_secs(task, ctx))
         .max()
         .unwrap_or(0);
+    let recovery_secs = longest_secs + longest_secs / 2 + RECOVERY_MARGIN_SECS;
     let has_recovered = slot
         .running()
-        .is_some_and(|task| seconds_since(task.since, ctx) > longest_secs + longest_secs / 2 + 10);
+        .is_some_and(|task| seconds_since(task.since, ctx) > recovery_secs);
     if has_recovered { None } else { Some(exits) }
 }
 
@@ -471,6 +482,7 @@ fn is_ended_by_health_check_or_oom(service: &Service, task: &Task, ctx: &CheckCo
     )
 }
 
+/// Whether the program ended with an error, or ended cleanly although its service is meant to keep running.
 fn exited_unexpectedly(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     let has_to_run =
         || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
@@ -511,6 +523,7 @@ fn is_interactive(service: &Service) -> bool {
     }
 }
 
+/// The remedy if the program's output shows no cause. `is_node_examined` says whether the doctor ran on a node of the crashes.
 fn general_remedy(
     service: &Service,
     task: &Task,

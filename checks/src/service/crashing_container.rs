@@ -52,7 +52,8 @@ struct Exits<'a> {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // If a manager's list of tasks is known, `service/crash-loop` reports these exits.
-    if ctx.snapshot.tasks.get().is_ok() {
+    let is_task_list_known = ctx.snapshot.tasks.get().is_ok();
+    if is_task_list_known {
         return Ok(());
     }
 
@@ -70,7 +71,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>> {
-    // Tasks that ended with the engine did not crash, so skip their reports. Without a start in the log, all lines count.
+    // Tasks that ended with the engine did not crash, so skip their reports. All lines count if the log has no start, or
+    // if the engine was not yet in a swarm at its last start (`as_member`), and so had no tasks to lose.
     let count_from = engine_starts(log)
         .pop()
         .filter(|start| start.as_member)
@@ -122,6 +124,7 @@ fn report(
         .as_ref()
         .map(|cause| because(&cause.error.cause()))
         .unwrap_or_default();
+    // The error reads like `task: non-zero exit (1)`.
     let how = last.error().trim_start_matches("task: ");
     let summary = format!(
         "{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}",

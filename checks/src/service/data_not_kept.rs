@@ -63,7 +63,7 @@ fn report_anonymous_volumes(clients: &Sourced<Vec<Client>>, host: &Host, out: &m
         let [_, old_name, volumes_dir] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else {
             continue;
         };
-        // A part of the old name makes the new name unique.
+        // The first six characters of the old name make the new name unique.
         let volume = format!("{service}-{}", old_name.get(..6).unwrap_or(old_name));
         let copy = format!("{volumes_dir}/{volume}/_data");
 

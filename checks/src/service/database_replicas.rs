@@ -29,7 +29,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(replicas) = service.replicas.filter(|replicas| *replicas > 1) else {
             continue;
         };
-        if service.mounts.is_empty() || !is_unreplicated_database(service) {
+        let keeps_data = !service.mounts.is_empty();
+        if !keeps_data || !is_unreplicated_database(service) {
             continue;
         }
 
@@ -55,6 +56,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Whether the image is that of a database, and no variable, mount, argument or hostname points to replication.
 fn is_unreplicated_database(service: &Service) -> bool {
     let env = service
         .env

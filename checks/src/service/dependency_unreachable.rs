@@ -51,8 +51,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         report_unread_facts(host, out);
     }
 
+    // Maps each `grouping_key` to the position of its finding in `out.found`.
     let mut finding_indexes: BTreeMap<_, usize> = BTreeMap::new();
     for connection in ctx.connection_vitals() {
+        // A connection that could not be judged leaves the state of its server unknown.
         if let (Some(gap), Part::Route(to) | Part::Dependency(to)) =
             (connection.vital.gap(), &connection.vital.part)
         {
@@ -85,6 +87,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let finding = &mut out.found[finding_indexes[&key]];
         finding.severity = finding.severity.max(severity);
         finding.connections.push(trace.ends());
+        // A finding about a proxy concerns only its routes to these targets.
         if trace.is_forwarding() {
             finding.leads_to.push(Subject::workload(trace.target()));
         }
@@ -92,6 +95,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+/// Records the facts of a host that could not be read. Facts that were not asked for, or that do not apply, are no gap.
 fn report_unread_facts(host: &Host, out: &mut Findings<'_>) {
     let container_gap = match host.containers.get() {
         Ok(containers) => containers

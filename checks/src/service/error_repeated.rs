@@ -88,6 +88,7 @@ fn tasks_with_errors<'a, 'c>(client_services: &'c [ClientService<'a>]) -> Vec<Lo
         .filter_map(|client_service| Some((client_service, client_service.log_source?.0)))
         .filter(|(_, client)| !client.repeated.is_empty() || !client.errors.is_empty())
         .collect();
+    // Within a service, tasks that repeat an error sort first, and `dedup_by_key` keeps the first.
     tasks.sort_by_key(|(client_service, client)| (client_service.name, client.repeated.is_empty()));
     tasks.dedup_by_key(|(client_service, _)| client_service.name);
     tasks
@@ -112,6 +113,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
             });
         }
 
+        // One line is enough for these errors. After a `Lasting` one, the program keeps running without the part that failed.
         let cause = client
             .errors
             .iter()
@@ -233,6 +235,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
         repeating_tasks: &[LoggingTask<'a, 'c>],
         ctx: &CheckContext<'a>,
     ) -> Vec<LoggingTask<'a, 'c>> {
+        // After such an error the program keeps running without the part that failed, so its clients' errors are not linked to it.
         if self.cause.error.is(Kind::Lasting) {
             return Vec::new();
         }
@@ -269,7 +272,9 @@ impl<'a, 'c> KnownError<'a, 'c> {
     fn adjust_severity(&self, finding: &mut Finding, has_reason: bool) {
         let error = &self.cause.error;
         let is_login_broken = has_reason && error.is(Kind::RefusedLogin);
-        if error.is(Kind::PrivateFile) || is_login_broken || error.row.condition.is_some() {
+        // `row` is the error's entry in the catalogue.
+        let shows_broken_condition = error.row.condition.is_some();
+        if error.is(Kind::PrivateFile) || is_login_broken || shows_broken_condition {
             finding.severity(Severity::Error);
         } else if self.cause.is_general() && error.row.check.is_some() && !error.is(Kind::Lasting) {
             // The catalogue names another check for this error, and that check has the facts to judge it.
@@ -305,7 +310,8 @@ fn blame_server<'a>(
     }
 }
 
-/// Whether the error is about the container's own files or limits.
+/// Whether the error is about the container's own files, limits or name. `Underscore` is a server that refuses the name by which
+/// it is called, and `PrivateFile` is a file that the program refuses because others may read it.
 fn is_about_own_resources(cause: &Explained<'_>) -> bool {
     matches!(
         cause.error.row.kind,
@@ -338,6 +344,8 @@ fn report_unknown_error<'a>(
         remedy!("service/read-output", Target::AnyManager, name)
     };
     let relayed = Relayed::find(line, client_service, ctx).filter(Relayed::is_certain);
+    // The error may come from a server (`relayed`). It has a reason if that server changed after the client did, and what is
+    // known about the server explains the error.
     let has_reason = relayed.as_ref().is_some_and(|relayed| {
         relayed.is_newer_than(client_service) && relayed.lead(read_log.clone(), ctx).is_reason
     });
@@ -402,8 +410,12 @@ fn find_database_missed_at_start<'a, 'c>(
     client_service: &'c ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
+    /// A failure counts as one at startup if it came this soon after the task started.
     const START_WINDOW: SignedDuration = SignedDuration::from_secs(20);
+    /// A server that was created at most this long after the task started was deployed together with it.
     const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
+    /// With this many failures before the last one, the program is taken to retry.
+    const EARLIER_FAILURES_IF_RETRYING: u32 = 2;
 
     let (client, _) = client_service.log_source?;
     let tasks = ctx.snapshot.tasks.get().ok()?;
@@ -412,11 +424,10 @@ fn find_database_missed_at_start<'a, 'c>(
         .find(|task| task.container.as_ref() == Some(&client.container))?;
 
     client_service.dependencies.iter().find_map(|dependency| {
-        // `earlier` counts the failures that were logged before this one.
         let failure = dependency
             .failure
             .as_ref()
-            .filter(|failure| failure.earlier < 2)?;
+            .filter(|failure| failure.earlier < EARLIER_FAILURES_IF_RETRYING)?;
         let trace = Trace::of(client_service, dependency, ctx);
         let server = trace.server?;
         let is_reachable_database = trace.fault.is_none() && is_stateful(&server.service?.image);
@@ -454,6 +465,7 @@ fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
     let Some(container) =
         containers.find(|container| container.service_name == client_service.name)
     else {
+        // No container of the service was examined. A command of its own suggests that the image runs a client.
         return client_service
             .service
             .is_some_and(|service| is_stateful(&service.image) && service.command.is_empty());

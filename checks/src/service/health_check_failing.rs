@@ -37,6 +37,9 @@ check! {
     for each Cluster: run
 }
 
+/// From this many failures in a row, a health check is taken to keep failing.
+const MIN_FAILURE_STREAK: u32 = 2;
+
 /// A health check that failed, in a container that runs or was stopped for it.
 struct FailingCheck<'a> {
     name: &'a str,
@@ -147,6 +150,7 @@ fn add_running_failures<'a>(
     Ok(())
 }
 
+/// Adds the exited containers that have the output of a failed health check (`exited.health`).
 fn add_stopped_failures<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
@@ -163,10 +167,15 @@ fn add_stopped_failures<'a>(
         };
 
         // If the task exits with an error, swarm records why it was stopped, and `service/crash-loop` reports that.
-        let exited_cleanly = ctx.task(&exited.task).is_some_and(|task| {
-            task.state == TaskState::Complete && task.template == service.template
-        });
-        if exited_cleanly && !service.job && !ctx.tasks_of(service).any(is_running) {
+        let task = ctx.task(&exited.task);
+        let exited_cleanly = task.is_some_and(|task| task.state == TaskState::Complete);
+        let has_current_spec = task.is_some_and(|task| task.template == service.template);
+        // The failure is over if the service has changed since or has a running task. A job is meant to complete.
+        if exited_cleanly
+            && has_current_spec
+            && !service.job
+            && !ctx.tasks_of(service).any(is_running)
+        {
             let shown = format!(
                 "{}: its last health check: {}",
                 exited.name,
@@ -191,7 +200,7 @@ fn is_running(task: &Task) -> bool {
     task.state == TaskState::Running
 }
 
-/// The line with the error, or else the last line.
+/// The line about a refused connection, or else the first line with an error, or else the last line.
 fn most_relevant_line(output: &str) -> &str {
     let mut lines = output
         .lines()
@@ -255,7 +264,7 @@ impl FailingCheck<'_> {
     fn explain(&self, ctx: &CheckContext<'_>) -> Option<Explanation> {
         let killed_tasks = self.count_killed_tasks(ctx);
         let keeps_failing = match self.stage {
-            Stage::Running { streak } => streak >= 2,
+            Stage::Running { streak } => streak >= MIN_FAILURE_STREAK,
             Stage::StoppedByEngine => true,
         };
         let is_repeated = keeps_failing || killed_tasks > 0;
@@ -272,6 +281,7 @@ impl FailingCheck<'_> {
         }
 
         let name = self.name;
+        // A missing program is a mistake at the first failure. A timeout or any other output may pass, so it has to recur.
         match Cause::of(self.output) {
             Some(cause @ Cause::Missing(_)) => Some(Explanation {
                 text: cause.state(),
@@ -313,7 +323,8 @@ impl FailingCheck<'_> {
                 let remedy =
                     listening::listen_everywhere(self.name, self.service, program, port, ctx);
                 let is_only_advice = remedy.steps.iter().all(|step| step.commands().is_empty());
-                // A program that listens on one address of its container has taken it from the hostname.
+                // A program that listens on one address of its container has taken it from the hostname. If no command can
+                // change that, the health check can connect to the hostname instead.
                 let listens_on_hostname = !addrs.iter().any(IpAddr::is_loopback);
                 // The shell would not expand `$HOSTNAME` between single quotes.
                 let expands_variables = !health_command_line(self.test).contains('\'');
@@ -328,6 +339,7 @@ impl FailingCheck<'_> {
             {
                 let open_port = ports.first().copied().unwrap_or(port);
                 let with_port = format!("{host}:{port}");
+                // The port may come from the output alone, while the command names only the host.
                 let written = if self.test.join(" ").contains(&with_port) {
                     &with_port
                 } else {

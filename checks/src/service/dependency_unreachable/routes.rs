@@ -18,7 +18,9 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     refer_to_panel(finding, trace);
 }
 
-/// If the backend is a plain container on another network, the remedy is to attach it to the proxy's network.
+/// If the backend is a plain container (it has no service) on another network, the remedy is to attach it to the proxy's first
+/// user-defined network. A backend that a plain Traefik container finds by its labels is left out: Traefik would not notice its
+/// new address, so Traefik has to join the backend's network instead.
 fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
         (&trace.fault, &trace.server, trace.client_service.container)
@@ -47,6 +49,7 @@ fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
 fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &Route) {
     if let Some(PathFailure::Shadowed(network, addr)) = &trace.fault
         && network.driver == "overlay"
+        // The route names the address itself, and not a host name that resolves to it.
         && trace.dependency.host.parse() == Ok(*addr)
     {
         let proxy = trace.client_service.name;

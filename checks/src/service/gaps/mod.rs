@@ -22,6 +22,7 @@ pub(super) fn ensure_manager_lists_were_read(ctx: &CheckContext<'_>) -> CheckRes
 
 /// Records a gap for each task of one node whose files could not be read.
 pub(super) fn record_unread_files_on_node(clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {
+    // A container without a service is not a task.
     record_unread_files(clients, &|service| !service.is_empty(), out);
 }
 
@@ -47,6 +48,7 @@ fn record_unread_files(
     out: &mut Findings<'_>,
 ) {
     for client in clients.iter().filter(|client| is_relevant(&client.service)) {
+        // `unseen` says why the container could not be examined at all, and `unread_inside` why some files or sockets were not read.
         let why = client.unseen.as_ref().or(client.unread_inside.as_ref());
         if let Some(why) = why.cloned().filter(GapReason::is_inconclusive) {
             out.inconclusive(
