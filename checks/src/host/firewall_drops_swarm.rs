@@ -46,11 +46,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     if !is_outside_swarm {
         // Without the rules, the packets that the firewall logged still show what it blocks.
-        if are_rules_unreadable
-            && let Ok(log) = host.log.get()
-            && report_logged(host, log, ctx, out)
-        {
-            return Ok(());
+        if are_rules_unreadable && let Ok(log) = host.log.get() {
+            let has_reported = report_logged(host, log, ctx, out);
+            if has_reported {
+                return Ok(());
+            }
         }
         report_dropped_arp(host, ctx, out)?;
     }

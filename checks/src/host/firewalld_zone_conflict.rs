@@ -53,7 +53,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// The zone to which a rule hands the packets that come from the bridge.
+/// The zone to which a rule hands the packets that come from the bridge: `trusted` for
+/// `iifname "docker_gwbridge" goto filter_IN_trusted`.
 fn zone_of_bridge<'a>(table: &Table, rule: &'a Rule) -> Option<&'a str> {
     let Expr::Verdict {
         verdict: Verdict::Jump(chain) | Verdict::Goto(chain),
@@ -61,6 +62,7 @@ fn zone_of_bridge<'a>(table: &Table, rule: &'a Rule) -> Option<&'a str> {
     else {
         return None;
     };
+    // The chains of firewalld's policies have the same prefix as those of its zones.
     let zone = chain
         .strip_prefix("filter_IN_")
         .filter(|zone| !zone.starts_with("policy_"))?;
@@ -73,5 +75,6 @@ fn zone_of_bridge<'a>(table: &Table, rule: &'a Rule) -> Option<&'a str> {
         .values
         .iter()
         .any(|name| name.trim_matches('"') == GATEWAY);
+    // Since firewalld 2, the chain has a name such as `filter_IN_trusted_to_HOST`.
     is_bridge.then(|| zone.trim_end_matches("_to_HOST"))
 }

@@ -51,13 +51,15 @@ check! {
 /// Runs sample packets through the rules: first a connection from any container to the outside, then the same connection
 /// from each task's own address, and last a connection to each published port.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // A host without docker_gwbridge, or without a route to the outside, has nothing to forward.
     let Some(forwarding) = Forwarding::of(host)? else {
         return Ok(());
     };
     let firewall = host.firewall.get()?;
 
     for packet in &forwarding.outward() {
-        if report_drop_on_bridge(host, firewall, packet, out) {
+        let is_dropped_on_bridge = report_drop_on_bridge(host, firewall, packet, out);
+        if is_dropped_on_bridge {
             return Ok(());
         }
 
@@ -65,7 +67,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         match evaluate(&firewall.value, packet) {
             Outcome::Passes => {}
             Outcome::Blocked { location, .. }
-                if location.rule.is_none() && host.engine.get()?.running().is_none() =>
+                if is_chain_policy(&location) && host.engine.get()?.running().is_none() =>
             {
                 let reason = format!(
                     "dockerd is not running; it adds its forwarding rules when it starts ({})",
@@ -110,6 +112,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     report_published_ports(host, ctx, &forwarding, firewall, out).and(tasks_result)
 }
 
+/// Whether the location is the default policy of a chain, and not one of its rules.
+fn is_chain_policy(location: &Location<'_>) -> bool {
+    location.rule.is_none()
+}
+
 fn report_outgoing_block(
     obstacle: &Obstacle<'_>,
     verb: &str,
@@ -128,12 +135,15 @@ fn report_outgoing_block(
     let remedy = obstacle.let_out(packet.flow);
 
     // A new rule for outgoing traffic leaves the published ports closed, so they get their own finding.
-    let ports_result = match obstacle.chain() {
-        Some(_) => report_published_ports(host, ctx, forwarding, firewall, out),
-        None => Ok(()),
+    let remedy_adds_rule = obstacle.chain().is_some();
+    let ports_result = if remedy_adds_rule {
+        report_published_ports(host, ctx, forwarding, firewall, out)
+    } else {
+        Ok(())
     };
 
     let finding = out.report(host, summary, shown);
+    // The operator may block new outgoing connections on purpose. That is only a warning until a container fails to connect.
     let is_harmless_policy = packet.flow == Flow::New
         && is_egress_policy(firewall, forwarding, location)
         && !has_failed_outside_connection(host);
@@ -154,8 +164,8 @@ fn describe_traffic(packet: &Packet) -> String {
     }
 }
 
-/// Returns whether a table of the `bridge` family drops the packet. Such rules mostly name the ports of virtual machines,
-/// so an undetermined outcome is ignored.
+/// Reports a table of the `bridge` family that drops the packet, and returns whether there is one. Such rules mostly name
+/// the ports of virtual machines, so an undetermined outcome is ignored.
 fn report_drop_on_bridge(
     host: &Host,
     firewall: &Sourced<Ruleset>,
@@ -234,17 +244,15 @@ fn report_single_tasks(
     let Some((_, subnet)) = working_gateway_bridge(host)? else {
         return Ok(());
     };
-    if !forwarding.may_differ(&firewall.value, subnet) {
+    let may_single_out_tasks = forwarding.may_differ(&firewall.value, subnet);
+    if !may_single_out_tasks {
         return Ok(());
     }
 
     let mut reported = BTreeSet::new();
-    for container in host
-        .containers
-        .get()?
-        .iter()
-        .filter(|container| container.pid != 0)
-    {
+    let containers = host.containers.get()?;
+    let running_containers = containers.iter().filter(|container| container.pid != 0);
+    for container in running_containers {
         let subject = Subject::Service(container.service_name.clone());
         let Some(netns) = out.known(container, container.netns.get()) else {
             continue;
@@ -265,6 +273,7 @@ fn report_single_tasks(
                 host.name,
                 container.name
             );
+            // The operator may cut off a task on purpose, but a ban by fail2ban or CrowdSec is automatic.
             let severity = if matches!(owner, RuleOwner::Ban(_)) {
                 Severity::Error
             } else {

@@ -77,9 +77,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     // An unreadable firewall leaves the check undecided, whichever backend the engine uses.
     host.firewall.get()?;
+    // The expected rules exist only if the engine uses iptables, not if it uses nftables or writes no rules.
     if rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
+    // Without docker_gwbridge or a route to the outside, there is no path along which to follow a packet.
     let Some(path) = MeshPath::of(host)? else {
         return Ok(());
     };
@@ -122,6 +124,7 @@ fn report(
     let networks = host.networks.get()?;
     let firewall = host.firewall.get()?;
 
+    // The set removes duplicates, and orders the names by port number.
     let numbers: BTreeSet<_> = affected
         .iter()
         .map(|port| (port.published, port.to_string()))
@@ -153,16 +156,17 @@ fn report(
     finding.remedy(cause.remedy(host, firewall));
     for port in affected {
         let node = host.name.clone();
-        let port = Flow {
+        let flow = Flow {
             protocol: port.protocol,
             port: port.published,
         };
         finding.infers(match cause {
             Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
                 node,
-                port: Some(port),
+                port: Some(flow),
             },
-            _ => Outage::MeshBypassed { node, port },
+            // With any other cause the packets miss the mesh, but something else may answer them.
+            _ => Outage::MeshBypassed { node, port: flow },
         });
     }
 
@@ -185,9 +189,10 @@ fn has_ipvs(host: &Host) -> Result<bool, Gap> {
     if !host.modules.get()?.is_active("ip_vs") || unknown_family(host.log.get()?).is_some() {
         return Ok(false);
     }
-    let has_table =
+    // A load balancer namespace has either of these values only if IPVS works in it.
+    let has_ipvs_state =
         |sandbox: &Sandbox| sandbox.conn_reuse_mode.is_some() || sandbox.backends.is_some();
-    Ok(host.sandboxes.get()?.iter().any(has_table))
+    Ok(host.sandboxes.get()?.iter().any(has_ipvs_state))
 }
 
 /// The program that keeps the engine from publishing the ports of a service.
@@ -251,6 +256,7 @@ impl Cause<'_> {
             (Self::Rules(this), Self::Rules(other)) => match (this, other) {
                 (NoRule, NoRule) | (RuleNotReached(_), RuleNotReached(_)) => true,
                 (Diverted(this, addr), Diverted(other, other_addr)) => {
+                    // The engine writes one rule for each port, so its rules with the same wrong address are one fault.
                     let in_same_engine_chain =
                         is_engine_chain(&this.chain.name) && this.chain.name == other.chain.name;
                     addr == other_addr && (this.rule == other.rule || in_same_engine_chain)

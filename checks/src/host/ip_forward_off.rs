@@ -66,13 +66,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_swarm_member(host: &Host, ctx: &CheckContext<'_>) -> Result<bool, Gap> {
-    match host.info.get() {
-        Ok(info) => Ok(info.swarm.state != LocalState::Inactive),
-        Err(_) if host.swarm_state.get()?.is_none() => Ok(false),
-        // After a boot, forwarding is off until dockerd has started, so it is too early to judge.
-        Err(gap) if has_yet_to_start(host, ctx) => Err(gap),
-        Err(_) => Ok(true),
+    let gap = match host.info.get() {
+        Ok(info) => return Ok(info.swarm.state != LocalState::Inactive),
+        Err(gap) => gap,
+    };
+
+    // The engine does not answer, so the swarm state that it keeps on disk decides.
+    let has_saved_swarm_state = host.swarm_state.get()?.is_some();
+    if !has_saved_swarm_state {
+        return Ok(false);
     }
+    // After a boot, forwarding is off until dockerd has started, so it is too early to judge.
+    if has_yet_to_start(host, ctx) {
+        return Err(gap);
+    }
+    Ok(true)
 }
 
 /// Whether dockerd does not run, or is so young that it may still wait for containerd.

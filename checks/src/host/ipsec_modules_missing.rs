@@ -69,7 +69,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     // The error is over if the node has no encrypted network left. That cannot be concluded if tasks are rejected,
     // because the node never lists the network of a rejected task.
-    let is_over = networks.is_ok() && encrypted.is_empty() && !rejects_tasks;
+    let lists_no_encrypted_network = networks.is_ok() && encrypted.is_empty();
+    let is_over = lists_no_encrypted_network && !rejects_tasks;
     if is_over {
         return Ok(());
     }
@@ -141,8 +142,9 @@ fn parse_failure(line: &Line) -> Option<Failure> {
 
 /// The module of the iptables match that could not be loaded.
 fn missing_match_module(line: &Line) -> Option<&'static str> {
-    let failed = line_shows(line, Kind::NoExtension) || line_shows(line, Kind::NoChain);
-    if !failed {
+    // The rule can also fail for other reasons, as when another program holds the lock of iptables.
+    let lacks_extension = line_shows(line, Kind::NoExtension) || line_shows(line, Kind::NoChain);
+    if !lacks_extension {
         None
     } else if mentions_extension(line, "u32") {
         Some("xt_u32")
@@ -153,6 +155,7 @@ fn missing_match_module(line: &Line) -> Option<&'static str> {
     }
 }
 
+/// Whether the line names the extension after an opening quote, or as in `extension u32` or `-m u32`.
 fn mentions_extension(line: &Line, name: &str) -> bool {
     ["`", "'", "extension ", "-m "]
         .iter()

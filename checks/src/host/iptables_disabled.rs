@@ -40,6 +40,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let firewall = host.firewall.get()?;
+    // An operator who has written a NAT rule is taken to maintain the rules by hand.
     if masquerades(&firewall.value) {
         return Ok(());
     }
@@ -57,6 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         None => Evidence::value(file, "\"iptables\": false"),
     };
 
+    // If the option is in daemon.json, its key is deleted there. A flag of dockerd has to be removed by hand.
     let change = match (flag, file.value.as_ref()) {
         (None, Some(file)) => Step::EditJson {
             node: node().into(),

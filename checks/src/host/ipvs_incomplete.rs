@@ -108,6 +108,8 @@ fn find_cause<'a>(host: &Host, lines: &'a [Line], last_failure: &'a Line) -> Cau
     }
 }
 
+/// Whether iptables lacks the match `ipvs`. The line has to quote such a rule or name a load balancer's sandbox (`sbox`),
+/// because "No chain/target/match" is logged for other rules too.
 fn shows_missing_match(line: &Line) -> bool {
     let about_ipvs = contains(line, "-m ipvs") || contains(line, "sbox");
     about_ipvs && (shows(Kind::NoIpvsMatch, &line.text()) || shows(Kind::NoChain, &line.text()))

@@ -35,20 +35,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         Err(gap) => return report_from_log(host, gap, out),
     };
 
-    let gap = |what: &str| Gap {
+    let undecided = |what: &str| Gap {
         source: modules.source.clone(),
         why: GapReason::Unreachable {
             what: what.to_owned(),
         },
     };
     let Some(module) = modules.0.get("ip_vs") else {
-        return Err(gap("the state of ip_vs was not collected"));
+        return Err(undecided("the state of ip_vs was not collected"));
     };
     match module.state {
         ModuleState::Loaded | ModuleState::BuiltIn => return Ok(()),
         ModuleState::Loadable => return report_failed_load(host, modules, module, out),
         ModuleState::Unknown => {
-            return Err(gap(&format!(
+            return Err(undecided(&format!(
                 "cannot determine whether ip_vs is installed: {}",
                 module.source
             )));
@@ -59,10 +59,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let summary = "service VIPs and published ports do not work on this node because kernel module ip_vs is not installed";
     let mut steps = missing_module_steps(host, "ip_vs");
     // dockerd looks for IPVS only once, so it must restart after the module is loaded.
-    if steps
+    let loads_module = steps
         .iter()
-        .any(|step| matches!(step, Step::LoadModule { .. }))
-    {
+        .any(|step| matches!(step, Step::LoadModule { .. }));
+    if loads_module {
         steps.push(Step::restart_engine(&host.name));
     }
     out.report(host, summary, Evidence::value(modules, &module.source))
@@ -81,7 +81,8 @@ fn load_before_dockerd(host: &Host) -> Remedy {
     ])
 }
 
-/// If the kernel's modules are unknown, as with a copied log, the engine's error about an unknown netlink family decides.
+/// If the kernel's modules are unknown, as with a copied log, the log decides. An engine that finds no IPVS logs that its
+/// netlink family is unknown.
 fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else {
@@ -94,7 +95,8 @@ fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// A module that was not needed yet is not a problem. One that the engine failed to load is.
+/// Judges a module that is installed but not loaded. That is a fault only if the engine needed IPVS and logged that its
+/// netlink family is unknown.
 fn report_failed_load(
     host: &Host,
     modules: &Sourced<Modules>,

@@ -46,11 +46,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if os.kernel_replaced != Some(true) {
         return Ok(());
     }
-    let info = host.info.get();
-    if info
-        .as_ref()
-        .is_ok_and(|info| info.swarm.state == LocalState::Inactive)
-    {
+    let is_outside_swarm = host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.state == LocalState::Inactive);
+    if is_outside_swarm {
         return Ok(());
     }
 
@@ -80,6 +80,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let log = host.log.get()?;
+    // The warning becomes an error once the engine has failed for lack of a module.
     if let Some(line) = since_start(log)
         .iter()
         .rfind(|line| line_shows(line, Kind::ModuleNeeded))

@@ -33,6 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
 
         let services = ctx.snapshot.services.get()?;
+        // Without the task list, no service would seem to run on this node.
         ctx.snapshot.tasks.get()?;
         let names: Vec<&str> = services
             .iter()

@@ -30,6 +30,7 @@ check! {
 
 /// How long a log line counts as current.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(30);
+/// The table is almost full at nine tenths of its limit.
 const ALMOST_FULL_TENTHS: u64 = 9;
 /// The limits that the engine sets.
 const LIMITS: [(&str, u64); 3] = [
@@ -40,6 +41,7 @@ const LIMITS: [(&str, u64); 3] = [
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get();
+    // gc_thresh3 is the hard limit for the number of entries.
     let limit = read_limit(host, "gc_thresh3").filter(|limit| *limit > 0);
     let stats = host.kernel_stats.get().ok();
     let entries = stats
@@ -128,6 +130,7 @@ fn find_logged_overflows(log: &Sourced<Log>, ctx: &CheckContext<'_>) -> Vec<Evid
 
 fn steps_to_raise_limits(host: &Host) -> Vec<Step> {
     let mut steps = Vec::new();
+    // The hard limit, gc_thresh3, is raised first.
     for (name, wanted) in LIMITS.iter().rev() {
         if let Some(current) = read_limit(host, name) {
             // A table that is full with the limits of the engine needs larger ones.

@@ -29,7 +29,8 @@ check! {
     for each Host: run
 }
 
-/// The backends of iptables: the sign that the kernel lacks one, its module, and the program of the other.
+/// For each backend of iptables: the log message that says it is missing, its kernel module, and the iptables program of
+/// the other backend.
 const BACKENDS: [(Kind, &str, &str); 2] = [
     (Kind::NoLegacyTables, "ip_tables", "/usr/sbin/iptables-nft"),
     (Kind::NoNftables, "nf_tables", "/usr/sbin/iptables-legacy"),
@@ -60,12 +61,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     else {
         return Ok(());
     };
-    // Only 28.0.0 needs the ipset docker-ext-bridges. If it stops dockerd, `engine/unreachable` recommends the upgrade.
+    // Only engine 28.0.0 needs the ipset docker-ext-bridges. If dockerd exits for lack of it, `engine/unreachable`
+    // recommends an upgrade instead.
     if contains(line, "docker-ext-bridges") && engine.running().is_none() {
         return Ok(());
     }
 
-    // A missing table points to that table's own module, unless all of ip_tables is missing.
+    // If only one table is missing, such as `nat`, its own module is named (`iptable_nat`) instead of `ip_tables`.
     let lacks_ip_tables = lines
         .iter()
         .any(|line| contains(line, "Module ip_tables not found"));

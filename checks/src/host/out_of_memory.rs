@@ -30,7 +30,10 @@ check! {
     for each Host: run
 }
 
-/// Kills are reported in one finding for each of these.
+/// How many kills are quoted in addition to the newest one.
+const MAX_OLDER_SHOWN: usize = 3;
+
+/// Each kind of kill gets its own finding.
 #[derive(Clone, Copy, PartialEq)]
 enum KillKind {
     Engine,
@@ -130,7 +133,7 @@ fn report_kills(
     finding.with_all(
         older
             .iter()
-            .take(3)
+            .take(MAX_OLDER_SHOWN)
             .map(|killed| Evidence::log(log, killed.line)),
     );
 
@@ -138,6 +141,7 @@ fn report_kills(
     if newest.is_engine() && is_recent_and_since_boot(newest.line, log, ctx) {
         finding.severity(Severity::Error);
     }
+    // The free memory of the host says nothing about a kill at the limit of a control group.
     if let Ok(memory) = host.memory.get()
         && !newest.by_limit
     {

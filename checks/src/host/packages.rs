@@ -38,6 +38,7 @@ const NO_PACKAGE: KernelModules = KernelModules {
 /// its cloud kernel leaves some out.
 pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
     let release = os.kernel.as_str();
+    // The kernels of WSL, Proxmox and Docker Desktop do not come from the distribution, and a container uses its host's kernel.
     let is_third_party_kernel = ["microsoft", "-pve", "linuxkit"]
         .iter()
         .any(|mark| release.contains(mark));
@@ -59,7 +60,7 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
     };
 
     match manager {
-        PackageManager::Apt if is_ubuntu && has_no_extra_modules(release) => {
+        PackageManager::Apt if is_ubuntu && has_merged_module_packages(release) => {
             for_running_kernel(&[&format!("linux-modules-{release}")])
         }
         PackageManager::Apt if is_ubuntu && release.ends_with("-raspi") => {
@@ -68,10 +69,12 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
         PackageManager::Apt if is_ubuntu => {
             for_running_kernel(&[&format!("linux-modules-extra-{release}")])
         }
+        // Debian: `6.1.0-18-cloud-amd64` is replaced by the full kernel, `linux-image-amd64`.
         PackageManager::Apt => match release.split_once("-cloud-") {
             Some((_, architecture)) => other_kernel(&format!("linux-image-{architecture}")),
             None => NO_PACKAGE,
         },
+        // Amazon Linux.
         PackageManager::Dnf if os.id == "amzn" => {
             for_running_kernel(&[&format!("kernel-modules-extra-{release}")])
         }
@@ -86,7 +89,7 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
 }
 
 /// Ubuntu has merged linux-modules-extra into linux-modules: by kernel 6.8 for the Raspberry Pi, and by 7.0 for all.
-fn has_no_extra_modules(release: &str) -> bool {
+fn has_merged_module_packages(release: &str) -> bool {
     let numbers: Vec<u32> = release
         .split('.')
         .map_while(|part| part.parse().ok())

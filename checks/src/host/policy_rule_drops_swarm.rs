@@ -26,10 +26,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let rules = host.policy_rules.get()?;
-    for rule in rules
-        .iter()
-        .filter(|rule| rule.is_by_flow() && !rule.kind.leads())
-    {
+    for rule in rules.iter().filter(|rule| rejects_protocol_or_port(rule)) {
         let mut flows = required_flows(ctx.snapshot, host)?;
         flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && matches_flow(rule, flow));
         let Some(first) = flows.first() else { continue };
@@ -52,6 +49,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// Whether the rule selects packets by protocol or port, and does not route them, as in `dport 7946 prohibit`.
+fn rejects_protocol_or_port(rule: &PolicyRule) -> bool {
+    let routes_packets = rule.kind.leads();
+    rule.is_by_flow() && !routes_packets
+}
+
+/// A selector that the rule leaves out matches every packet. ESP has no ports, so a port range never matches it.
 fn matches_flow(rule: &PolicyRule, flow: &RequiredFlow) -> bool {
     let packet = &flow.packet;
     let has_port = |(first, last)| {

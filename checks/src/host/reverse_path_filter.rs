@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    // Old bundles have no counters, and without a dropped packet nothing is wrong.
+    // The filter is reported only if the kernel has counted a drop. Old bundles have no counters.
     let Ok(stats) = host.kernel_stats.get() else {
         return Ok(());
     };

@@ -80,6 +80,7 @@ impl Refused {
             (Kind::RuleForNames, _) => Effect::Names,
             (Kind::RuleForPort, rule) => Effect::Port(rule.value("port")?.to_owned()),
             (Kind::RuleForVip, _) => Effect::Vip,
+            // Only `RuleForTask` is left.
             _ => Effect::Redirect,
         };
 
@@ -106,7 +107,7 @@ impl Refused {
     }
 }
 
-/// The word after an option of the rule.
+/// The word after an option of the rule, without the punctuation of the log line around it: `MARK` for `-j MARK]:`.
 fn option_value<'a>(text: &'a str, option: &str) -> Option<&'a str> {
     let mut words = text
         .split_ascii_whitespace()
@@ -178,6 +179,7 @@ fn remedy(host: &Host, refused: &Refused) -> Remedy {
         (Kind::NoExtension, _) => remedy!("host/install-iptables-extension", host),
         (Kind::NoChain, _) => remedy!("host/create-chains", host),
         (Kind::IptablesLocked, _) => remedy!("host/release-iptables-lock", host),
+        // Only `IptablesDenied` is left.
         _ => remedy!("host/allow-firewall-changes", host),
     }
 }

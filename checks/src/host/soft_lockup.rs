@@ -27,6 +27,13 @@ check! {
     for each Host: run
 }
 
+/// A single line may come from one pause of a virtual machine.
+const MIN_LINES: usize = 2;
+/// The shortest stall that the kernel reports. It is assumed if no line gives a duration.
+const MIN_STALL_SECS: u32 = 20;
+/// How many lines are quoted in addition to the newest one.
+const MAX_OLDER_SHOWN: usize = 2;
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
@@ -35,7 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let [newest, older @ ..] = lines.as_slice() else {
         return Ok(());
     };
-    if log.shows_less(lines.len(), 2) {
+    if log.shows_less(lines.len(), MIN_LINES) {
         return Ok(());
     }
 
@@ -44,16 +51,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter_map(|line| parse_stall_seconds(&line.message))
         .max()
-        .unwrap_or(20);
+        .unwrap_or(MIN_STALL_SECS);
     let summary = format!(
         "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
         swarm_model::phrase::times(lines.len())
     );
 
+    // For a single line, `explain` prints the check's title and a gist instead of this summary. Here the title is enough.
+    let no_gist = "";
     let finding = out
         .report(host, summary, Evidence::log(log, newest))
-        .counts_lines("");
-    finding.with_all(older.iter().take(2).map(|line| Evidence::log(log, line)));
+        .counts_lines(no_gist);
+    finding.with_all(
+        older
+            .iter()
+            .take(MAX_OLDER_SHOWN)
+            .map(|line| Evidence::log(log, line)),
+    );
     finding
         .confidence(Confidence::Medium)
         .remedy(remedy!("host/end-soft-lockups", host));

@@ -97,11 +97,14 @@ fn quote_settings(ports: EphemeralPorts<'_>) -> String {
     format!("{RANGE} = {start} {end}{reserved}")
 }
 
-/// With IPv6, the same error can also mean that the node has no source address. An answer from the peer rules that out.
+/// Whether a probe of this peer failed for lack of a source port (EADDRNOTAVAIL). With IPv6, that error can also mean that
+/// the node has no source address, so it counts only if the peer has answered another probe.
 fn lacks_port(reach: &Reach<'_>) -> bool {
-    let no_address = Outcome::NotSent {
+    let address_not_available = Outcome::NotSent {
         errno: EADDRNOTAVAIL,
     };
-    let was_refused = reach.outcomes().any(|outcome| *outcome == no_address);
-    was_refused && (reach.peer.addr.is_ipv4() || reach.host_answers())
+    let was_not_sent = reach
+        .outcomes()
+        .any(|outcome| *outcome == address_not_available);
+    was_not_sent && (reach.peer.addr.is_ipv4() || reach.host_answers())
 }

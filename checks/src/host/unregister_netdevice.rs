@@ -25,6 +25,7 @@ check! {
     for each Host: run
 }
 
+/// A shorter wait is normal while the last connections of a container close.
 const MIN_WAIT: SignedDuration = SignedDuration::from_secs(60);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -40,12 +41,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let duration = until.duration_since(since);
+    // The kernel repeats the line for as long as it waits, so the wait is over when the lines stop.
     let is_over = log.now(ctx.snapshot.taken).duration_since(until) > freshness::CONTINUOUS;
     if is_over || log.shows_less(duration, MIN_WAIT) {
         return Ok(());
     }
 
     let node = &host.name;
+    // The line reads `unregister_netdevice: waiting for eth0 to become free`.
     let interface = newest
         .message
         .split("waiting for ")

@@ -53,7 +53,9 @@ fn report_desktop_members(
         .hosts
         .first()
         .is_some_and(|first| first.name == host.name);
-    if !is_first_host || nodes.len() <= 1 {
+    // A swarm of one node has no traffic between nodes.
+    let is_single_node = nodes.len() <= 1;
+    if !is_first_host || is_single_node {
         return Ok(());
     }
 

@@ -51,7 +51,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let is_loaded = modules
         .as_ref()
         .is_ok_and(|modules| modules.is_active("vxlan"));
-    if is_loaded || (missing_module.is_none() && refusal_line.is_none()) {
+    let has_sign_of_fault = missing_module.is_some() || refusal_line.is_some();
+    if is_loaded || !has_sign_of_fault {
         return ensure_module_state_is_known(host);
     }
 
@@ -94,7 +95,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// The check passes if the state of the module is known, or if the list has no entry for it and the log was read.
+/// Decides between "passed" and "undecided" when no fault was found. The check passes if the state of the module is known.
+/// If the list of modules has no entry for vxlan, a log without a refusal is enough.
 fn ensure_module_state_is_known(host: &Host) -> CheckResult {
     let modules = host.modules.get();
     if let Ok(modules) = &modules

@@ -56,6 +56,7 @@ impl RuleOwner {
     /// The tool that has to change the rule or policy at this location of a host.
     pub(in crate::host) fn on(host: &Host, location: &Location<'_>) -> Self {
         let owner = Self::of(location);
+        // firewalld can write its rules through iptables too, so only an iptables rule needs a closer look.
         if !matches!(owner, Self::Iptables { .. }) {
             return owner;
         }
@@ -69,6 +70,7 @@ impl RuleOwner {
 
     /// A running firewalld owns the chains that it has named after its zones, and the last rule, which rejects the rest.
     fn claimed_by(firewalld: &Firewalld, location: &Location<'_>) -> Option<Self> {
+        // For example, `IN_public` and `IN_public_allow` are both named after the zone `public`.
         let is_named_after =
             |chain: &str, zone: &str| format!("{chain}_").contains(&format!("_{zone}_"));
         let zone = location.path.iter().find_map(|chain| {
@@ -76,6 +78,7 @@ impl RuleOwner {
                 .zones
                 .iter()
                 .filter(|zone| is_named_after(chain, zone));
+            // If the zones `dmz` and `dmz_web` both match, the longer name is the right one.
             named.max_by_key(|zone| zone.len())
         });
 
@@ -117,12 +120,15 @@ impl RuleOwner {
             return Self::Ban(program);
         }
         if !table.legacy && table.name.starts_with("firewalld") {
+            // The zones are in the table `firewalld`. Panic mode adds a second table with a longer name.
+            let is_panic_table = table.name != "firewalld";
             return Self::Firewalld {
                 zone: find_zone(&location.path, "filter_IN_"),
-                panic: table.name != "firewalld",
+                panic: is_panic_table,
             };
         }
 
+        // iptables-nft keeps its rules in nftables, under its usual names: a table such as `filter` and a chain such as `INPUT`.
         let is_ip = matches!(table.family, Family::Ip | Family::Ip6);
         let has_iptables_name =
             ["filter", "nat", "mangle", "raw", "security"].contains(&table.name.as_str());
@@ -211,6 +217,7 @@ pub(crate) fn render_rule(location: &Location<'_>) -> String {
     let chain = location.chain;
     let uses_iptables_syntax = match RuleOwner::of(location) {
         RuleOwner::Nft | RuleOwner::Firewalld { .. } => false,
+        // A ban program that uses nftables directly has its own table, such as `f2b-table`.
         RuleOwner::Ban(_) => table.legacy || table.name == "filter",
         _ => true,
     };
@@ -241,7 +248,8 @@ pub(crate) fn removal_command(location: &Location<'_>, ruleset: &Ruleset) -> Str
     let chain = shell_quote(&location.chain.name);
     let owner = RuleOwner::of(location);
     let family = location.table.family;
-    match (matches!(owner, RuleOwner::Iptables { .. }), location.rule) {
+    let is_iptables = matches!(owner, RuleOwner::Iptables { .. });
+    match (is_iptables, location.rule) {
         (true, Some((number, _))) => {
             format!("{} -t {table} -D {chain} {number}", owner.program(ruleset))
         }

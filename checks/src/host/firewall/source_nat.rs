@@ -36,7 +36,8 @@ fn changes_source(rule: &Rule) -> bool {
         .any(|expr| matches!(expr, Expr::Masquerade { .. } | Expr::Unknown { .. }))
 }
 
-/// Whether a packet from the subnet that leaves the node may match.
+/// Whether a packet from the subnet that leaves the node may match the rule. Negated conditions, such as
+/// `! -o docker_gwbridge`, and conditions on other fields are assumed to hold.
 fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
     let (matches, _) = conditions(table, rule);
     matches
@@ -53,12 +54,13 @@ fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
         })
 }
 
-/// A value that is no prefix, such as a named set, may cover the subnet.
+/// Whether a rule's source overlaps the subnet. A source that is neither a prefix nor an address, such as a named set, is
+/// assumed to overlap it.
 fn may_cover(value: &str, subnet: &Address) -> bool {
-    let single = || value.parse().ok().map(|addr| Address { addr, prefix: 32 });
+    let as_single_address = || value.parse().ok().map(|addr| Address { addr, prefix: 32 });
     value
         .parse()
         .ok()
-        .or_else(single)
+        .or_else(as_single_address)
         .is_none_or(|source: Address| source.overlaps(subnet))
 }

@@ -23,12 +23,14 @@ pub fn notable_rules(rules: &Ruleset) -> Vec<String> {
                 })
             };
             if chain.base.as_ref().is_some_and(|base| base.drops) {
-                stopping_rules.push(render(None));
+                let chain_policy = render(None);
+                stopping_rules.push(chain_policy);
             }
 
             let is_in_engine_chain = is_engine_chain(&chain.name);
             for (number, rule) in (1..).zip(&chain.rules) {
                 match rule.exprs.last() {
+                    // Of the engine's own rules, those that merely accept, drop or jump are left out.
                     Some(Expr::Verdict { .. }) if is_in_engine_chain => {}
                     Some(Expr::Verdict {
                         verdict: Verdict::Accept,
