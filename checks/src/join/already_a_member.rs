@@ -40,6 +40,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .get()
         .ok()
         .and_then(|source| source.value.as_ref());
+    // Only a manager reports the ID of its swarm. Every swarm certificate has that ID as its organisation (O).
     let current_swarm = swarm
         .cluster_id
         .clone()

@@ -35,8 +35,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         &manager.gossip,
     )?;
 
-    // `join/manager-unreachable` reports a closed manager port.
-    if manager.port != Outcome::Open || manager.gossip == Outcome::Open {
+    if manager.gossip == Outcome::Open {
+        return Ok(());
+    }
+    // If the manager port is closed too, `join/manager-unreachable` reports that.
+    if manager.port != Outcome::Open {
         return Ok(());
     }
 

@@ -88,8 +88,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 fn explain_closed_port(host: &Host, manager: &Manager) -> (&'static str, Remedy) {
     let port = manager.addr.port();
     let gossip_answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });
+    let has_route = manager.from.is_some();
     match (&manager.port, &manager.gossip) {
-        (Outcome::Unreachable { .. }, _) if manager.from.is_none() => (
+        (Outcome::Unreachable { .. }, _) if !has_route => (
             "unreachable: this host has no route to it",
             find_a_route(host, manager),
         ),

@@ -34,10 +34,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let endpoint = manager.addr;
 
     let (summary, shown) = match &manager.greeting {
+        // No TLS handshake is tried on the gossip port.
         None if endpoint.port() == GOSSIP_PORT => (
             format!("{endpoint} is the gossip port, not the manager port (2377)"),
             format!("given port: {GOSSIP_PORT}"),
         ),
+        // The port is not open, which `join/manager-unreachable` reports.
         None => return Ok(()),
         Some(TlsHandshake::NoTls { what }) => (
             format!(

@@ -37,6 +37,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ..
     } = token
     else {
+        // `join/token-malformed` reports this token.
         return Ok(());
     };
 
