@@ -137,6 +137,7 @@ fn find_rejected_task<'a>(
         .filter(|task| ctx.age_of(task.since) <= freshness::RETRIED)
         .collect();
 
+    // An error that names the attachment is preferred. An old engine may blame the task's constraints instead.
     if let Some(task) = rejected.iter().find(|task| lacks_address(task)) {
         return Some(task);
     }
@@ -145,6 +146,7 @@ fn find_rejected_task<'a>(
         .find(|task| is_evicted_by_bug(task, service, nodes))
 }
 
+/// Whether the task's error says that it got no address or no network attachment.
 fn lacks_address(task: &Task) -> bool {
     shows(Kind::NoAddress, &task.error)
 }

@@ -41,6 +41,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if interface.is_some_and(|interface| interface.up) {
             continue;
         }
+        // The engine may still be creating the bridge of a network that is only seconds old.
         if let Err(gap) = ensure_set_up(network, networks, ctx) {
             out.inconclusive(host, gap);
             continue;
@@ -67,7 +68,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             networks,
             format!("{}: bridge {bridge}", network.name),
         ));
-        // A bridge without containers affects nothing yet.
+        // A bridge without containers affects nothing yet, except docker_gwbridge, which published ports need too.
         if network.name != GATEWAY && network.endpoints.is_empty() {
             finding.severity(Severity::Warning);
         }

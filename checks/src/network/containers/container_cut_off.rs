@@ -126,7 +126,8 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
             shown: "no interface but lo".to_owned(),
         });
     }
-    if netns.default_route == Some(false)
+    // A container that is only on internal networks is not on docker_gwbridge, and rightly has no default route.
+    if lacks_default_route(netns)
         && netns
             .interfaces
             .iter()
@@ -138,6 +139,11 @@ fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Op
         });
     }
     None
+}
+
+/// Older bundles do not record the default route, which then does not count as missing.
+fn lacks_default_route(netns: &Netns) -> bool {
+    netns.default_route == Some(false)
 }
 
 fn veths(netns: &Netns) -> impl Iterator<Item = &Interface> {
@@ -156,6 +162,7 @@ fn has_ipv4(interface: &Interface) -> bool {
 
 /// Finds an address that the engine assigned but no interface has, and the name of its network.
 fn find_lost_address<'a>(container: &'a Container, netns: &Netns) -> Option<(IpAddr, &'a str)> {
+    // If every veth still has some IPv4 address, a missing address was replaced and does not count as lost.
     if veths(netns).all(has_ipv4) {
         return None;
     }
@@ -193,10 +200,11 @@ fn find_unrouted_subnet<'a>(container: &'a Container, netns: &Netns) -> Option<(
     })
 }
 
-/// The engine does not list docker_gwbridge among a container's networks, so its interface shows only as an extra veth.
+/// Names the interface on docker_gwbridge if it has lost its address, and with it the default route. The engine does not
+/// list docker_gwbridge among a container's networks, so its interface shows only as an extra veth.
 fn find_gateway_without_address<'a>(container: &Container, netns: &'a Netns) -> Option<&'a str> {
-    let is_cut_off =
-        netns.default_route == Some(false) && veths(netns).count() > container.attachments.len();
+    let has_extra_veth = veths(netns).count() > container.attachments.len();
+    let is_cut_off = has_extra_veth && lacks_default_route(netns);
     let without_address = veths(netns).find(|veth| !has_ipv4(veth))?;
     is_cut_off.then_some(&without_address.name)
 }

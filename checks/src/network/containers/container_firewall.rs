@@ -35,16 +35,14 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut cached_clients = None;
-    for container in host
-        .containers
-        .get()?
-        .iter()
-        .filter(|container| container.pid != 0)
-    {
+    let containers = host.containers.get()?;
+    let running_containers = containers.iter().filter(|container| container.pid != 0);
+    for container in running_containers {
         let subject = Subject::Service(container.service_name.clone());
         let Some(netns) = out.known(subject.clone(), container.netns.get()) else {
             continue;
         };
+        // The rules of a container are collected only if one of them may drop packets.
         let Some(firewall) = &netns.firewall else {
             continue;
         };
@@ -55,7 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some((traffic, location)) = find_first_blocked(packets, firewall) else {
             continue;
         };
-        // Without the containers' connections, the ports are only a guess, so the check stays undecided.
+        // If reading the containers' connections failed, the ports are only a guess, so the check stays undecided.
         host.clients.listed()?;
 
         let name = &container.name;
@@ -172,10 +170,13 @@ fn connection_for(
     }
 }
 
-/// An incoming packet matters only if a program listens for it.
+/// An outgoing packet always matters. An incoming one matters only if a program listens on its address and port.
 fn is_needed(packet: &Packet, port: u16, netns: &Netns) -> bool {
-    packet.direction == Direction::Out
-        || find_listener_mismatch(&netns.listeners, &[packet.destination], port).is_none()
+    if packet.direction == Direction::Out {
+        return true;
+    }
+    let mismatch = find_listener_mismatch(&netns.listeners, &[packet.destination], port);
+    mismatch.is_none()
 }
 
 /// The address on `network` of the client's container, or else of one of its tasks.

@@ -48,7 +48,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .iter()
         .find(|interface| Some(&interface.name) == uplink_name && interface.mtu <= bridge.mtu);
     let bottleneck = limiting_uplink.unwrap_or(bridge);
-    if bottleneck.mtu >= task_veth.mtu || clamps_mss(&host.firewall.get()?.value) {
+    if bottleneck.mtu >= task_veth.mtu {
+        return Ok(());
+    }
+    // With a clamped MSS, servers send packets that fit in spite of the smaller MTU.
+    if clamps_mss(&host.firewall.get()?.value) {
         return Ok(());
     }
 
@@ -78,7 +82,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// The preferred IPv4 default route. A /1 route counts as one, and overrides a /0 route.
+/// The preferred IPv4 default route. VPN clients override the /0 route with `0.0.0.0/1` and `128.0.0.0/1`, so these count too.
 fn default_route(routes: &[Route]) -> Option<&Route> {
     routes
         .iter()

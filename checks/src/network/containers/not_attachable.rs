@@ -80,6 +80,7 @@ fn make_attachable(network: &str, host: &Host, ctx: &CheckContext<'_>) -> Remedy
         network,
         services = about_services(ctx)
     );
+    // The commands depend on the services that use the network, and only a manager can list those.
     match ctx.snapshot.services.get() {
         Ok(_) => remedy.running(create_again_in_use(&[wanted], ctx)),
         Err(_) => remedy.then([step!("shared/ask-manager", Target::AnyManager)]),

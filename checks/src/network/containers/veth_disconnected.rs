@@ -28,6 +28,9 @@ check! {
     for each Host: run
 }
 
+/// The number by which `bridge link` names the port state "forwarding".
+const STATE_FORWARDING: u8 = 3;
+
 /// The node's end of a veth pair, and the MTU of the other end.
 struct Pair<'a> {
     outer: &'a Interface,
@@ -48,6 +51,7 @@ struct Damage {
 }
 
 impl Pair<'_> {
+    /// Describes a pair that is known to be broken. If nothing else is wrong, the cause is its MTU.
     fn damage(&self, bridge: &Interface) -> Damage {
         let Self { outer, inner_mtu } = self;
         let name = &outer.name;
@@ -61,7 +65,7 @@ impl Pair<'_> {
         } else if outer.blocked {
             (
                 format!("{name} of {GATEWAY} is not in the state forwarding"),
-                format!("bridge link set dev {device} state 3"),
+                format!("bridge link set dev {device} state {STATE_FORWARDING}"),
             )
         } else {
             (
@@ -97,12 +101,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             }
         }
     }
-    for container in host
-        .containers
-        .get()?
-        .iter()
-        .filter(|container| container.pid != 0)
-    {
+    let containers = host.containers.get()?;
+    let running_containers = containers.iter().filter(|container| container.pid != 0);
+    for container in running_containers {
         let service = &container.service_name;
         if let Some(netns) = out.known(container, container.netns.get())
             && let Some(pair) = find_broken_pair(&netns.interfaces, interfaces, bridge, gateway)
@@ -186,7 +187,8 @@ fn find_broken_pair<'a>(
         Some(interface.index) == inner.peer && interface.peer == Some(inner.index)
     })?;
 
-    // The two ends are read at different moments. Both must agree, or a pair that is still being set up would be reported.
+    // The two ends are read at different moments, so a pair that is still being set up can look broken. One end has a carrier
+    // (`running`) only while the other end is up, so the carrier has to confirm what was read from the other end.
     let is_broken = if outer.up {
         outer.running
             && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)

@@ -62,7 +62,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
         for (network, records) in settled_overlays(host, networks) {
             // Without peers this node has left the network, or has not joined it yet.
-            if network.peers.iter().flatten().next().is_none() {
+            let peers = network.peers.as_deref().unwrap_or_default();
+            if peers.is_empty() {
                 continue;
             }
             let absent = expected
@@ -217,10 +218,12 @@ fn has_just_exited(task: &Task, ctx: &CheckContext<'_>) -> bool {
         .hosts
         .iter()
         .find(|host| host.own_id() == task.node);
-    let running = task_host.and_then(|host| host.containers.peek());
-    running.is_some_and(|containers| {
-        containers
-            .iter()
-            .all(|container| container.task != task.id || container.pid == 0)
-    })
+    // An exit can be seen only if the task's node was examined.
+    let Some(containers) = task_host.and_then(|host| host.containers.peek()) else {
+        return false;
+    };
+    let has_running_container = containers
+        .iter()
+        .any(|container| container.task == task.id && container.pid != 0);
+    !has_running_container
 }

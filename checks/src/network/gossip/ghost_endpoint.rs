@@ -106,10 +106,12 @@ fn judge_record(
     data_path_addrs: &BTreeSet<IpAddr>,
     expected: &Expected<'_>,
 ) -> Verdict {
+    // The record of a container outside any service has no task to compare it with.
     let Some(id) = record.task() else {
         return Verdict::Harmless;
     };
 
+    // A record names its node by address. The node is gone if neither the node list nor a live task's record has that address.
     let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path_addrs.contains(addr);
     let gone_node = record.host.filter(is_gone);
 
@@ -141,7 +143,8 @@ fn judge_record(
             format!("no task {id} in the task list{node_note}"),
             confidence_for(gone_node),
         ),
-        // The service was removed at an unknown time. Unless the node is gone and gossip has dropped it, its containers may still be stopping.
+        // The service was removed at an unknown time, so its containers may still be stopping. That is ruled out only if
+        // their node is gone and gossip has dropped it too.
         None if gone_node.is_none() || is_peer(gone_node, network) => Verdict::TooEarly,
         None => {
             let proof = format!("no service {} and no task {id}{node_note}", record.service);

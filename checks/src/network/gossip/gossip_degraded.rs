@@ -30,6 +30,7 @@ check! {
 
 /// The last report must not be older than this: it is repeated every minute.
 const MAX_REPORT_AGE: SignedDuration = freshness::RETRIED;
+/// A busy node has a score of 1 or 2 from time to time, so it takes this many reports, all with at least [`MIN_SCORE`].
 const MIN_REPORTS: usize = 4;
 const MIN_SCORE: u32 = 3;
 

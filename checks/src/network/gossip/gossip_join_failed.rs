@@ -74,7 +74,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = log.now(ctx.snapshot.taken);
     let probes = host.probes.get();
 
-    // Without probes it is not known which senders are nodes of this swarm.
+    // A message that cannot be decrypted is a fault only if a node of this swarm sent it, and only the probes show that.
     if let Err(gap) = &probes
         && log
             .lines
@@ -86,7 +86,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let failed = find_current_failures(host, log, now, ctx);
 
-    // A probe that could not be sent might have overruled the log.
+    // If probing failed, the findings are only warnings, because a probe might have shown that the port is open again.
     let severity = match &probes {
         Err(gap) if gap.why.is_inconclusive() => Severity::Warning,
         _ => Severity::Error,
@@ -162,10 +162,10 @@ fn find_current_failures<'a>(
         Vec::new()
     };
 
+    let is_swarm_node = |addr: IpAddr| was_probed(addr) || logged_peers.contains(&addr);
+
     let mut failed = Vec::new();
-    for (addr, failure) in
-        collect_failures(log, |addr| was_probed(addr) || logged_peers.contains(&addr))
-    {
+    for (addr, failure) in collect_failures(log, is_swarm_node) {
         // A probe is newer than the log: either the port is open again, or another check reports it as blocked.
         // Only differing keys are still reported, because a probe cannot detect them.
         let keys_differ = failure.reason == Kind::OtherKeys && failure.outlasts_key_rotation();
@@ -173,7 +173,8 @@ fn find_current_failures<'a>(
             continue;
         }
 
-        // The failure is over if the port has opened since, or if the peer's engine was merely stopped.
+        // The failure is over if the port has opened since, or if the peer's engine was merely stopped. A stop is accepted
+        // as the explanation only in a run that has probed the peers, not from a log alone.
         let is_reopened = host
             .gossip_reopened
             .peek()
@@ -212,6 +213,7 @@ fn report_common_failure<'f>(
     };
 
     let finding = out.report(host, summary, Evidence::log(log, first.last));
+    // One line can name several peers, and is then quoted only once.
     if !std::ptr::eq(first.last, second.last) {
         finding.with(Evidence::log(log, second.last));
     }
@@ -342,7 +344,8 @@ fn remedy(peer: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
     }
 }
 
-/// The failures by address since gossip last started, without the addresses that were reached later.
+/// The failures by address since gossip last started, without the addresses that were reached later. A message that cannot
+/// be decrypted counts as a failure only if `is_peer` accepts its sender.
 fn collect_failures(
     log: &Sourced<Log>,
     is_peer: impl Fn(IpAddr) -> bool,

@@ -44,7 +44,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .as_ref()
             .is_some_and(|peers| !peers.is_empty())
     });
-    if has_peers || sockets.iter().any(|socket| socket.port == GOSSIP_PORT) {
+    let has_gossip_started = has_peers || sockets.iter().any(|socket| socket.port == GOSSIP_PORT);
+    if has_gossip_started {
         return Ok(());
     }
 

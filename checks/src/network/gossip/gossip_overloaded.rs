@@ -26,6 +26,7 @@ check! {
     for each Host: run
 }
 
+/// How many lines must report dropped messages.
 const MIN_LINES: usize = 3;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -39,7 +40,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let (Some((first, _)), Some((last, cause))) = (signs.first(), signs.last()) else {
         return Ok(());
     };
-    if log.shows_less(signs.len(), MIN_LINES) || last.age(now) > freshness::PERIODIC.as_secs() {
+    let is_rare = log.shows_less(signs.len(), MIN_LINES);
+    let is_over = last.age(now) > freshness::PERIODIC.as_secs();
+    if is_rare || is_over {
         return Ok(());
     }
 

@@ -42,6 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The findings above stand even if a source could not be read, but the check cannot pass without all sources.
     probes?;
     host.log.get()?;
+    // Packets are captured only with `--listen`, so a capture that nobody asked for is not missing.
     match host.gossip_capture.get() {
         Err(gap) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
         _ => Ok(()),
@@ -67,22 +68,24 @@ fn report_blocked_tcp(
             continue;
         };
         // Gossip starts with a node's first session. Without a leader no node gets a session, so a closed port is expected.
-        let is_refused = matches!(outcome, Outcome::Refused { .. }) && !waits_for_leader;
-        // A host whose engine is stopped also refuses connections, and another check reports that.
+        let is_unexpected_refusal = matches!(outcome, Outcome::Refused { .. }) && !waits_for_leader;
+        // A refusal points to a firewall only if the peer's engine is known to run. Another check reports a stopped engine.
         let is_blocked = reach.is_blocked(outcome)
-            || (is_refused && out.known(host, engine_runs(host, reach, ctx)) == Some(true));
+            || (is_unexpected_refusal
+                && out.known(host, engine_runs(host, reach, ctx)) == Some(true));
         if is_blocked {
             blocked.push((reach, outcome));
         }
     }
 
+    let no_follow_up = std::convert::identity;
     report_blocked_port(
         host,
         ctx,
         GOSSIP_PORT,
         reaches.len(),
         &blocked,
-        |remedy| remedy,
+        no_follow_up,
         out,
     );
 }

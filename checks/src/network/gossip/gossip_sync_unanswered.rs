@@ -43,6 +43,8 @@ const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(15);
 const MAX_LAST_LINE_AGE: SignedDuration = freshness::PERIODIC;
 /// How often the periodic exchange with one node must fail.
 const MIN_TIMEOUTS: usize = 3;
+/// This many timeouts count even if they do not follow the timer of the periodic exchange.
+const MIN_IRREGULAR_TIMEOUTS: usize = 3 * MIN_TIMEOUTS;
 /// These versions wait for more answers than are sent, so they log the timeout in healthy swarms too.
 const VERSIONS_WITH_FALSE_TIMEOUTS: std::ops::Range<EngineVersion> =
     EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
@@ -128,7 +130,8 @@ fn find_silent_members(log: &Log, now: Timestamp) -> BTreeMap<&str, Vec<&Line>> 
     silent
 }
 
-/// A blocking rule on this node would have its own finding, so the first step examines the peer.
+/// A blocking rule on this node would have its own finding, so the first step examines the peer. Opening the port here is
+/// offered as the alternative.
 fn open_gossip_port(host: &Host, name: NodeName) -> Remedy {
     let mut remedy = open_port(
         host.name.clone(),
@@ -144,8 +147,8 @@ fn open_gossip_port(host: &Host, name: NodeName) -> Remedy {
 
 /// Whether the timeouts follow the 30 s timer of the periodic exchange, or are too many for deployments to explain.
 ///
-/// Two healthy nodes that join a network together may lose an answer: `bulkSyncNode` keeps one waiting exchange for each node, and
-/// its own answer to that node replaces it. Such lines do not follow the timer.
+/// Two healthy nodes that join a network together may log a timeout too. The engine's `bulkSyncNode` tracks only one exchange
+/// for each peer, so answering the peer makes it forget its own request. Such lines do not follow the timer.
 fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
     const SYNC_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
 
@@ -153,7 +156,7 @@ fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
     let is_in_phase = |line: &Line, other: &Line| {
         (other.age(now) - line.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1
     };
-    lines.len() >= 3 * MIN_TIMEOUTS
+    lines.len() >= MIN_IRREGULAR_TIMEOUTS
         || lines.iter().any(|line| {
             let in_phase = lines.iter().filter(|other| is_in_phase(line, other));
             in_phase.count() >= MIN_TIMEOUTS

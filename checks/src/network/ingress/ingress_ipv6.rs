@@ -42,6 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let mut queues = Vec::new();
     let mut hanging = Vec::new();
     for listener in listeners.iter().filter(|listener| listener.addr.is_ipv6()) {
+        // `queued` counts the connections that nobody has accepted, and is absent if there are none.
         if let (Some(queued), Owner::Process { name, .. }) = (listener.queued, &listener.owner)
             && PortHolder::of(listener) == PortHolder::Engine
             && let Some(port) = published
@@ -75,6 +76,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .into(),
         )
         .remedy(remedy!("network/connect-over-ipv4", host));
+    // A client has just sent a request that hangs, so these ports must not be shown as working.
     if !hanging.is_empty() {
         finding.severity(Severity::Warning);
         finding.doubts = hanging;

@@ -59,7 +59,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         networks,
         format!("no network with Ingress: true among {names}"),
     );
-    if info.swarm.control_available {
+    let is_manager = info.swarm.control_available;
+    if is_manager {
         return report_missing_in_swarm(host, ctx, evidence, out);
     }
 
@@ -138,16 +139,17 @@ fn report_missing_endpoint(
     ingress: &Network,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    if ingress.peers.is_none() || !ingress.endpoints.is_empty() {
+    // The endpoints are known only if the network was inspected.
+    let was_inspected = ingress.peers.is_some();
+    if !was_inspected || !ingress.endpoints.is_empty() {
         return Ok(());
     }
 
     let log = host.log.get()?;
     // If the log has no error, the network was only re-created. The node then gets its endpoint with the first task that
     // publishes a port.
-    let join_error = JoinProgress::of(log)
-        .filter(|join| join.missing.is_none())
-        .and_then(|join| join.error);
+    let completed_join = JoinProgress::of(log).filter(|join| join.missing.is_none());
+    let join_error = completed_join.and_then(|join| join.error);
     let Some(line) = join_error.filter(|line| !predates_network(line, ingress)) else {
         return Ok(());
     };
@@ -185,6 +187,7 @@ fn report_missing_on_worker(
     let Some(join) = JoinProgress::of(log) else {
         return Ok(false);
     };
+    // An error from before the ingress network was re-created is about the old network.
     if join
         .error
         .is_some_and(|line| was_ingress_recreated_since(line, ctx))
@@ -202,8 +205,10 @@ fn report_missing_on_worker(
     }
 
     // If lines are missing from the log, the absence of a step proves nothing, so the check stays undecided.
-    if join.error.is_none() && join.missing.is_some() {
-        swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
+    let has_stopped_without_error = join.error.is_none() && join.missing.is_some();
+    if has_stopped_without_error {
+        let last_step_at = join.reached.and_then(|(_, line)| line.at);
+        swarm_facts::log::Log::gap_since(log, last_step_at)?;
     }
 
     let summary = "this worker has no ingress network";
@@ -256,6 +261,7 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
         Kind::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
+        // Without a known cause, gossip is the suspect. If nothing holds its port, a restart is enough to try again.
         let is_gossip_port_free = host
             .listeners
             .peek()
@@ -276,7 +282,7 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
             )
         }
         Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
-        // The engine creates its ingress network only when it starts or joins.
+        // docker_gwbridge exists by now, but the engine creates its ingress network only when it starts or joins.
         Kind::AddressPool if gateway_bridge::has_gateway_bridge(host) => {
             remedy!("shared/restart-engine", host)
         }
@@ -290,6 +296,7 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
             ),
         },
         Kind::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
+        // Only `VxlanExists` is left.
         _ => remedy!("network/delete-vxlan-interface", host),
     }
 }

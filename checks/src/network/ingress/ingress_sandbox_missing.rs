@@ -36,6 +36,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(ingress) = networks.iter().find(|network| network.ingress) else {
         return Ok(());
     };
+    // The namespace is expected only once the node has an endpoint. `network/ingress-missing` reports a missing endpoint.
     if ingress.endpoints.is_empty() {
         return Ok(());
     }
@@ -49,6 +50,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     match host.engine_namespaces.get() {
         Ok(namespaces) => {
+            // A list without any namespace is not taken as proof that this one is missing.
             if namespaces.names.is_empty() || namespaces.names.iter().any(|name| name == SANDBOX) {
                 return Ok(());
             }

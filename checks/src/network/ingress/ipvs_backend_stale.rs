@@ -88,7 +88,8 @@ fn report(
         summary,
         Evidence::value(sandboxes, table.join("; ")),
     );
-    // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
+    // An inferred outage can be disproved by a probe that passes. A stale backend fails only its share of the connections,
+    // so outages are inferred only if no backend is stale.
     if differences
         .iter()
         .all(|difference| difference.stale.is_empty())
@@ -190,9 +191,11 @@ fn repair_commands(host: &Host, sandbox: &Sandbox, difference: &Difference<'_>) 
     };
 
     let mut commands = Vec::new();
+    // Without any backend the virtual server is created first, with round-robin scheduling.
     if sandbox.backends_of(server).next().is_none() {
         commands.push(ipvsadm("-A", "-s rr".to_owned()));
     }
+    // `-a` adds a backend and `-d` deletes one. Port 0 keeps the port of the packet, and `-m` forwards by NAT.
     for addr in missing {
         commands.push(ipvsadm("-a", format!("-r {addr}:0 -m")));
     }

@@ -72,13 +72,11 @@ fn has_running_task(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .any(|task| task.state == TaskState::Running)
 }
 
-/// Names the first few services that share a network with `service` and send no keepalives in time.
+/// Names the first few services that share a network with `service` and send no keepalives in time. Jobs do not count.
 fn clients_without_keepalive<'a>(service: &Service, services: &'a [Service]) -> Vec<&'a str> {
     services
         .iter()
-        .filter(|other| {
-            other.id != service.id && !other.job && effective_keepalive(other).is_none()
-        })
+        .filter(|other| other.id != service.id && !other.job && !sends_keepalives_in_time(other))
         .filter(|other| {
             other
                 .networks
@@ -94,11 +92,14 @@ fn loses_idle_connections(service: &Service) -> bool {
     holds_idle_connections(&service.image)
         && !service.dnsrr
         && !service.vips.is_empty()
-        && effective_keepalive(service).is_none()
+        && !sends_keepalives_in_time(service)
 }
 
-/// The keepalive time in the containers of the service, if it is below the timeout.
-fn effective_keepalive(service: &Service) -> Option<u32> {
-    let seconds = service.sysctls.get(KEEPALIVE)?.trim().parse().ok()?;
-    (seconds < IDLE_TIMEOUT_SECS).then_some(seconds)
+/// Whether the containers of the service send a keepalive before IPVS forgets an idle connection.
+fn sends_keepalives_in_time(service: &Service) -> bool {
+    service
+        .sysctls
+        .get(KEEPALIVE)
+        .and_then(|seconds| seconds.trim().parse::<u32>().ok())
+        .is_some_and(|seconds| seconds < IDLE_TIMEOUT_SECS)
 }

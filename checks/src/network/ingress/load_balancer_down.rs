@@ -50,11 +50,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// The engine assigns the address before it sets an interface up, so a veth that is down and has no address is still
+/// being configured.
 fn is_down(interface: &Interface) -> bool {
     interface.kind == "veth" && !interface.up && !interface.addresses.is_empty()
 }
 
-/// The engine assigns the address before it sets an interface up. VIPs do not count: their /32 gives no route to the tasks.
+/// Whether a veth is up without an address of its own, which it must then have lost. VIPs do not count, because their /32
+/// gives no route to the tasks.
 fn lacks_address(interface: &Interface) -> bool {
     interface.kind == "veth"
         && interface.up

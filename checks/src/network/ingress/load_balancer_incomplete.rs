@@ -43,6 +43,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
 
     for (sandbox, network) in steady_balancers(sandboxes, networks) {
+        // The rules are not recorded for a load balancer that serves no service, or in older bundles.
         if let Some(rules) = &sandbox.rules {
             let damage = find_damage(host, sandbox, network, rules, ctx)?;
             report(host, sandbox, network, damage, sandboxes, out);
@@ -140,6 +141,7 @@ fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> 
     let VirtualServer {
         service, vip, mark, ..
     } = server;
+    // The VIP belongs on the interface whose subnet contains it.
     let vip_interface = sandbox.interfaces.iter().find(|interface| {
         interface.up
             && interface

@@ -90,7 +90,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Lists the refused connections. A port that no task uses is ignored, as long as the service serves another one.
+/// Lists the refused connections, each with its published port. A port that no task accepts counts as unused and is left
+/// out, if the task accepts connections on another port.
 fn refused_connections<'a>(
     sandbox: &'a Sandbox,
     ports: &[PortInMesh<'a>],

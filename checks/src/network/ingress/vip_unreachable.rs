@@ -119,13 +119,17 @@ fn lacks_ipvs(host: &Host) -> bool {
 /// Compares the test connections from a container to its own service's VIP with those to the service's tasks.
 fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<SilentVip<'a>> {
     let service = &container.service_name;
-    let addrs = netns.vips_of(service, service);
+    // The VIPs are the addresses of the DNS name, without those of the service's tasks.
+    let dns_name = service;
+    let addrs = netns.vips_of(dns_name, service);
     let (to_vip, to_tasks): (Vec<_>, Vec<_>) = netns
         .connects
         .iter()
         .partition(|connect| addrs.contains(&connect.addr));
     let is_open = |connect: &&Connect| connect.outcome == Outcome::Open;
-    if to_vip.is_empty() || to_vip.iter().any(is_open) || !to_tasks.iter().any(is_open) {
+    let vip_fails = !to_vip.is_empty() && !to_vip.iter().any(is_open);
+    let some_task_answers = to_tasks.iter().any(is_open);
+    if !vip_fails || !some_task_answers {
         return None;
     }
 
@@ -138,6 +142,7 @@ fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Opti
         return None;
     }
 
+    // A task that was not probed could also be the one that fails, which lowers the confidence.
     let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).collect();
     let all_probed = netns
         .addresses_of(&format!("tasks.{service}"))

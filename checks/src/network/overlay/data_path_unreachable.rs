@@ -53,8 +53,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_advertised = |addr: IpAddr| peer_probes.iter().any(|reach| reach.peer.addr == addr);
     let has_data_path_addr = data_path_addr(host)?.is_some();
     for node in unreached.iter().filter(|node| !is_advertised(node.node)) {
-        // On the swarm's own network, an unknown address is just the former address of some node.
-        if !has_data_path_addr && is_on_underlay(host, node.node)? {
+        let addr = node.node;
+        // Unless this node has a separate data path, an unknown address on its own network is some node's former address.
+        if !has_data_path_addr && is_on_underlay(host, addr)? {
             continue;
         }
         let Some(echo) = node.echoes.first() else {
@@ -80,7 +81,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let evidence = Evidence::value(overlays, echo.describe());
-        report(host, node.node, &nodes_without_entry, evidence, ctx, out)?;
+        report(host, addr, &nodes_without_entry, evidence, ctx, out)?;
     }
     Ok(())
 }

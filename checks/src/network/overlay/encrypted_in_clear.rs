@@ -33,6 +33,7 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
+    // Nothing is known to leave in clear unless packets pass over the overlay.
     let encrypted: Vec<&Overlay> = overlays
         .iter()
         .filter(|overlay| overlay.encrypted && passes_packets(overlay))
