@@ -78,7 +78,8 @@ fn check_quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findin
     };
 
     let name = &service.name.value;
-    let file = service
+    // A variable from an `env_file` has the line of the stack file that names that file.
+    let env_file = service
         .env_files
         .iter()
         .find(|file| file.line == first.line);
@@ -87,7 +88,7 @@ fn check_quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findin
         "the quotes around {}{more} become part of the value in {name}",
         first.value
     );
-    let text = match file {
+    let text = match env_file {
         Some(file) => format!(
             "remove the quotes in {}: docker stack deploy takes what follows the = as it is, unlike docker compose",
             file.value
@@ -119,6 +120,7 @@ fn check_trailing_spaces(stack: &Sourced<Stack>, service: &StackService, out: &m
     };
 
     let name = &service.name.value;
+    // A variable from an `env_file` has the line of the stack file that names that file.
     let file = service
         .env_files
         .iter()
@@ -180,11 +182,11 @@ fn check_literal_values(stack: &Sourced<Stack>, service: &StackService, out: &mu
 
 /// The engine ignores a health check whose first word it does not know.
 fn check_health_check_form(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let known = ["CMD", "CMD-SHELL", "NONE"];
-    let Some(first) = service
+    let valid_first_words = ["CMD", "CMD-SHELL", "NONE"];
+    let Some(first_word) = service
         .health_kind
         .as_ref()
-        .filter(|kind| !known.contains(&kind.value.as_str()))
+        .filter(|kind| !valid_first_words.contains(&kind.value.as_str()))
     else {
         return;
     };
@@ -192,19 +194,19 @@ fn check_health_check_form(stack: &Sourced<Stack>, service: &StackService, out: 
     let name = &service.name.value;
     let summary = format!(
         "{name} has no health check: test starts with {:?} instead of CMD, so the engine ignores it",
-        first.value
+        first_word.value
     );
     out.report(
         subject_of(service),
         summary,
-        quote_stack_line(stack, first.line),
+        quote_stack_line(stack, first_word.line),
     )
     .severity(severity_if_deployable(stack))
     .remedy(edit!(
         "stack/health-check-form",
-        &file_and_line(stack, first.line),
+        &file_and_line(stack, first_word.line),
         name,
-        quoted = format!("{:?}", first.value)
+        quoted = format!("{:?}", first_word.value)
     ));
 }
 
@@ -333,15 +335,17 @@ fn check_colon_entries(stack: &Sourced<Stack>, service: &StackService, out: &mut
     {
         finding.with(quote_stack_line(stack, other.line));
     }
-    let fixed = first.replacen(':', "=", 1);
+    // Both `NAME:value` and `NAME: value` become `NAME=value`.
+    let fixed = first.replacen(':', "=", 1).replacen("= ", "=", 1);
     finding.remedy(edit!(
         "stack/environment-form",
         &file_and_line(stack, setting.line),
         name,
-        quoted = format!("{:?}", fixed.replacen("= ", "=", 1))
+        quoted = format!("{fixed:?}")
     ));
 }
 
+/// Returns the first swarm template without its braces: `.Task.Slot` for `--id {{.Task.Slot}}`.
 fn find_swarm_template(command: &str) -> Option<&str> {
     command
         .split("{{")
@@ -355,7 +359,8 @@ fn find_swarm_template(command: &str) -> Option<&str> {
         })
 }
 
-/// The parsed command has no line number, so this searches the text. It skips the hostname, where the template is valid.
+/// The parsed command has no line number, so this searches the file from the line where the service begins.
+/// It skips a `hostname` line, where the template is valid.
 fn find_line_of_template(template: &str, service: &StackService, stack: &Stack) -> Option<u32> {
     let start = service.name.line;
     let lines = stack.text.0.lines().skip(start.saturating_sub(1) as usize);
@@ -398,12 +403,11 @@ fn check_template_in_command(
          hostname and mounts"
     );
     let line_number = find_line_of_template(template, service, stack).unwrap_or(service.name.line);
-    let template = format!("{{{{{template}}}}}");
     let remedy = edit!(
         "stack/pass-in-variable",
         &stack_file_names(stack),
         name,
-        template
+        template = format!("{{{{{template}}}}}")
     );
     out.report(
         subject_of(service),
@@ -427,7 +431,8 @@ fn lists_host(text: &str, host: &str) -> bool {
         .any(|word| word == host)
 }
 
-/// In a global service the slot is the node ID, so a list such as `es1,es2` names no task.
+/// Finds a value such as `es{{.Task.Slot}}` together with a list of hosts such as `es1,es2`. In a global service the slot
+/// is the node ID, so no task has a name from that list.
 fn check_slot_of_global_service(
     stack: &Sourced<Stack>,
     service: &StackService,

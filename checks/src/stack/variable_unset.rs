@@ -46,11 +46,12 @@ const MAX_LISTED: usize = 4;
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
-    let known = surroundings(stack)?;
-    let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
+    let environment = surroundings(stack)?;
+    let mut unset: Vec<&Variable> = unset_variables(compose, environment).collect();
     // `stack/value-lost` reports the parts of a secret that look like variables.
     unset.retain(|variable| !variable.is_part_of_secret());
 
+    // `unset` has one entry for each use of a variable. If one use is `${NAME?}`, all uses of that name count as required.
     let required_names: BTreeSet<&str> = unset
         .iter()
         .filter(|variable| variable.required)
@@ -66,14 +67,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         "docker refuses the file",
         out,
     )?;
-    report_empty_values(stack, compose, known, others, out)
+    report_empty_values(stack, compose, environment, others, out)
 }
 
 /// Reports the variables that docker replaces with an empty value.
 fn report_empty_values(
     stack: &Sourced<Stack>,
     compose: &Compose,
-    known: &Surroundings,
+    environment: &Surroundings,
     mut unset: Vec<&Variable>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
@@ -91,9 +92,9 @@ fn report_empty_values(
     let pass_through = pass_through_lines(compose);
     let (optional, needed): (Vec<&Variable>, Vec<_>) = unset.into_iter().partition(|variable| {
         let causes_refusal = refusal.is_some_and(|fault| fault.line == variable.line);
-        may_be_empty(variable, &pass_through)
-            && !known.in_dotenv.contains(&variable.name)
-            && !causes_refusal
+        // If the `.env` file has a value, the variable is not meant to be empty.
+        let is_in_dotenv = environment.in_dotenv.contains(&variable.name);
+        may_be_empty(variable, &pass_through) && !is_in_dotenv && !causes_refusal
     });
 
     match refusal {
@@ -132,7 +133,8 @@ fn may_be_empty(variable: &Variable, pass_through_lines: &BTreeSet<u32>) -> bool
     is_optional_feature || is_passed_through
 }
 
-/// Lines such as `NAME: ${NAME}`. If other variables have a default, the author probably meant these to be optional.
+/// The lines such as `NAME: ${NAME}` that are probably meant to be optional. That can be assumed only if the author gave
+/// other variables a default, so a file without any default has no such lines.
 fn pass_through_lines(compose: &Compose) -> BTreeSet<u32> {
     if !compose
         .variables
@@ -152,7 +154,7 @@ fn pass_through_lines(compose: &Compose) -> BTreeSet<u32> {
         .collect()
 }
 
-/// The valid lines that mount a volume which the file defines.
+/// The lines that mount a volume which the file defines, except those that docker refuses.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
     let volumes = compose
         .resources
@@ -169,6 +171,7 @@ fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
 }
 
 /// Reports the variables in one finding, whose summary is "NAMES are not set, so `effect`".
+/// Reports nothing if `unset` is empty.
 fn report(
     stack: &Sourced<Stack>,
     unset: &[&Variable],
@@ -211,13 +214,13 @@ fn report(
     Ok(())
 }
 
-fn step_to_set(names: &[&str], known: &Surroundings) -> Step {
-    let is_in_dotenv = known
+fn step_to_set(names: &[&str], environment: &Surroundings) -> Step {
+    let is_in_dotenv = environment
         .in_dotenv
         .iter()
         .any(|name| names.contains(&name.as_str()));
-    let file = shell_quote(&format!("{}/.env", known.directory));
-    let text = match known.dotenv_flaw {
+    let file = shell_quote(&format!("{}/.env", environment.directory));
+    let text = match environment.dotenv_flaw {
         _ if !is_in_dotenv => {
             "export each variable, or give it a default in the file: ${NAME:-value}".to_owned()
         }
@@ -230,7 +233,7 @@ fn step_to_set(names: &[&str], known: &Surroundings) -> Step {
         ),
     };
 
-    let can_load_dotenv = is_in_dotenv && known.dotenv_flaw.is_none();
+    let can_load_dotenv = is_in_dotenv && environment.dotenv_flaw.is_none();
     let command = can_load_dotenv.then(|| format!("set -a; . {file}; set +a"));
     Step::manual(
         Target::Described("this host"),

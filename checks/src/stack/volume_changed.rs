@@ -38,8 +38,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
-        let namespace = running.first().and_then(|service| service.stack());
-        let Some(name) = volume.name_in(namespace) else {
+        // In the swarm the volume is called `STACK_KEY`, unless the file sets its name. The stack's name is known only
+        // from a deployed service.
+        let stack_name = running.first().and_then(|service| service.stack());
+        let Some(name) = volume.name_in(stack_name) else {
             continue;
         };
         // The mount of a deployed service is the only record of the old options.

@@ -39,6 +39,7 @@ struct Obstacle {
     line: u32,
     problem: String,
     fix: String,
+    /// False if the obstacle depends on the version of the engine, and that version is not known.
     certain: bool,
 }
 
@@ -187,12 +188,14 @@ fn check_cifs(
     options: Option<&WithLine<String>>,
     version: Option<EngineVersion>,
 ) -> Option<Obstacle> {
+    // The engine resolves a name in `addr=` in every version, but a name in the device only in newer ones.
     let has_address = options.is_some_and(|options| parse_addr_option(&options.value).is_some());
     let resolves_device = version.is_some_and(|version| version >= FIRST_VERSION_RESOLVING_DEVICE);
     if has_address || resolves_device {
         return None;
     }
 
+    // The device is `//SERVER/SHARE` or `\\SERVER\SHARE`.
     let server = device
         .value
         .trim_start_matches(['/', '\\'])
@@ -220,6 +223,7 @@ fn is_host_name(server: &str) -> bool {
     server.parse::<IpAddr>().is_err() && !is_redacted(server)
 }
 
+/// Returns `192.0.2.7` for the mount options `addr=192.0.2.7,nfsvers=4`.
 fn parse_addr_option(options: &str) -> Option<&str> {
     options
         .split(',')
