@@ -113,7 +113,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// Whether anything shows that traffic gets through the NAT: an answer over an overlay, or the node list.
 fn does_nat_work(host: &Host, advertised: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    // A worker has no node list, so it finds no entry of its own.
     let node = ctx.node_of(host).ok().flatten();
     if host
         .overlays
@@ -132,8 +134,10 @@ fn does_nat_work(host: &Host, advertised: IpAddr, ctx: &CheckContext<'_>) -> boo
     }
 
     // The leader connects to itself, so only the sessions of other nodes can prove that it is reachable.
+    // If it is the only node, nothing has to cross the NAT.
     let nodes = ctx.snapshot.nodes.items();
-    nodes.len() == 1
+    let is_only_node = nodes.len() == 1;
+    is_only_node
         || nodes
             .iter()
             .any(|other| other.state == NodeState::Ready && other.id != node.id)
@@ -170,13 +174,19 @@ fn report_private_address(
         return Ok(());
     };
 
+    if !is_private(advertised) {
+        return Ok(());
+    }
     // With a node list, `swarm/stale-advertise-addr` compares the session's address instead.
-    if !is_private(advertised)
-        || ctx.snapshot.nodes.get().is_ok()
-        || !managers
-            .iter()
-            .all(|manager| is_public_and_remote(manager.addr.ip(), interfaces))
-    {
+    let has_node_list = ctx.snapshot.nodes.get().is_ok();
+    if has_node_list {
+        return Ok(());
+    }
+    // A manager with a private address, or in this host's network, may well reach the private address.
+    let are_all_managers_remote = managers
+        .iter()
+        .all(|manager| is_public_and_remote(manager.addr.ip(), interfaces));
+    if !are_all_managers_remote {
         return Ok(());
     }
     // That no peer answers proves something only if at least one overlay was examined.

@@ -7,7 +7,8 @@ use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 /// The age up to which a refused command is reported.
 const MAX_REFUSAL_AGE: SignedDuration = SignedDuration::from_mins(30);
-/// How long a certificate is valid before it was issued: an hour, rounded to minutes.
+/// The time from the start of a certificate's validity to its issue. Swarm backdates a certificate by an hour, and this is
+/// a minute less because certificate dates are rounded to minutes.
 const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_mins(59);
 
 check! {
@@ -93,6 +94,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         finding.with(Evidence::value(file, shown));
     }
+    // A node that is pending, locked or in state error neither works in its swarm nor can join another one.
     if swarm.state != LocalState::Active {
         finding.severity(Severity::Error);
     }

@@ -36,6 +36,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             Evidence::value(info, shown)
         }
         Ok(_) => return Ok(()),
+        // Files copied off a node have no engine to ask, so the last error of the swarm component in the log decides.
         Err(gap) if is_copy(host, &gap) => {
             let log = host.log.get()?;
             let Some((line, error)) = component_error(log) else {

@@ -60,7 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    // `is_copy` means that the facts come from files copied off the node, so there is no engine to ask.
+    // Files copied off a node have no engine to ask. If they lack the node certificate too, only the log is left.
     if !is_reported
         && let Err(info_gap) = host.info.get()
         && is_copy(host, &info_gap)
@@ -85,6 +85,7 @@ fn report_from_engine(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let info = match host.info.get() {
+        // Files copied off a node have no engine to ask, so the unreadable certificate is what the user has to know about.
         Err(info_gap) if is_copy(host, &info_gap) => return Err(certificate_gap),
         info => info?,
     };
@@ -107,6 +108,7 @@ fn report_from_engine(
     match info.swarm.state {
         // A host outside a swarm has no certificate that could expire.
         LocalState::Inactive => Ok(()),
+        // A member has certificates, and their dates remain unknown.
         _ => Err(certificate_gap),
     }
 }
@@ -191,15 +193,15 @@ fn set_clock(host: &Host) -> Remedy {
     remedy!("swarm/set-clock", host)
 }
 
-/// Replaces an expired certificate.
+/// Replaces an expired certificate. The only manager renews its own, and any other node has to leave and join again.
 fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let node = host.name.clone();
     let is_manager = host.certified_manager().unwrap_or(false);
-    let is_alone = host
+    let knows_no_other_manager = host
         .remembered_managers
         .get()
         .is_ok_and(|managers| managers.len() <= 1);
-    if is_manager && is_alone {
+    if is_manager && knows_no_other_manager {
         return remedy!("swarm/renew-only-manager", host).then([Step::RenewCertificate {
             node: node.into(),
             root: data_root_of(host),

@@ -42,7 +42,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .duration_since(certificate.not_before)
         .as_secs_f64();
     let age = now.duration_since(certificate.not_before).as_secs_f64();
-    if lifetime <= 0.0 || age <= lifetime * RENEWAL_DEADLINE || now > certificate.not_after {
+    let is_overdue = lifetime > 0.0 && age > lifetime * RENEWAL_DEADLINE;
+    if !is_overdue {
+        return Ok(());
+    }
+    // `swarm/certificate-expired` reports a certificate that has already expired.
+    if now > certificate.not_after {
         return Ok(());
     }
     // An engine that does not run renews nothing, and an engine in no swarm has nothing to renew.

@@ -52,6 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let by_peer = count_rejections(log, now);
+    // If the engine does not log rejections, finding none must not count as healthy.
     if by_peer.is_empty()
         && EngineVersion::of_host(host).is_some_and(|version| version.0 >= FIRST_SILENT_MAJOR)
     {
@@ -125,6 +126,7 @@ fn parse_rejecting_peer(message: &str) -> Option<IpAddr> {
     let (addr, error) = rest
         .trim_start_matches(['\\', '"'])
         .split_once(['\\', '"'])?;
+    // `remote error` means that the other host sent the TLS alert, rather than this manager.
     let rejected = error.contains("remote error") && error.contains("certificate");
     if !rejected {
         return None;

@@ -52,12 +52,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let others_agree = answers
         .iter()
         .all(|(_, ahead_ms)| (ahead_ms - first_skew_ms).abs() <= MAX_SPREAD_MS);
+    // If several other nodes agree with each other, the clock of this node is the wrong one. A single answer cannot show that.
     if answers.len() > 1 && others_agree {
-        // All others agree, so the clock of this node is wrong.
+        let this_node_ahead_ms = -first_skew_ms;
         let summary = format!(
             "the clock of {} is {} the clocks of {} other nodes",
             host.name,
-            describe_relation(-first_skew_ms),
+            describe_relation(this_node_ahead_ms),
             answers.len()
         );
         let shown = answers.iter().map(|(addr, ahead_ms)| {
@@ -97,7 +98,7 @@ fn report<'f>(
         .remedy(remedy!("swarm/synchronise-clock", node.clone()))
 }
 
-/// `90.0 s ahead of`.
+/// Words an offset for the middle of a sentence, such as `90.0 s ahead of`.
 fn describe_relation(ahead_ms: i64) -> String {
     let word = if ahead_ms < 0 { "behind" } else { "ahead of" };
     format!("{} {word}", format_seconds(ahead_ms))

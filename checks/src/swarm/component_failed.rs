@@ -87,11 +87,12 @@ fn report_from_log(
 
     let is_failed_join =
         JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
-    let is_left_to_other_check = shows(Kind::CertificateDates, error)
+    // `swarm/certificate-expired`, `swarm/join-stalled` and `swarm/autolock-locked` report the first three cases.
+    let has_own_check = shows(Kind::CertificateDates, error)
         || is_failed_join
         || is_locked(error)
         || is_leaderless_or_damaged(error, host);
-    if !is_left_to_other_check {
+    if !has_own_check {
         report(host, error, Evidence::log(log, line), ctx, out);
     }
     Ok(())
@@ -142,6 +143,7 @@ fn report_stopped_by_command(
 ) -> CheckResult {
     let state_file = host.swarm_state.get()?;
     let certificate = host.certificate.get()?;
+    // The state is complete if the last join has finished and the node has its certificate.
     let has_joined = state_file
         .value
         .as_ref()
@@ -174,7 +176,7 @@ fn report_stopped_by_command(
 }
 
 /// The component loads the certificate once. On a host without a battery-backed clock dockerd starts before the time is set,
-/// and the component stays down although the certificate is valid by now. `swarm/certificate-expired` reports one that is not.
+/// and the component stays down although the certificate is valid by now.
 fn report_start_with_wrong_clock(
     host: &Host,
     info: &Sourced<Info>,
@@ -186,6 +188,7 @@ fn report_start_with_wrong_clock(
         return Ok(());
     };
     let now = ctx.snapshot.taken;
+    // `swarm/certificate-expired` reports a certificate that is still invalid.
     if now < certificate.not_before || now > certificate.not_after {
         return Ok(());
     }
@@ -222,6 +225,7 @@ fn report_start_before_address(
     let Some(listen) = parse_listen_address(error) else {
         return Ok(false);
     };
+    // If no interface has the address even now, it was lost rather than late.
     let Some(holder) = interfaces
         .iter()
         .find(|interface| interface.holds(listen.ip()))
@@ -252,6 +256,7 @@ fn report_start_before_address(
     Ok(true)
 }
 
+/// Reads the address in `listen tcp 192.0.2.1:2377: bind: cannot assign requested address`.
 fn parse_listen_address(error: &str) -> Option<SocketAddr> {
     let (_, rest) = error.split_once("listen tcp ")?;
     let (addr, _) = rest.split_once(": ")?;
@@ -269,6 +274,7 @@ fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
     )])
 }
 
+/// Whether another check explains the error. `swarm/join-failed` covers a join or a promotion that failed with a known error.
 fn is_left_to_other_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> bool {
     let saved_state = host
         .swarm_state
@@ -281,6 +287,7 @@ fn is_left_to_other_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> b
         || (may_be_failed_join && join_failure(error, None, ctx.errors).is_some())
 }
 
+/// Whether the error belongs to `swarm/lost-quorum` or `swarm/state-damaged`.
 fn is_leaderless_or_damaged(error: &str, host: &Host) -> bool {
     shows(Kind::Leaderless, error) || damaged_file(error, host).is_ok_and(|file| file.is_some())
 }

@@ -32,6 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(saved) = &state.value else {
         return Ok(());
     };
+    // The field is empty if the node joined without `--data-path-addr`.
     let Ok(addr) = saved.data_path_addr.parse::<IpAddr>() else {
         return Ok(());
     };
@@ -42,8 +43,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .parse::<SocketAddr>()
         .map(|addr| addr.ip())
         .ok();
+    if info.swarm.state != LocalState::Active {
+        return Ok(());
+    }
     // If the data path address is also the advertised one, `swarm/stale-advertise-addr` reports it.
-    if info.swarm.state != LocalState::Active || advertised == Some(addr) || addr.is_unspecified() {
+    if advertised == Some(addr) {
+        return Ok(());
+    }
+    // `0.0.0.0` names no particular address, so no interface has to have it.
+    if addr.is_unspecified() {
         return Ok(());
     }
     let interfaces = host.interfaces.get()?;
@@ -51,6 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
+    // Guess which interface has lost the address, so that the remedy can add it there.
     let on_same_network = interfaces.iter().find(|interface| {
         interface
             .addresses
@@ -80,6 +89,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Evidence::value(state, format!("DataPathAddr: {addr}")),
         )
         .with(Evidence::value(interfaces, own_addresses.join(", ")));
+    // If no interface fits the address, it may belong to a 1:1 NAT instead.
     if device.is_none() {
         finding.confidence(Confidence::Medium);
     }

@@ -105,11 +105,12 @@ fn read_membership(host: &Host, out: &mut Findings<'_>) -> Option<Membership> {
     first_membership
 }
 
-/// Whether the swarm has an examined manager, and none of its managers could read the swarm's ID from raft.
+/// Whether a manager of this swarm was examined, and no examined host shows that the swarm has a leader.
 fn is_leaderless(members: &[(&Host, Evidence)]) -> bool {
     let has_manager = members
         .iter()
         .any(|(host, _)| host.certified_manager() == Ok(true));
+    // An engine reports the swarm's ID only if it can read it from raft, which needs a leader.
     let has_leader = members
         .iter()
         .any(|(host, _)| matches!(engine_swarm(host), Ok(Some(_))));
@@ -124,7 +125,8 @@ fn report_split_swarms(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         let swarm = &info.swarm;
         let knows_only_itself =
             matches!(swarm.managers.as_slice(), [manager] if manager.node_id == swarm.node_id);
-        if !(swarm.control_available && knows_only_itself) {
+        let is_lone_manager = swarm.control_available && knows_only_itself;
+        if !is_lone_manager {
             continue;
         }
         let Some(other) = ctx
@@ -146,8 +148,8 @@ fn report_split_swarms(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             summary,
             Evidence::value(info, describe_managers(info)),
         );
-        if let Ok(info) = other.info.get() {
-            finding.with(Evidence::value(info, describe_managers(info)));
+        if let Ok(other_info) = other.info.get() {
+            finding.with(Evidence::value(other_info, describe_managers(other_info)));
         }
         finding.remedy(remedy!(
             "swarm/rejoin-original-swarm",
@@ -168,7 +170,7 @@ fn describe_managers(info: &Sourced<Info>) -> String {
     format!("Swarm.RemoteManagers: {}", managers.join(", "))
 }
 
-/// Whether `other` is another manager with the same swarm ID as the one that knows only itself.
+/// Whether `other` is a second manager with the same swarm ID as `alone`, the manager that knows only itself.
 fn manages_same_swarm(other: &Host, alone: &Info) -> bool {
     let Ok(info) = other.info.get() else {
         return false;
@@ -176,14 +178,13 @@ fn manages_same_swarm(other: &Host, alone: &Info) -> bool {
 
     let alone = &alone.swarm;
     let swarm = &info.swarm;
-    swarm.control_available
-        && swarm.node_id != alone.node_id
-        && swarm.cluster_id.is_some()
-        && swarm.cluster_id == alone.cluster_id
-        && swarm
-            .managers
-            .iter()
-            .any(|manager| manager.node_id == swarm.node_id)
+    let is_other_manager = swarm.control_available && swarm.node_id != alone.node_id;
+    let has_same_swarm_id = swarm.cluster_id.is_some() && swarm.cluster_id == alone.cluster_id;
+    let lists_itself_as_manager = swarm
+        .managers
+        .iter()
+        .any(|manager| manager.node_id == swarm.node_id);
+    is_other_manager && has_same_swarm_id && lists_itself_as_manager
 }
 
 fn engine_swarm(host: &Host) -> Result<Option<Membership>, Gap> {

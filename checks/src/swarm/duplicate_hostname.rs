@@ -43,6 +43,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
         let shown = format!("Description.Hostname: {name} for {list}");
 
+        // The hostname is ambiguous, so the remedy names the node to rename by its ID.
         let last_id = duplicates
             .last()
             .map_or("NODE-ID", |node| node.id.as_str())

@@ -167,7 +167,9 @@ fn recent_failures<'a>(log: &'a Log, id: &str, now: Timestamp) -> Vec<Failure<'a
             && let Some(error) = session_error(line, id)
         {
             let failure = Failure { line, error };
-            if failure.is_lost_session() || !follows_restarts(line, &starts) {
+            // An engine that restarts in quick succession gets its registration rejected without any second host.
+            let is_self_inflicted = !failure.is_lost_session() && follows_restarts(line, &starts);
+            if !is_self_inflicted {
                 failures.push(failure);
             }
         }
@@ -175,8 +177,9 @@ fn recent_failures<'a>(log: &'a Log, id: &str, now: Timestamp) -> Vec<Failure<'a
     failures
 }
 
-/// Whether this engine alone reached the rate limit: the managers reject the fourth registration in a row that comes within 8 s of
-/// the one before (swarmkit `manager/dispatcher/nodes.go`, `CheckRateLimit`).
+/// Whether the engine started so often just before this line that it reached the managers' rate limit by itself. They reject
+/// the fourth registration in a row that comes within 8 s of the one before
+/// (swarmkit `manager/dispatcher/nodes.go`, `CheckRateLimit`).
 fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     const STARTS: usize = 3;
     const MAX_TIME_AFTER_START: SignedDuration = SignedDuration::from_secs(45);
@@ -193,7 +196,7 @@ fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     rejected_at.duration_since(first_of_series).as_secs() <= MAX_TIME_AFTER_START.as_secs()
 }
 
-/// The error with which this node lost its session.
+/// The line's error, if it says that this node's session was taken over or its registration was rejected.
 fn session_error<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
     if line.program != Program::Engine || line.message != "agent: session failed" {
         return None;

@@ -39,7 +39,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
 
-    let failures = match (count - 1) / 2 {
+    let tolerated_failures = (count - 1) / 2;
+    let failures = match tolerated_failures {
         0 => "no failure".to_owned(),
         more => counted(more, "failure"),
     };

@@ -29,6 +29,7 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
+    // Only managers send requests to the external CA.
     if !info.swarm.control_available {
         return Ok(());
     }

@@ -93,11 +93,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .as_ref()
         .and_then(|addr| addr.parse::<SocketAddr>().ok());
 
-    // `when` picks the catalogue's more specific explanation for a circumstance, if that circumstance holds.
+    // `when` switches to the catalogue's more specific explanation if its second argument is true, here the one for a proxy.
     let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
     let failure = narrow_by_address(failure, reason, target, host);
+    // A failure to join raft may be about this node's own port, so an open port of the manager does not show that it is over.
+    let failed_to_join_raft = failure.as_manager;
     let is_blocked_port_open =
-        !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
+        !failed_to_join_raft && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
     let has_given_up = *state == LocalState::Error;
     let join = FailedJoin {
         host,
@@ -106,6 +108,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         failure,
         manager,
         target,
+        // If no join is in progress, the node was already a member, so it tried to join raft because it was promoted.
         is_promotion: has_given_up && unfinished_join.is_none(),
         has_port_opened: has_given_up && is_blocked_port_open,
     };
@@ -136,6 +139,7 @@ fn unfinished_join(host: &Host) -> Option<&SwarmState> {
     state.join_in_progress.then_some(state)
 }
 
+/// In state error the engine reports the reason itself. A node that is pending or in no swarm has it only in its log.
 fn find_failed_attempt<'a>(
     host: &'a Host,
     info: &'a Sourced<Info>,
@@ -143,6 +147,7 @@ fn find_failed_attempt<'a>(
 ) -> Result<Option<Attempt<'a>>, Gap> {
     let is_joining = unfinished_join(host).is_some();
     match &info.swarm.state {
+        // The node is a member, so its last join succeeded.
         LocalState::Active | LocalState::Locked => Ok(None),
         LocalState::Error if is_joining || is_about_raft(&info.swarm.error) => {
             let shown = format!("Swarm.Error: {}", info.swarm.error);
@@ -224,7 +229,8 @@ fn describe_cause(failure: &JoinFailure) -> String {
     }
 }
 
-/// The failure behind a message. An unknown message counts only if it answered a request to join.
+/// Looks the engine's error up in the catalogue. An error that is not there counts as a failed join only if the log shows it
+/// as the answer to `docker swarm join`, and it is not about raft.
 fn recognise_failure(
     reason: &str,
     manager: Option<&str>,
@@ -247,7 +253,8 @@ fn recognise_failure(
     }
 }
 
-/// Refines the failure if the manager's address belongs to this node, or to a neighbour that answers ARP.
+/// Refines the failure if the manager's address belongs to this node, or to a neighbour that answers ARP. Neither applies to
+/// a failure to join raft, whose error may name this node's own address as the one that the leader did not reach.
 fn narrow_by_address(
     failure: JoinFailure,
     reason: &str,
@@ -269,6 +276,7 @@ fn narrow_by_address(
     )
 }
 
+/// Whether the doctor's own probe could connect to the manager's port.
 fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
     let Some(target) = target else { return false };
     let is_open = |reach: &Reach<'_>| {
@@ -282,7 +290,8 @@ fn nearer_address(manager: SocketAddr, failure: &JoinFailure, host: &Host) -> Op
     let near_addr = own_addresses(host)
         .find(|address| address.covers(manager.ip()))?
         .addr;
-    (failure.unreached?.ip() != near_addr).then_some(near_addr)
+    let unreached_addr = failure.unreached?.ip();
+    (unreached_addr != near_addr).then_some(near_addr)
 }
 
 fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
@@ -348,12 +357,14 @@ fn error_of_join(line: &Line, in_progress: bool) -> Option<&str> {
     if let Some(reason) = line.message.strip_prefix("cluster exited with error: ") {
         return Some(reason);
     }
-    // A hostname that cannot be resolved is refused immediately, before the join starts.
+    // Of the answers to the request, only one is needed here: a hostname that cannot be resolved is refused before the join
+    // starts, so no `cluster exited` line follows.
     if let Some((request, reason)) = request_and_reason(line)
         && request == "POST /swarm/join"
     {
         return reason.contains("dial udp: lookup ").then_some(reason);
     }
+    // A join in progress has not exited yet, but it logs each failed try.
     if in_progress && shows(Kind::JoinTry, &line.message) {
         line.fields.get("error").map(String::as_str)
     } else {

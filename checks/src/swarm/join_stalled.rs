@@ -78,7 +78,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if is_under_way {
             return Ok(());
         }
-        // If the log has gaps, the absence of a step proves nothing.
+        // If the log has gaps since the last step, the absence of the next one proves nothing, so this ends the check as unknown.
         Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
 
@@ -138,6 +138,7 @@ fn may_have_stalled(join: &JoinProgress<'_>, log: &Log, info: Option<&Sourced<In
         return copied_log_shows_stalled_join(join, log);
     };
 
+    // If all steps succeeded, an error of the engine came later and is no fault of the join.
     let has_failed_after_join = has_all_steps && !info.swarm.error.is_empty();
     !has_failed_after_join
 }
@@ -153,7 +154,8 @@ fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
 
     // A member also connects to the managers when its engine starts, and that is not a join.
     let may_be_restart_of_member = !JoinProgress::is_requested(log);
-    if join.missing.is_some() && may_be_restart_of_member {
+    let lacks_step = join.missing.is_some();
+    if lacks_step && may_be_restart_of_member {
         return false;
     }
 
@@ -178,7 +180,7 @@ fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
     }
 }
 
-/// Whether the last join of the node ended well.
+/// Whether the state file shows that the last join of the node completed.
 fn has_joined(host: &Host) -> bool {
     let Ok(state_file) = host.swarm_state.get() else {
         return false;

@@ -47,6 +47,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|line| is_recent(line, now, freshness::EVENT))
         .collect();
     let elections = find_elections(&recent);
+    // Raft numbers its elections as terms. Counting the terms counts an election once, even if several lines mention it.
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
     let store_lock_line = recent
         .iter()

@@ -38,20 +38,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
 
-    let other_address = !listen.ip().is_unspecified() && listen.ip() != advertised.ip();
-    let other_port = listen.port() != advertised.port();
-    let differs = other_address || other_port;
-    if !differs || advertised.ip().is_loopback() {
+    let listens_on_advertised_ip = listen.ip().is_unspecified() || listen.ip() == advertised.ip();
+    if listens_on_advertised_ip && listen.port() == advertised.port() {
+        return Ok(());
+    }
+    // `swarm/local-advertise-addr` reports a node that advertises a loopback address.
+    if advertised.ip().is_loopback() {
         return Ok(());
     }
 
     let info = host.info.get()?;
     let interfaces = host.interfaces.get()?;
+    // A worker does not listen on the manager port.
+    if !info.swarm.control_available {
+        return Ok(());
+    }
     // Behind NAT the two addresses always differ, so a mismatch counts only if an interface has the advertised one.
     let is_local = interfaces
         .iter()
         .any(|interface| interface.holds(advertised.ip()));
-    if !info.swarm.control_available || !is_local {
+    if !is_local {
         return Ok(());
     }
 
@@ -64,6 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("ListenAddr: {listen}, AdvertiseAddr: {advertised}"),
         ),
     );
+    // A proxy on this host may forward the advertised port. Only a listener on loopback is reported with high confidence.
     if !listen.ip().is_loopback() {
         finding.confidence(Confidence::Medium);
     }

@@ -105,6 +105,7 @@ fn report_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
             format!("{}: {addr}", holder.name),
         ));
     }
+    // A swarm of one host works with any address.
     if is_only_node {
         finding.severity(Severity::Info);
     }
@@ -140,6 +141,7 @@ fn report_separate_network(
 
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
+    // Using a separate network can be intended, so this is reported only while gossip warns that UDP gets no answer.
     let unanswered = log.lines.iter().rfind(|line| {
         member_without_udp(&line.message).is_some() && is_recent(line, now, MAX_WARNING_AGE)
     });
@@ -219,7 +221,8 @@ fn report_other_managers(
             continue;
         };
 
-        // The address through which this node joined is one that works.
+        // The address through which this node joined is one that works. It is known to belong to this manager only if there
+        // is no other manager.
         let saved_state = host.swarm_state.peek().and_then(Option::as_ref);
         let joined_through = saved_state
             .and_then(|state| state.remote_addr.parse::<SocketAddr>().ok())
@@ -268,12 +271,17 @@ fn is_left_to_other_check(
         return Ok(true);
     }
 
-    // The three cases below belong to `network/duplicate-ip`, `network/subnet-overlap` and `swarm/stale-advertise-addr`,
-    // in that order.
+    // `network/duplicate-ip` reports a host that has the manager's address as a second one in its own subnet.
     let addr = manager.addr.ip();
-    Ok(is_beside_own(host, addr)?
-        || is_hidden_by_bridge(host, addr)?
-        || supplanted_manager(host) == Some(addr))
+    if is_beside_own(host, addr)? {
+        return Ok(true);
+    }
+    // `network/subnet-overlap` reports a Docker bridge that has an address from the network of the nodes.
+    if is_hidden_by_bridge(host, addr)? {
+        return Ok(true);
+    }
+    // `swarm/stale-advertise-addr` reports a host that has lost its own address and got the manager's instead.
+    Ok(supplanted_manager(host) == Some(addr))
 }
 
 fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {
@@ -288,7 +296,8 @@ fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {
     Some(examined.name.clone())
 }
 
-/// The only manager advertises the address that VirtualBox and QEMU give to each guest, and has lost a node on another network.
+/// Reports the only manager if it advertises the address that VirtualBox and QEMU give to each guest, and a node in another
+/// of its networks is down. One such node is enough for the finding.
 fn report_default_vm_address(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -393,18 +402,18 @@ fn advertise_other_address(
     };
     let new = address.map_or_else(|| "ADDRESS".to_owned(), |address| address.addr.to_string());
 
-    let managers = match ctx.snapshot.nodes.get() {
+    let manager_count = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes.iter().filter(|node| node.manager.is_some()).count(),
         Err(_) => host.info.get().map_or(0, |info| info.swarm.managers.len()),
     };
-    match (is_manager, managers) {
+    match (is_manager, manager_count) {
         (false, _) => rejoin_worker(&host.name, &new, ctx),
         (true, 2..) => rejoin_manager(&host.name, &new, ctx),
         (true, _) => create_again(&host.name, &new),
     }
 }
 
-/// For the only manager: no flag changes the address that raft has saved.
+/// The only manager has to create its swarm again, because no flag changes the address that raft has saved.
 fn create_again(node: &NodeName, new: &str) -> Remedy {
     remedy!("swarm/create-swarm-again", node, new).then([
         Step::Leave {

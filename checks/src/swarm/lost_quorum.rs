@@ -51,8 +51,9 @@ check! {
 const OWN_VOTE_OF_MANAGER: usize = 1;
 const OWN_VOTE_OF_WORKER: usize = 0;
 
-/// The sign of a missing leader is, in order: the engine's error, a failed request for the node list, or else the log or a
-/// worker's probes. The `standing` of each other manager, which is what probing it showed, then decides the wording and remedy.
+/// First looks for a sign that the leader is missing: in the engine's error, in a failed request for the node list, or else in
+/// the log or a worker's probes. The wording and the remedy then depend on the `standing` of each other manager, which is
+/// the result of probing it.
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if let Some(finding) = report_if_leaderless(host, ctx, out)? {
         name_departed_managers(finding, host, ctx);
@@ -65,6 +66,7 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
     let Ok(mut managers) = Managers::seen_from(host, OWN_VOTE_OF_MANAGER) else {
         return;
     };
+    // The count above includes this host, and a new cluster would start from it, so its certificate must be that of a manager.
     if host.certified_manager() != Ok(true) {
         return;
     }
@@ -90,12 +92,14 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
             }
         }
     }
+    // If a majority still answers, the departures do not explain the missing leader.
     if departed.is_empty() || has_majority(&managers) {
         return;
     }
 
     let names = join_names(&departed);
-    if departed.len() < managers.others.len() {
+    let may_others_return = departed.len() < managers.others.len();
+    if may_others_return {
         finding.summary = format!(
             "the swarm has no leader because {names} left it without being demoted, and only {} of {} managers answer",
             managers.present(),
@@ -142,7 +146,10 @@ fn report_if_leaderless<'f>(
             return Ok(Some(report(host, evidence, out)));
         }
         // Files copied off a node have no engine to ask.
-        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, None, out).map(Some),
+        Err(gap) if is_copy(host, &gap) => {
+            let unknown_now = None;
+            return report_from_log(host, gap, unknown_now, out).map(Some);
+        }
         _ => {}
     }
 
@@ -167,7 +174,9 @@ fn report_if_leaderless<'f>(
                 report_from_log(host, certificate_gap, Some(ctx.snapshot.taken), out)?
             }
         },
+        // This user may not ask the engine, but may be able to read its log.
         GapReason::Denied { .. } => report_from_log(host, gap, Some(ctx.snapshot.taken), out)?,
+        // A worker has no node list.
         GapReason::NotApplicable { .. } => report_from_worker(host, gap, out)?,
         _ => return Err(gap),
     };
@@ -182,7 +191,7 @@ const MIN_LEADERLESS_LINES: usize = 3;
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Reports a log that ends without a leader, and returns `gap` otherwise. The log is the only source for a user who is not
-/// root, and for a copied log, which has no `now`.
+/// root, and for files copied off a node. `now` is `None` for such a copy, which is judged as of its last line.
 fn report_from_log<'f>(
     host: &Host,
     gap: Gap,
@@ -246,7 +255,8 @@ fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
         .collect();
 
     // The first election starts up to 20 s after the leader is lost, so there may be no failed election yet.
-    let is_just_lost = now.is_some()
+    let is_running_node = now.is_some();
+    let is_just_lost = is_running_node
         && lines
             .iter()
             .any(|line| line.message.contains(" lost leader "))
@@ -283,7 +293,8 @@ fn report_from_worker<'f>(
     out: &'f mut Findings<'_>,
 ) -> Result<&'f mut Finding, Gap> {
     let managers = Managers::seen_from(host, OWN_VOTE_OF_WORKER)?;
-    if managers.present() == 0 || has_majority(&managers) {
+    let may_be_cut_off = managers.present() == 0;
+    if may_be_cut_off || has_majority(&managers) {
         return Err(gap);
     }
 
@@ -320,7 +331,8 @@ fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
             .map(|addr| step!("swarm/remove-earlier-manager", Target::AnyManager, addr)),
     );
 
-    if managers.present() + managers.recoverable() >= managers.needed() {
+    let can_regain_quorum = managers.present() + managers.recoverable() >= managers.needed();
+    if can_regain_quorum {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers
             .silent()
@@ -369,6 +381,7 @@ fn reaches_no_peer(host: &Host) -> bool {
 }
 
 fn report<'f>(host: &Host, evidence: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
+    // A host that is not a member got the error from the swarm that it tries to join.
     if Identity::of_host(host).membership == Membership::Outside {
         let summary = format!("the swarm that {} tries to join has no leader", host.name);
         return out
@@ -382,6 +395,7 @@ fn report<'f>(host: &Host, evidence: Evidence, out: &'f mut Findings<'_>) -> &'f
 
     let managers = Managers::seen_from(host, OWN_VOTE_OF_MANAGER);
     let (subject, summary) = match &managers {
+        // Enough managers answer for a quorum, so the fault may be in this manager alone.
         Ok(managers) if has_majority(managers) => (
             Subject::Node(host.name.clone()),
             summarize_with_majority(managers),
@@ -421,7 +435,7 @@ fn has_majority(managers: &Managers) -> bool {
 }
 
 fn summarize_with_majority(managers: &Managers) -> String {
-    let others = managers.present().saturating_sub(1);
+    let others = managers.present().saturating_sub(OWN_VOTE_OF_MANAGER);
     let detail = match managers.known() {
         1 => "and it is the only manager".to_owned(),
         2 => "although the other manager accepts connections".to_owned(),

@@ -35,8 +35,11 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     let nodes = ctx.snapshot.nodes.get()?;
-    // stale-manager-entry reports an entry that a rejoined node left behind.
-    if manager.reachable || manager.leader || replacing_entry(node, nodes).is_some() {
+    if manager.reachable || manager.leader {
+        return Ok(());
+    }
+    // `swarm/stale-manager-entry` reports an entry that a rejoined node left behind.
+    if replacing_entry(node, nodes).is_some() {
         return Ok(());
     }
 
@@ -90,6 +93,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>) -> Step {
     let mut advice = step!("swarm/check-host", &node.name);
     for host in &ctx.snapshot.hosts {
+        // Only the probe of one manager is read below, so it does not matter whether this host really has a vote.
         let own_votes = 1;
         let Ok(managers) = Managers::seen_from(host, own_votes) else {
             continue;
@@ -110,7 +114,8 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
         }
         advice = probed.standing.advice(&node.name);
 
-        // An unlisted caller may be the manager at a new address. Only a run on that node can confirm that.
+        // A host that is connected to this one's manager port but is in no node entry may be the missing manager at a new
+        // address. Only a run on that node can confirm that.
         if let Ok(Some(caller)) = unlisted_caller(host, ctx) {
             let shown = format!(
                 "{} is connected to 2377/tcp of {} and is no listed node",

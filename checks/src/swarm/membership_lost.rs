@@ -127,6 +127,7 @@ fn restore_data_root(host: &Host, root: &str, id: &str, manager: Target) -> Reme
         id,
         other_site = manager
     );
+    // The data root may have been moved without its content, which is then still in the default folder.
     if root != DEFAULT_ROOT {
         remedy
             .steps
@@ -135,7 +136,7 @@ fn restore_data_root(host: &Host, root: &str, id: &str, manager: Target) -> Reme
     remedy
 }
 
-/// Reports a manager that recently left other nodes behind. `managers` is `None` if the log does not show how many there were.
+/// Reports a manager that recently left other nodes behind.
 fn report_departure(
     host: &Host,
     log: &Sourced<Log>,
@@ -150,7 +151,9 @@ fn report_departure(
     else {
         return;
     };
+    // `managers` is the number of managers at that time, or `None` if the log does not show it.
     let had_other_managers = managers.is_some_and(|count| count > 1);
+    let was_only_manager = managers.is_some() && !had_other_managers;
     let is_old = ctx.age_of(line.at) > freshness::EVENT;
     // `preflight --join` asks whether the host can join a swarm, and having left another one does not prevent that.
     let is_preflight = host.join.peek().is_some();
@@ -161,22 +164,23 @@ fn report_departure(
     let name = &host.name;
     let at = line.at.map(format_minute).unwrap_or_default();
     let nodes = counted(abandoned, "node");
-    let (summary, severity) = match managers {
-        Some(_) => (
+    let (summary, severity) = if was_only_manager {
+        (
             format!("the only manager, {name}, left the swarm at {at} and left {nodes} behind"),
             Severity::Error,
-        ),
-        None => (
+        )
+    } else {
+        (
             format!("the manager {name} left the swarm at {at}, while it served {nodes}"),
             Severity::Warning,
-        ),
+        )
     };
 
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding
         .severity(severity)
         .remedy(remedy!("swarm/replace-departed-manager", host));
-    if managers.is_some() {
+    if was_only_manager {
         // The only manager took the quorum with it.
         finding.role.shows = &[Condition::Membership, Condition::Quorum];
     }
@@ -234,7 +238,8 @@ fn mentions_swarm(line: &Line) -> bool {
         || line.message.contains("cluster exited")
 }
 
-/// Whether the agent ended before the engine was asked to stop, and the node logged nothing much later.
+/// Whether the node ran `docker swarm leave`: its agent ended although the engine had not been asked to stop. If the node
+/// logged more than [`LEAVE_GRACE`] later, it was a member again.
 fn has_left_on_purpose(previous_run: &[Line], last_of_node: &Line) -> bool {
     let Some(end) = previous_run
         .iter()
@@ -251,6 +256,7 @@ fn has_left_on_purpose(previous_run: &[Line], last_of_node: &Line) -> bool {
 
     match (last_of_node.at, previous_run[end].at) {
         (Some(last), Some(left)) => last.duration_since(left).as_secs() <= LEAVE_GRACE.as_secs(),
+        // Without timestamps nothing shows that the node was a member again.
         _ => true,
     }
 }

@@ -47,6 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         out.report(Subject::Cluster, summary, Evidence::gap(&gap))
             .remedy(remedy!("swarm/lower-task-history", Target::AnyManager));
     }
+    // A list that failed for another reason may be too large as well, so the check cannot pass.
     match other_gap {
         Some(gap) => Err(gap),
         None => Ok(()),

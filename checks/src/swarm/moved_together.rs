@@ -18,6 +18,7 @@ pub(super) fn report_swapped(
     host: &Host,
     out: &mut Findings<'_>,
 ) -> Result<(), Gap> {
+    // The steps need this host's prefix length for the nodes that were not examined.
     let Some(local_uplink) = Identity::of_host(host).uplink else {
         return Ok(());
     };
@@ -41,7 +42,7 @@ pub(super) fn report_swapped(
             continue;
         };
         evidence.push(evidence_of_move(node, host)?);
-        // A node that was not examined is on the same network as this one.
+        // A node that was not examined is assumed to have the same prefix length as this one.
         let uplink = node.uplink.as_ref().unwrap_or(&local_uplink);
         let shell_device = match &node.uplink {
             Some(uplink) => swarm_model::shell_quote(&uplink.device),
@@ -101,6 +102,7 @@ pub(super) fn report_renumbered<'f>(
     host: &Host,
     out: &'f mut Findings<'_>,
 ) -> Result<Option<&'f mut Finding>, Gap> {
+    // All examined nodes are in the same new network, so any of them shows which one that is.
     let Some(new) = roster
         .nodes()
         .iter()
@@ -115,7 +117,8 @@ pub(super) fn report_renumbered<'f>(
     let mut steps = Vec::new();
     for node in roster.nodes() {
         let Some(addr) = node.joined else { continue };
-        if node.uplink.is_some() {
+        let was_examined = node.uplink.is_some();
+        if was_examined {
             evidence.push(evidence_of_move(node, host)?);
         }
         steps.push(step_to_add_address(
@@ -129,7 +132,8 @@ pub(super) fn report_renumbered<'f>(
     }
 
     // That the other nodes have moved too is a guess, until one of them is examined.
-    let confidence = if evidence.len() > 1 {
+    let examined_nodes = evidence.len();
+    let confidence = if examined_nodes > 1 {
         Confidence::High
     } else {
         Confidence::Medium
@@ -154,6 +158,7 @@ fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step 
         Some(uplink) => swarm_model::shell_quote(&uplink.device),
         None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
     };
+    // `--fix` can repair only an examined node, whose interface is known.
     let repairs = match &node.uplink {
         Some(uplink) => vec![
             Repair::AddAddress {
@@ -166,7 +171,8 @@ fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step 
         None => Vec::new(),
     };
 
-    // Without its address, dockerd may have failed so often that systemd refuses to start it.
+    // Without its address, dockerd may have failed so often that systemd refuses to start it. For a node that was not
+    // examined that cannot be ruled out, so the command assumes it.
     let service = EngineService {
         has_failed: node.uplink.is_none(),
         ..EngineService::default()
@@ -186,7 +192,8 @@ fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step 
     .offering(repairs)
 }
 
-/// Where a node was found, and how.
+/// Names the old and the present address of a node. The present one comes from its interface if the node was examined, and
+/// otherwise from the probe that found its certificate there.
 fn evidence_of_move(node: &Identity, host: &Host) -> Result<Evidence, Gap> {
     let old = node.joined.map(|addr| addr.to_string()).unwrap_or_default();
     let present = node

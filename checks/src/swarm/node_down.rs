@@ -43,8 +43,11 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         report_unfinished_join(node, Evidence::value(nodes, "no Description.Hostname"), out);
         return Ok(());
     }
-    // promotion-stalled reports a node that is down since its promotion.
-    if node.state != NodeState::Down || is_promoted(node, nodes) {
+    if node.state != NodeState::Down {
+        return Ok(());
+    }
+    // `swarm/promotion-stalled` reports a node that is down since its promotion.
+    if is_promoted(node, nodes) {
         return Ok(());
     }
 
@@ -54,7 +57,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     );
     let evidence = Evidence::value(nodes, shown);
     if let Some(new_entry) = replacing_entry(node, nodes) {
-        // stale-manager-entry reports a manager's entry.
+        // Only a worker's old entry is reported here, because `swarm/stale-manager-entry` reports that of a manager.
         if node.manager.is_none() {
             report_stale_entry(node, new_entry, nodes, evidence, ctx, out);
         }
@@ -154,6 +157,8 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
             format!("from {}: {shown}", host.name),
         ));
 
+        // An accepted connection shows that the engine runs and lacks only its session. A refused one shows that the host is up,
+        // and its engine is stopped or has left the swarm.
         if probes_of_node.iter().copied().any(is_accepted) {
             steps = vec![step!("swarm/check-session", &node.name)];
         } else if probes_of_node.iter().copied().any(is_refused) {
@@ -174,6 +179,7 @@ fn is_refused(probe: &Probe) -> bool {
         && matches!(probe.outcome, Outcome::Refused { .. })
 }
 
+/// If a task ran on the node that is `gone`, returns a step that shows how to read its service's logs task by task.
 /// `docker service logs` asks the node of each old task, even after that node was removed (moby#37336).
 fn read_logs_by_task(gone: &Node, ctx: &CheckContext<'_>) -> Option<Step> {
     let task = ctx
@@ -250,8 +256,8 @@ fn lost_labels(old: &Node, new_entry: &Node) -> Vec<String> {
     lost.map(|(key, value)| format!("{key}={value}")).collect()
 }
 
-/// Names the examined manager if it is the likely cause: all other nodes are down, and either they all accept connections or
-/// the manager has lost the address that they dial.
+/// Names the examined manager if it is the likely cause: all other nodes are workers and down, and either they all accept
+/// connections or the manager has lost the address that they dial.
 fn manager_to_blame(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
     let (host, manager) = ctx.snapshot.hosts.iter().find_map(|host| {
         let node = ctx.node_of(host).ok()??;
@@ -269,7 +275,8 @@ fn manager_to_blame(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> 
             .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && is_accepted(probe))
     };
     // With a single worker, the fault may be on either side.
-    let all_workers_answer = nodes.len() > 2 && others().all(answers);
+    let has_several_workers = nodes.len() > 2;
+    let all_workers_answer = has_several_workers && others().all(answers);
     (all_workers_answer || has_lost_address(host)).then(|| host.name.clone())
 }
 

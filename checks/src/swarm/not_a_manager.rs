@@ -31,8 +31,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    // The engine's text depends on its state, so this skips refusals from before a join or a leave.
-    let kind = match swarm.state {
+    // The engine words its refusal differently on a worker and outside a swarm. Accepting only the wording of the present
+    // state skips refusals from before a join or a leave.
+    let present_wording = match swarm.state {
         LocalState::Active => Kind::AskedWorker,
         LocalState::Inactive => Kind::AskedOutsider,
         _ => Kind::NotManager,
@@ -41,7 +42,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let now = ctx.snapshot.taken;
     let refused: Vec<_> = refused_requests(log)
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
-        .filter(|refused| shows(Kind::NotManager, refused.reason) && shows(kind, refused.reason))
+        .filter(|refused| {
+            shows(Kind::NotManager, refused.reason) && shows(present_wording, refused.reason)
+        })
         .collect();
     let Some(last) = refused.last() else {
         return Ok(());

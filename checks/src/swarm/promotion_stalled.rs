@@ -28,7 +28,9 @@ check! {
 
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    if !is_promoted(node, nodes) || !matches!(node.state, NodeState::Ready | NodeState::Down) {
+    let is_promotion_pending = is_promoted(node, nodes);
+    let is_state_settled = matches!(node.state, NodeState::Ready | NodeState::Down);
+    if !is_promotion_pending || !is_state_settled {
         return Ok(());
     }
 
@@ -54,7 +56,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    // A promoted node has no session until it is in raft.
+    // While a promoted node keeps failing to join raft, it has no session and is listed as down, which makes this an error.
     let is_down = node.state == NodeState::Down;
     let (summary, severity, remedy) = if is_down {
         (
@@ -88,6 +90,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether the node's own host was examined, and is no longer in this swarm.
 fn has_left(node: &Node, ctx: &CheckContext<'_>) -> bool {
+    // The node list comes from the first examined host, so that host has the ID of this swarm.
     let swarm = ctx.snapshot.hosts.first().and_then(Host::swarm_id);
     let roster = ctx.roster();
     let outsider = node.addr.and_then(|addr| roster.outsider_at(addr, swarm));

@@ -56,6 +56,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|line| is_known_manager || line.program != Program::Kernel)
         .filter_map(|line| Some((line, stall_seconds(line)?)))
         .collect();
+    // If the engine does not log slow writes, finding none must not count as healthy.
     if slow.is_empty()
         && EngineVersion::of_host(host).is_some_and(|version| version.0 >= FIRST_SILENT_MAJOR)
     {
@@ -98,6 +99,7 @@ fn stall_seconds(line: &Line) -> Option<f64> {
     if let Some(milliseconds) = duration.strip_suffix("ms") {
         return milliseconds.parse::<f64>().ok().map(|value| value / 1000.0);
     }
+    // Go writes longer durations as `6.5s` or `1m2.5s`.
     let (minutes, seconds) = duration.split_once('m').unwrap_or(("0", duration));
     let seconds: f64 = seconds.strip_suffix('s')?.parse().ok()?;
     Some(minutes.parse::<f64>().ok()? * 60.0 + seconds)

@@ -35,8 +35,12 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
+    // A worker has no raft log.
+    if !info.swarm.control_available {
+        return Ok(());
+    }
     // If there were other managers, this one would have received the records from them.
-    if !info.swarm.control_available || info.swarm.managers.len() > 1 {
+    if info.swarm.managers.len() > 1 {
         return Ok(());
     }
 
@@ -91,6 +95,7 @@ fn issue_time(valid_from: Timestamp) -> Timestamp {
     Timestamp::from_second(second).unwrap_or(Timestamp::MAX)
 }
 
+/// Whether `earlier` is more than `tolerance` before `later`.
 fn precedes(earlier: Timestamp, later: Timestamp, tolerance: SignedDuration) -> bool {
     later.duration_since(earlier).as_secs() > tolerance.as_secs()
 }

@@ -59,6 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .is_some_and(|at| is_no_older(at, now, freshness::EVENT));
     let is_old = !is_recent;
 
+    // A refusal `is_over` if the node has since reached the requested state, or if it is too old to matter.
     // Refusals to leave, demote or remove protect a working swarm, so they are only information.
     let (what_failed, is_over, severity) = match error.row.kind {
         Some(Kind::Enter) => (
@@ -80,8 +81,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
     };
-    // The refusal in a pasted message, which has no state, never counts as over.
-    if is_over && state.is_some() {
+    // The user asks about a pasted message, so its refusal is always reported.
+    let is_pasted = state.is_none();
+    if is_over && !is_pasted {
         return Ok(());
     }
 
@@ -109,7 +111,8 @@ fn report_failed_init(
         line.at
             .is_some_and(|at| is_no_older(at, ctx.snapshot.taken, freshness::EVENT))
     };
-    // A later session shows that the command was repeated successfully, and a later start may have ended the cause.
+    // Only lines after the last session and the last start of the engine count. A session shows that the command was
+    // repeated successfully, and a start may have ended the cause.
     let since_last_session = since_start(log)
         .iter()
         .rev()

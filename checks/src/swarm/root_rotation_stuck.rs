@@ -30,8 +30,10 @@ const RENEWAL_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
+    // The issuer is the key of the CA that signed the node's certificate. It is empty if the node's entry does not name one.
     let has_old_issuer =
         cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
+    // The last update of the swarm's settings stands in for the start of the rotation.
     let rotation_age = cluster
         .updated
         .map(|at| ctx.snapshot.taken.duration_since(at).as_secs());

@@ -75,7 +75,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The agent does not log a successful session. So if the next failure is overdue, the last attempt has succeeded.
     let due_within = next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
     let has_recovered = seconds_ago(last, now) > due_within;
-    // Unlike `<`, `shows_less` is false if the user asks about a single message, which could never reach the minimum.
+    // This is `times < MIN_FAILURES`, except that a single pasted message is never too few: it could not reach the minimum.
     let are_too_few = log.shows_less(times, MIN_FAILURES);
     if are_too_few || has_recovered {
         return Ok(());
@@ -103,7 +103,8 @@ fn report(
 
     let (summary, remedy, confidence) = match first_sign(&REFUSALS, error) {
         Some((kind, mut known_error)) => {
-            // The catalogue words a known error as a template, whose placeholders include the verbs.
+            // The catalogue's text is a template. Its verbs are placeholders such as `{have}`, which must agree with the number
+            // of managers.
             for (plural, singular) in VERBS {
                 known_error =
                     known_error.with(plural, if has_one_manager { singular } else { plural });
@@ -132,7 +133,8 @@ fn report(
     };
 
     let finding = out.report(host, summary, evidence);
-    // A count of failures makes no sense if `explain` is asked about a single line, so give it the bare error to print instead.
+    // A count of failures makes no sense if `swarm-doctor explain` is asked about a single line. `counts_lines` sets the
+    // text that it prints instead.
     if summary_counts_failures(error) {
         finding.counts_lines(innermost_error(error));
     }
@@ -210,6 +212,7 @@ fn remedy_for_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy
             host,
             other_site = manager_target(host, ctx)
         ),
+        // Of `REFUSALS`, only `Kind::CertificateRejected` is left.
         _ => remedy!("swarm/check-certificate", host),
     }
 }

@@ -63,7 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(_) => return Ok(()),
     };
 
-    // All nodes register again with a new leader, so those registrations do not count.
+    // A manager starts its dispatcher when it becomes the leader. All nodes then register again, which does not count.
     let elections: Vec<Timestamp> = recent_engine_lines(log, now)
         .filter(|line| line.message == "dispatcher starting")
         .filter_map(|line| line.at)
@@ -108,6 +108,7 @@ fn follows_election(line: &Line, elections: &[Timestamp]) -> bool {
 struct Losses<'a>(Vec<(Timestamp, &'a Line)>);
 
 impl<'a> Losses<'a> {
+    /// Groups lines that follow each other closely into one loss.
     fn new(lines: impl Iterator<Item = &'a Line>) -> Self {
         let mut losses: Vec<(Timestamp, &Line)> = Vec::new();
         for line in lines {
@@ -134,10 +135,13 @@ impl<'a> Losses<'a> {
 
     /// `14 times in the last 4 h`. The hours are rounded up.
     fn describe_frequency(&self, now: Timestamp) -> String {
-        let hours = self
+        const HOUR: i64 = 3600;
+
+        let seconds = self
             .0
             .first()
-            .map_or(0, |(first, _)| (seconds_between(*first, now) + 3599) / 3600);
+            .map_or(0, |(first, _)| seconds_between(*first, now));
+        let hours = (seconds + HOUR - 1) / HOUR;
         format!("{} times in the last {hours} h", self.0.len())
     }
 

@@ -216,18 +216,18 @@ fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>
         advertised,
         local,
     };
+    // `swarm/advertise-addr-behind-nat` reports NAT, but only for an address that the engine reports.
     if reported_by_engine.is_some() && stale.looks_like_nat() {
-        // `swarm/advertise-addr-behind-nat` reports it.
         return Ok(());
     }
 
     let roster = ctx.roster();
+    // All nodes may have moved to a new subnet, unless this host still has the local address that it joined with.
     if let Some(old) = lost_network(&roster, host)
         && !stale.has_saved_local_address()
     {
-        if let Some(remedy) =
-            report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
-        {
+        let finding = report_renumbered(old, &roster, host, out)?;
+        if let Some(remedy) = finding.and_then(|finding| finding.remedy.as_mut()) {
             offer_move(remedy, &roster);
         }
         return Ok(());
@@ -257,6 +257,7 @@ fn check_without_address(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     match info {
         Ok(info) if info.swarm.state == LocalState::Inactive => Ok(()),
         Ok(_) => Err(state_gap),
+        // This user may not ask the engine, but may be able to read its log.
         Err(info_gap) if matches!(info_gap.why, GapReason::Denied { .. }) => {
             report_from_log(host, out).ok_or(info_gap)
         }
@@ -274,6 +275,7 @@ impl StaleAddress<'_> {
         is_in_own_network(self.advertised, self.interfaces)
     }
 
+    /// Behind NAT the host has a private address of its own, and the advertised one lies outside the host's networks.
     fn looks_like_nat(&self) -> bool {
         let has_private_side = match self.local {
             Some(_) => self.has_saved_local_address(),
@@ -282,7 +284,8 @@ impl StaleAddress<'_> {
         has_private_side && !self.is_in_own_network()
     }
 
-    /// An interface that is down and may have had the address, such as that of a VPN.
+    /// An interface that is down and may have had the address, such as that of a VPN. An address from a network that the
+    /// host is still in is not attributed to such an interface.
     fn stopped_interface(&self) -> Option<&Interface> {
         if self.is_in_own_network() {
             None
@@ -320,7 +323,8 @@ impl StaleAddress<'_> {
             .with_all(holder.map(|holder| holder.evidence.clone()))
             .with_all(self.quote_saved_state());
 
-        // An address outside the host's network may belong to NAT, above all if the host still has its local address.
+        // An address outside the host's network may belong to NAT. That is likely if the host still has the local address
+        // that swarm saved, and possible if swarm saved none.
         if !self.is_in_own_network() {
             if self.has_saved_local_address() {
                 finding
@@ -371,12 +375,15 @@ impl StaleAddress<'_> {
             (false, _) => Role::Worker,
         };
 
+        // A node can join again only if a manager answers it. If none does, a worker needs its old network back, and so does
+        // a manager with an interface that is down.
+        let needs_old_network = cannot_rejoin && (stopped.is_some() || !is_manager);
         let repair = match (holder, uplink_address(interfaces)) {
+            // The only manager needs its old address, so it has to be taken from the machine that has it now.
             (Some(holder), Some((device, _))) if role == Role::OnlyManager => {
                 move_address_back(host, advertised, &holder, device, ctx)
             }
-            // A node can join again only from an address from which a manager answers.
-            (None, Some(_)) if cannot_rejoin && (stopped.is_some() || !is_manager) => {
+            (None, Some(_)) if needs_old_network => {
                 let ask_manager = (!is_manager)
                     .then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
                 restore_network(host, advertised, stopped, ctx).then(ask_manager)
@@ -452,7 +459,9 @@ fn with_steps_for_only_manager(
             "All tasks on this node restart. Make the address permanent in the network configuration.".into();
     }
 
-    if ctx.snapshot.nodes.get().is_ok() && confidence == Confidence::High {
+    // Only the node list shows that there is no other manager, and a lower confidence means that the address may belong to NAT.
+    let has_node_list = ctx.snapshot.nodes.get().is_ok();
+    if has_node_list && confidence == Confidence::High {
         offer_move(&mut repair, roster);
     }
 
@@ -513,7 +522,8 @@ fn report_from_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
     Some(())
 }
 
-/// Raft keeps the address of a manager permanently, even when a new cluster is forced with another one.
+/// Reports a manager that has its advertised address, but not the one that raft has saved for it. Raft keeps the address of
+/// a manager permanently, even when a new cluster is forced with another one.
 fn check_raft_address(
     host: &Host,
     advertised: IpAddr,
@@ -610,7 +620,8 @@ fn describe_addresses(interfaces: &[Interface]) -> String {
     }
 }
 
-/// With DHCP the old address is often gone for good. If the swarm has only one manager, it can move to the new one.
+/// If the swarm has only one manager, adds a step that moves it to its new address. With DHCP the old address is often
+/// gone for good.
 fn offer_move(remedy: &mut Remedy, roster: &Roster) {
     let managers: Vec<_> = roster
         .nodes()

@@ -88,6 +88,7 @@ fn report_own_old_entry(
             info.swarm.node_id
         );
 
+        // The old entry has to be removed on a real manager, which is one at another address.
         let other = info.swarm.managers.iter().find(|other| other.addr != addr);
         let target = other.map_or_else(
             || Target::AnyManager,

@@ -64,7 +64,7 @@ fn report_component_error(
 }
 
 /// If the engine cannot be asked, its log may name the damaged file: in a crash, in an error at startup, or in an error of the
-/// swarm component. In a log that was copied off a node, a startup error is ignored if the engine went on to serve requests.
+/// swarm component.
 fn report_from_log(
     host: &Host,
     gap: Gap,
@@ -90,16 +90,22 @@ fn report_from_log(
             line.message
         );
         report(host, file, &why, Evidence::log(log, line), ctx, out);
-    } else if !(is_copied_log && has_served(log))
-        && let Some((file, line)) = start_error(log, host)
-    {
+        return Ok(());
+    }
+
+    // If a copied log shows that the engine went on to serve requests, an error at startup did not stop it.
+    let has_started = is_copied_log && has_served(log);
+    if !has_started && let Some((file, line)) = start_error(log, host) {
         let why = format!(
             "dockerd does not start because of {}: {}",
             file.path(),
             line.message
         );
         report(host, file, &why, Evidence::log(log, line), ctx, out);
-    } else if is_copied_log {
+        return Ok(());
+    }
+
+    if is_copied_log {
         return report_logged_component_error(host, gap, log, ctx, out);
     }
     Ok(())
@@ -164,6 +170,7 @@ fn report_empty_manager_list(
         .value
         .as_ref()
         .is_none_or(|state| state.join_in_progress);
+    // A node that is still joining may not have saved any manager yet.
     if !managers.is_empty() || is_joining {
         return Ok(());
     }
@@ -194,13 +201,14 @@ fn report<'a>(
 ) -> &'a mut Finding {
     let finding = out.report(host, summary, evidence);
     finding.with_all(malformed_files(host).iter().map(Evidence::gap));
+    // The certificates are intact in this case, and the error does not show why the root CAs differ.
     if file == StateFile::OtherRootCa {
         finding.confidence(Confidence::Medium);
     }
     finding.remedy(replace_state_file(host, file, ctx))
 }
 
-/// The state files that this program could not read either.
+/// The errors of the state files that the doctor itself could not parse, as further evidence.
 fn malformed_files(host: &Host) -> Vec<Gap> {
     let gaps = [
         host.swarm_state.get().err(),

@@ -27,6 +27,7 @@ const MAX_MANAGERS: usize = 7;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
+    // An old entry that a rejoined node left behind does not count. `swarm/stale-manager-entry` reports it.
     let managers: Vec<_> = nodes
         .iter()
         .filter(|node| node.manager.is_some() && replacing_entry(node, nodes).is_none())

@@ -26,6 +26,8 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    // A vital is a direct measurement of whether a node or the leader works. These findings are dropped later if another
+    // check explains the same outage.
     for vital in ctx
         .node_vitals()
         .iter()
@@ -38,7 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         report_broken_vital(vital, out).remedy(remedy!("swarm/read-engine-log", place));
     }
 
-    // The check cannot pass if this fact could not be read.
+    // Without the node list an outage may have gone unseen, so the check must not pass.
     ctx.snapshot.nodes.get()?;
     Ok(())
 }
