@@ -1,4 +1,7 @@
-//! A fix that the next boot would undo. Its receipt is in no bundle, so only `preflight --reboot` on that node finds it.
+//! Reports a fix that the next boot would undo.
+//!
+//! `--fix` records each fix in a receipt on the node. Bundles do not include receipts, so only `preflight --reboot` on
+//! that node finds such a fix.
 
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};

@@ -9,9 +9,11 @@ pub(crate) fn report_broken_vital<'f>(vital: &Vital, out: &'f mut Findings<'_>) 
         vital.part.failure(),
         vital.as_evidence(),
     );
+    // Mark the finding as a mere symptom, so that any finding that explains this vital takes precedence.
     finding.role = Role::showing(vital.part.conditions());
     finding.restates = Some(vital.part.clone());
 
+    // Record which traffic is affected, so that the finding can be matched with a cause that affects the same traffic.
     match &vital.part {
         Part::Link {
             channel: Channel::GossipTcp,

@@ -60,6 +60,7 @@ fn check_quorum(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
+    // Nodes go down one at a time, and each voting manager takes one vote with it, so the first one stands for all.
     let Some(node) = prediction
         .change
         .nodes(ctx)?
@@ -70,6 +71,7 @@ fn check_quorum(
     };
 
     let Votes { all, reachable } = Votes::among(&nodes.value);
+    let is_only_manager = all == 1;
     let down: Vec<_> = nodes
         .iter()
         .filter(|node| node.manager.is_some() && !Votes::can_vote(node))
@@ -90,7 +92,7 @@ fn check_quorum(
             loss.summary,
             format!("bring back {}, and save the swarm state", join_names(&down)),
         ),
-        None if all == 1 => (
+        None if is_only_manager => (
             format!(
                 "{} is the only manager: while it is down, tasks keep running and none is replaced",
                 node.name
@@ -108,7 +110,7 @@ fn check_quorum(
         [swarm_model::remedies::BACKUP.to_owned()],
     );
     out.report(Subject::Node(node.name.clone()), summary, shown)
-        .severity(if all == 1 {
+        .severity(if is_only_manager {
             Severity::Warning
         } else {
             Severity::Error
@@ -148,12 +150,14 @@ fn check_next_start(
     Ok(())
 }
 
+/// Reports a loss if it concerns the next start of the engine. Other hazards report the other kinds.
 fn report_start_loss(
     loss: Loss,
     node: &Node,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
+    // Such a loss is a problem that another check has found, and that takes effect at the next start.
     if let Some(finding) = &loss.finding {
         let prefix = format!("{} would not come back", node.name);
         if let Some(copy) = report_copy(finding, &prefix, out) {
@@ -168,7 +172,11 @@ fn report_start_loss(
         out.report(subject, loss.summary, evidence)
             .severity(Severity::Warning)
             .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
-    } else if loss.kind == LossKind::PendingSetting
+        return Ok(());
+    }
+
+    // The forecast also has this kind of loss if the settings could not be read. It is reported only if they were.
+    if loss.kind == LossKind::PendingSetting
         && let Some(host) = examined_host(node, ctx)
         && let Ok(engine) = host.engine.get()
         && host.daemon_json.get().is_ok()
@@ -227,11 +235,12 @@ fn check_new_version(
     {
         let present_findings = findings_of(check, ctx);
         let upgraded_findings = findings_of(check, &upgraded_ctx);
-        for finding in upgraded_findings.iter().filter(|new| {
+        let is_new = |finding: &&Finding| {
             present_findings
                 .iter()
-                .all(|old| old.subject != new.subject)
-        }) {
+                .all(|present| present.subject != finding.subject)
+        };
+        for finding in upgraded_findings.iter().filter(is_new) {
             report_copy(finding, &format!("after the upgrade to {version}"), out);
         }
     }
@@ -264,7 +273,8 @@ fn chosen_min_api(host: &Host) -> Option<String> {
         .ok()
         .and_then(|file| file.value.as_ref());
     let is_in_file = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
-    // From 25.0 on, the engine's answer shows such a choice even if its environment cannot be read.
+    // From 25.0 on, a minimum that differs from the default must have been chosen. That shows a `DOCKER_MIN_API_VERSION`
+    // even if the environment of dockerd cannot be read.
     let is_in_effect = EngineVersion::parse(&version.engine) >= Some(EngineVersion(25, 0, 0))
         && version.min_api != default_min_api(&version.engine);
     if is_in_file || is_in_effect {

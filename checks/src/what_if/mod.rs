@@ -29,13 +29,14 @@ pub enum Change {
 impl Change {
     /// Parses the upgrade to a version such as `29.1`. Returns `None` if the text is not a version.
     pub fn upgrade(version: &str) -> Option<Self> {
-        let whole = if version.contains('.') {
+        // A bare major version such as `29` means `29.0`.
+        let with_minor = if version.contains('.') {
             version.to_owned()
         } else {
             format!("{version}.0")
         };
         let EngineVersion(major, minor, patch) =
-            EngineVersion::parse(whole.trim_start_matches('v'))?;
+            EngineVersion::parse(with_minor.trim_start_matches('v'))?;
         Some(Self::Upgrade(format!("{major}.{minor}.{patch}")))
     }
 
@@ -77,7 +78,7 @@ impl Change {
         order::steps(self, ctx).unwrap_or_default()
     }
 
-    /// The impacts on one node. A reboot begins with a drain.
+    /// What the change does to one node, in the form that the forecast takes. A reboot begins with a drain.
     fn plan<'a>(&self, node: &'a Node, ctx: &CheckContext<'a>) -> Vec<(Site<'a>, Impact)> {
         let drain = Impact::SetAvailability {
             node: node.id.clone(),

@@ -11,6 +11,7 @@ use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(ctx)?;
     nodes.sort_by_key(|node| (upgrade_rank(node), &node.name));
+    // A drain or a reboot has only this node. An upgrade begins with it, and it is a manager, so it can save the state.
     let Some(node) = nodes.first() else {
         return Ok(Vec::new());
     };
@@ -18,12 +19,12 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
     Ok(match change {
         Change::Drain(_) => vec![step_to_drain(node, ctx)?],
         Change::Reboot(_) => {
-            let is_locked = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
+            let needs_unlock = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
             let mut steps = vec![
                 step_to_drain(node, ctx)?,
                 step!("what-if/reboot", &node.name),
             ];
-            if is_locked {
+            if needs_unlock {
                 steps.push(Step::Unlock {
                     node: (&node.name).into(),
                 });
@@ -56,7 +57,7 @@ fn upgrade_rank(node: &Node) -> u8 {
     }
 }
 
-/// Gives the node the availability that it has now. One that is drained on purpose stays drained.
+/// The step that undoes the drain after a reboot. A node that was already drained stays so, and needs no step.
 fn restore_availability(node: &Node) -> Option<Step> {
     let name = node.name.clone();
     let id = node.id.to_string();

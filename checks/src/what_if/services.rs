@@ -168,7 +168,7 @@ fn remedy_for_anonymous_volume(loss: &Loss, node: &Node) -> Remedy {
     remedy!("what-if/name-volume", &node.name, name = loss.object).running(loss.commands.clone())
 }
 
-/// What happens to one service, and what prevents it.
+/// What the change would do to one service, and the remedy that prevents that.
 struct Advice {
     summary: String,
     /// If false, the finding is only a warning. Otherwise it has the severity of its hazard.
@@ -235,6 +235,7 @@ fn update_step(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
 
 fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
+    // `stranded` has one obstacle for each task that finds no node. The advice is about the first one.
     let obstacle = fate.stranded.first()?;
     let make_room = |text, options| {
         remedy!(
@@ -314,7 +315,8 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
     .then([update_step(fate, text, options)])
 }
 
-/// A constraint holds for all replicas, so a pin is offered only if all of them are on the node already.
+/// The option that pins the service to this node. A constraint holds for all replicas, so it is offered only if all of
+/// them are on the node already.
 fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<String> {
     let on_node = (fate.moved.len() + fate.stranded.len()) as u64;
     let constraint = shell_quote(&format!("node.hostname=={}", node.name));
@@ -358,7 +360,9 @@ fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
 
 fn advise_on_image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
+    // `may_lack_image` is the node that a task would move to without being sure to get its image.
     let to = &fate.may_lack_image?.name;
+    // Drop the digest from `NAME:TAG@sha256:...`.
     let image = service.image.split('@').next().unwrap_or_default();
     Some(Advice {
         summary: format!(
