@@ -36,6 +36,7 @@ pub(super) fn find_addresses(text: &str) -> Vec<Token> {
             .iter()
             .take_while(|byte| is_address_byte(byte))
             .count();
+        // Digits that continue a word, as in `v1.2.3.4`, are not an address.
         let starts_inside_word = bytes[..start].last().is_some_and(is_word_byte);
         if !starts_inside_word {
             tokens.extend(parse_address(text, start, start + length));
@@ -56,6 +57,7 @@ fn is_word_byte(byte: &u8) -> bool {
 /// Parses the address at the beginning of a run of hex digits, dots and colons.
 fn parse_address(text: &str, run_start: usize, run_end: usize) -> Option<Token> {
     let run = &text[run_start..run_end];
+    // Dots and colons around the address are punctuation, as in `to 192.0.2.1.` or `192.0.2.1: refused`.
     let trimmed = run.trim_end_matches(['.', ':']);
     let punctuation = &run[trimmed.len()..];
     let word = trimmed.trim_start_matches('.');
@@ -64,6 +66,7 @@ fn parse_address(text: &str, run_start: usize, run_end: usize) -> Option<Token> 
         punctuation.is_empty() && text.as_bytes().get(run_end).is_some_and(is_word_byte);
 
     let looks_like_ipv4 = word.matches('.').count() >= 3 && !word.contains("::");
+    // The colon before a port ends the address, so it does not matter whether the run ends inside a word.
     if looks_like_ipv4 && let Some((addr, _port)) = word.split_once(':') {
         return parse_ipv4(text, start..start + addr.len());
     }
@@ -75,17 +78,19 @@ fn parse_address(text: &str, run_start: usize, run_end: usize) -> Option<Token> 
     }
 
     let groups: Vec<&str> = word.split(':').collect();
-    if groups.len() == 6 && groups.iter().all(|group| group.len() == 2) {
+    let looks_like_mac = groups.len() == 6 && groups.iter().all(|group| group.len() == 2);
+    if looks_like_mac {
         return parse_mac(&groups, start..start + word.len());
     }
 
     // A trailing `::` is part of an IPv6 address.
     let word = if punctuation.starts_with("::") {
-        &run[..trimmed.len() + 2]
+        &run[..trimmed.len() + "::".len()]
     } else {
         word
     };
-    if groups.len() <= 2 && !word.contains("::") {
+    let may_be_ipv6 = groups.len() > 2 || word.contains("::");
+    if !may_be_ipv6 {
         return None;
     }
     Some(Token::Ipv6 {

@@ -13,6 +13,12 @@ use swarm_facts::bundle::Bundle;
 
 /// A network with a shorter prefix is an address pool, whose subnets are treated separately.
 const MIN_SUBNET_PREFIX: u8 = 12;
+/// A /31 or /32 has no network address of its own, and names single hosts rather than a subnet.
+const MAX_SUBNET_PREFIX: u8 = 30;
+/// The first two bytes of a MAC address that Docker derives from an IPv4 address.
+const DOCKER_MAC_PREFIX: [u8; 2] = [0x02, 0x42];
+/// The bit of a MAC address's first byte that EUI-64 flips.
+const EUI64_FLIPPED_BIT: u8 = 0x02;
 
 #[derive(Default)]
 pub(super) struct Addresses {
@@ -52,7 +58,7 @@ impl Addresses {
 
     pub(super) fn add_subnet(&mut self, addr: IpAddr, prefix: u8) {
         if let IpAddr::V4(addr) = addr
-            && (MIN_SUBNET_PREFIX..31).contains(&prefix)
+            && (MIN_SUBNET_PREFIX..=MAX_SUBNET_PREFIX).contains(&prefix)
         {
             self.subnets.insert((prefix, addr.to_bits() & mask(prefix)));
         }
@@ -94,15 +100,18 @@ impl Addresses {
         }
     }
 
-    /// Flips each bit depending on the bits before it, up to the host bits of a known subnet.
+    /// Flips each bit or not by a hash of the bits before it, so addresses with a common prefix get pseudonyms with a common
+    /// prefix. The host bits of a known subnet are kept.
     pub(super) fn map_ipv4(&self, addr: Ipv4Addr) -> Ipv4Addr {
         let bits = addr.to_bits();
-        // Special addresses are kept, and a private address stays in its private range.
         let kept_bits = match addr.octets() {
+            // Unspecified, loopback, multicast and link-local addresses and netmasks identify no one.
             [0 | 127 | 224..=255, ..] | [169, 254, ..] => return addr,
+            // An address stays in 172.16.0.0/12, 192.168.0.0/16 or 100.64.0.0/10.
             [172, 16..=31, ..] => 12,
             [192, 168, ..] => 16,
             [100, 64..=127, ..] => 10,
+            // Any other address keeps its first byte, which also keeps it in 10.0.0.0/8.
             _ => 8,
         };
 
@@ -143,16 +152,17 @@ impl Addresses {
         }
 
         // EUI-64 puts ff:fe in the middle of a MAC address, and flips one bit of its first byte.
+        // The MAC address `12:32:f9:ef:3b:e2` becomes the last eight bytes `1032:f9ff:feef:3be2`.
         if octets[11..13] == [0xff, 0xfe] {
             let mac = self.map_mac([
-                octets[8] ^ 2,
+                octets[8] ^ EUI64_FLIPPED_BIT,
                 octets[9],
                 octets[10],
                 octets[13],
                 octets[14],
                 octets[15],
             ]);
-            octets[8..11].copy_from_slice(&[mac[0] ^ 2, mac[1], mac[2]]);
+            octets[8..11].copy_from_slice(&[mac[0] ^ EUI64_FLIPPED_BIT, mac[1], mac[2]]);
             octets[13..16].copy_from_slice(&mac[3..6]);
         }
         octets.into()
@@ -163,7 +173,7 @@ impl Addresses {
         let [a, b, c, d, e, f] = bytes;
         match bytes {
             [0, 0, 0, 0, 0, 0] | [255, 255, 255, 255, 255, 255] => bytes,
-            [0x02, 0x42, ..] => {
+            _ if [a, b] == DOCKER_MAC_PREFIX => {
                 let [c, d, e, f] = self.map_ipv4(Ipv4Addr::new(c, d, e, f)).octets();
                 [a, b, c, d, e, f]
             }

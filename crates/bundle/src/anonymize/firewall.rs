@@ -5,16 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use swarm_facts::firewall::{Bytes, Expr, Family, Load, Reach, Ruleset, Table, Xt};
 
+/// The offsets of the source and the destination address in an IPv4 header.
+const IPV4_ADDRESS_OFFSETS: [u32; 2] = [12, 16];
+/// The offsets of the sender's and the target's IPv4 address in an ARP packet.
+const ARP_ADDRESS_OFFSETS: [u32; 2] = [14, 24];
+
 /// Replaces the addresses in a serialized ruleset, and removes its comments. Returns `None` if it cannot be parsed.
 pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>> {
     let mut ruleset: Ruleset = serde_json::from_str(str::from_utf8(content).ok()?).ok()?;
     for table in &mut ruleset.tables {
         let mut address_sets = BTreeSet::new();
-        // The offsets of the source and destination addresses in an ARP or IPv4 header.
         let address_offsets = if table.family == Family::Arp {
-            [14, 24]
+            ARP_ADDRESS_OFFSETS
         } else {
-            [12, 16]
+            IPV4_ADDRESS_OFFSETS
         };
         for rule in table.chains.iter_mut().flat_map(|chain| &mut chain.rules) {
             // A comment is free text, so it may have names that no pseudonym covers.
@@ -38,7 +42,8 @@ pub(super) fn anonymize_ruleset(content: &[u8], addresses: &Addresses) -> Option
                 }
             }
         }
-        if !matches!(table.family, Family::Ip | Family::Arp) {
+        let may_see_ipv6 = !matches!(table.family, Family::Ip | Family::Arp);
+        if may_see_ipv6 {
             anonymize_ipv6_in_table(table, addresses);
         }
     }
@@ -82,11 +87,12 @@ fn anonymize_ipv6_in_rule(
 
     for expr in exprs {
         match expr {
+            // NAT takes the new address from a register.
             Expr::Constant { data, .. } if does_nat && data.0.len() == 16 => {
                 replace_ipv6(data, addresses, u128::MAX)
             }
-            // A load of the source or destination address, or of its first bytes. Shorter loads are skipped, because a pseudonym
-            // keeps the first two bytes.
+            // A load of the source or destination address (offset 8 or 24 of the IPv6 header), or of its first bytes. Loads of
+            // one or two bytes are skipped, because a pseudonym keeps those.
             Expr::Load {
                 what:
                     Load::Network {
@@ -114,6 +120,7 @@ fn anonymize_ipv6_in_rule(
             Expr::Range { reg, from, to, .. } if registers.contains_key(reg) => {
                 replace_ipv6(from, addresses, u128::MAX);
                 replace_ipv6(to, addresses, u128::MAX);
+                // Pseudonyms do not keep the order of addresses.
                 if from.0 > to.0 {
                     std::mem::swap(from, to);
                 }
@@ -152,8 +159,8 @@ fn anonymize_rule(
             Expr::Constant { data, .. } if does_nat && data.0.len() == 4 => {
                 replace_ipv4(data, addresses, u32::MAX)
             }
-            // A load of an IPv4 address or of its first bytes. In IPv6 these offsets fall inside the source address, but that is
-            // loaded with more than four bytes.
+            // A load of an IPv4 address or of its first bytes. The limit of four bytes excludes IPv6, whose source address
+            // covers the same offsets but is loaded with more bytes.
             Expr::Load {
                 what:
                     Load::Network {
@@ -171,6 +178,7 @@ fn anonymize_rule(
                 ip_registers.remove(to);
                 mac_registers.insert(*to);
             }
+            // Anything else that is written to a register replaces the address in it.
             Expr::Load { to, .. } | Expr::Constant { to, .. } => {
                 ip_registers.remove(to);
                 mac_registers.remove(to);
@@ -193,6 +201,7 @@ fn anonymize_rule(
             Expr::Range { reg, from, to, .. } if ip_registers.contains_key(reg) => {
                 replace_ipv4(from, addresses, u32::MAX);
                 replace_ipv4(to, addresses, u32::MAX);
+                // Pseudonyms do not keep the order of addresses.
                 if from.0 > to.0 {
                     std::mem::swap(from, to);
                 }
@@ -222,6 +231,7 @@ fn anonymize_match(ask: &mut Xt, addresses: &Addresses) {
 
 /// A range that is a whole subnet stays a subnet of the same size.
 fn replace_range(first: &mut IpAddr, last: &mut IpAddr, addresses: &Addresses) {
+    // The ends of a subnet differ only in their lowest bits, which are all 0 in the first address and all 1 in the last.
     let host_bits = bits_of(*first) ^ bits_of(*last);
     let is_subnet =
         host_bits.trailing_ones() == host_bits.count_ones() && bits_of(*first) & host_bits == 0;
@@ -265,7 +275,8 @@ fn replace_mac(data: &mut Bytes, addresses: &Addresses) {
     }
 }
 
-/// Replaces the address at the start of `data`, which may be only its first bytes, or a key with further fields.
+/// Replaces the address at the start of `data` with its pseudonym, masked with `mask`. `data` may be shorter than an
+/// address if a rule compares only a prefix, or longer if it is a set key with further fields.
 fn replace_ipv4(data: &mut Bytes, addresses: &Addresses, mask: u32) {
     let addr = Ipv4Addr::from_bits(leading_u32(data));
     let changed = addresses.map_ipv4(addr).to_bits() & mask;

@@ -33,6 +33,7 @@ pub(super) fn find_host_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<
         }
     }
 
+    // Certificates are not anonymized, so they are not searched.
     let artifacts = bundle.artifacts.iter();
     for (name, content) in artifacts.filter(|(name, _)| !name.ends_with(".crt")) {
         let text = String::from_utf8_lossy(content);
@@ -64,6 +65,7 @@ fn collect_from_text(text: &str, hosts: &mut BTreeSet<String>) {
         }
         let word = word.trim_matches('.');
 
+        // A word before `=` is the name of a field, even if it has dots like `node.id`.
         let is_key = separator == Some('=');
         if !is_key && looks_like_host(word, before) {
             hosts.insert(word.to_owned());
@@ -93,15 +95,19 @@ fn is_property(word: &str) -> bool {
 
 /// Whether an address is part of a name, as in `ip-198-51-100-80`.
 fn has_address(word: &str) -> bool {
-    if word.len() < "a-0-0-0-0".len() || !word.contains('-') {
+    const SHORTEST_MATCH: &str = "a-0-0-0-0";
+    const MAX_PARTS: usize = 16;
+
+    if word.len() < SHORTEST_MATCH.len() || !word.contains('-') {
         return false;
     }
     let parts: Vec<&str> = word
         .split('.')
         .next()
         .unwrap_or_default()
-        .splitn(16, '-')
+        .splitn(MAX_PARTS, '-')
         .collect();
+    // The name needs at least one part beside the four numbers.
     parts.len() > 4
         && parts
             .windows(4)

@@ -78,7 +78,7 @@ impl Pseudonyms {
 
         // Checks of a stack file judge the spelling of names, so pseudonyms may change their results. The original facts are kept
         // to compare the results at the end.
-        let before = bundle
+        let original_facts = bundle
             .artifacts
             .contains_key(artifact::Stack::PATH)
             .then(|| swarm_facts::Snapshot::from_bundle(&bundle));
@@ -96,10 +96,13 @@ impl Pseudonyms {
             *content = self.anonymize_artifact(name, content);
         }
 
-        if let Some(before) = before {
-            note_changes(&before, &[FactGroup::Stack].into(), &mut bundle, &|name| {
-                self.text(name)
-            });
+        if let Some(original_facts) = original_facts {
+            note_changes(
+                &original_facts,
+                &[FactGroup::Stack].into(),
+                &mut bundle,
+                &|name| self.text(name),
+            );
         }
         bundle
     }
@@ -148,6 +151,8 @@ impl Pseudonyms {
                     self.anonymize_json(item, parent_key);
                 }
             }
+            // The ruleset of a container or an overlay has its addresses as raw bytes. If it cannot be parsed, it becomes `null`
+            // rather than keep them.
             Value::Object(map) if parent_key == Some("firewall") && map.contains_key("tables") => {
                 let rules =
                     firewall::anonymize_ruleset(value.to_string().as_bytes(), &self.addresses);
@@ -157,7 +162,8 @@ impl Pseudonyms {
             }
             Value::Object(map) => {
                 let has_names_as_keys = parent_key.is_some_and(|key| KEYED_BY_NAME.contains(&key));
-                // The name of a setting is chosen by the program, so it is kept.
+                // An object with `origin` and `value` is a setting of an application. Its `name` is defined by that
+                // application and identifies no one, so it is kept.
                 let is_setting = map.contains_key("origin") && map.contains_key("value");
                 let old = std::mem::take(map);
                 for (key, mut value) in old {
