@@ -38,12 +38,29 @@ pub(super) fn find_addresses(text: &str) -> Vec<Token> {
             .count();
         // Digits that continue a word, as in `v1.2.3.4`, are not an address.
         let starts_inside_word = bytes[..start].last().is_some_and(is_word_byte);
+        if let Some(name) = leading_name(&text[start..start + length], starts_inside_word) {
+            start += name.len();
+            continue;
+        }
         if !starts_inside_word {
             tokens.extend(parse_address(text, start, start + length));
         }
         start += length;
     }
     tokens
+}
+
+/// Returns the hex digits at the start of a run if they end the name before an address, as `de` does in `node:192.0.2.1`.
+fn leading_name(run: &str, starts_inside_word: bool) -> Option<&str> {
+    let (name, rest) = run.split_once(':')?;
+    if name.is_empty() || name.contains('.') || rest.starts_with(':') {
+        return None;
+    }
+
+    // A word of only hex digits, such as `add`, may also be the first group of an IPv6 or MAC address.
+    let next_group = rest.split(':').next().unwrap_or_default();
+    let is_before_ipv4 = next_group.matches('.').count() >= 3;
+    (starts_inside_word || is_before_ipv4).then_some(name)
 }
 
 fn is_address_byte(byte: &u8) -> bool {
@@ -126,4 +143,27 @@ fn parse_mac(groups: &[&str], range: Range<usize>) -> Option<Token> {
         *byte = u8::from_str_radix(group, 16).ok()?;
     }
     Some(Token::Mac { range, bytes })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Token, find_addresses};
+
+    #[test]
+    fn an_address_is_found_after_a_name_that_ends_in_hex_digits() {
+        for (text, address) in [
+            ("node:192.0.2.1", "192.0.2.1"),
+            ("add:192.0.2.1:2377", "192.0.2.1"),
+            ("source:2001:db8::1", "2001:db8::1"),
+            ("mac:02:42:c0:00:02:02", "02:42:c0:00:02:02"),
+        ] {
+            let tokens = find_addresses(text);
+            let [Token::Ipv4 { range, .. } | Token::Ipv6 { range, .. } | Token::Mac { range, .. }] =
+                &tokens[..]
+            else {
+                panic!("{text} has {} addresses", tokens.len());
+            };
+            assert_eq!(&text[range.clone()], address);
+        }
+    }
 }
