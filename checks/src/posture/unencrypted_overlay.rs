@@ -18,7 +18,7 @@ check! {
     ///
     /// Source: Docker docs "Overlay network driver", section "Encrypt traffic on an overlay network".
     "posture/unencrypted-overlay": Info, "containers talk in clear text between the nodes";
-    healthy "overlay networks with databases are encrypted";
+    healthy "no service uses an unencrypted overlay between public addresses";
     needs Networks, Nodes, Services;
     for each Cluster: run
 }
