@@ -20,7 +20,8 @@ pub(super) fn pack(path: &Path) -> io::Result<Vec<u8>> {
         ));
     }
 
-    let mut archive = tar::Builder::new(zstd::Encoder::new(Vec::new(), 1)?);
+    let fast_level = 1;
+    let mut archive = tar::Builder::new(zstd::Encoder::new(Vec::new(), fast_level)?);
     append_folder(&mut archive, folder, FOLDER)?;
     archive.into_inner()?.finish()
 }

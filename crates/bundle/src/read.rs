@@ -76,7 +76,7 @@ pub fn skim(path: &Path, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedErr
     read_path(
         path,
         Assembler {
-            skims: true,
+            only_first_is_verified: true,
             ..Assembler::default()
         },
         each,
@@ -177,6 +177,7 @@ fn read_entry(entry: &mut tar::Entry<'_, impl Read>, name: &str) -> Result<Vec<u
 
 fn describe_io_error(error: io::Error) -> String {
     match error.kind() {
+        // This kind comes from `LimitedReader`, whose message is complete.
         io::ErrorKind::FileTooLarge => error.to_string(),
         _ => format!("it is not a whole .tar.zst: {error}"),
     }
@@ -234,7 +235,7 @@ struct Assembler {
     /// Whether the top manifest announces several machines.
     merged: bool,
     /// Whether only the digests of the first machine are verified, as in [`skim`].
-    skims: bool,
+    only_first_is_verified: bool,
 }
 
 impl Assembler {
@@ -282,8 +283,9 @@ impl Assembler {
         self.bytes = 0;
         let mut files = std::mem::take(&mut self.files);
 
-        // Skimming verifies only the first machine. That one is done once two folders are: the top folder and its own.
-        let skips_digests = self.skims && self.finished.len() > 1;
+        // While the first of several machines is read, `finished` holds only the top folder.
+        let is_after_first_machine = self.finished.len() > 1;
+        let skips_digests = self.only_first_is_verified && is_after_first_machine;
         if let Some(listed) = files.remove(SUMS)
             && !skips_digests
         {
@@ -308,9 +310,10 @@ impl Assembler {
 
         let mut value: serde_json::Value = serde_json::from_slice(&manifest).map_err(malformed)?;
         upgrade(&mut value, &mut files);
+        let is_top_folder = self.machine.is_empty();
         // The schema comes first: a manifest of another version is not malformed, only unknown.
         match value.get("schema").and_then(|schema| schema.as_str()) {
-            Some(SCHEMA) if self.machine.is_empty() || self.merged => {
+            Some(SCHEMA) if is_top_folder || self.merged => {
                 let manifest: Manifest = serde_json::from_value(value).map_err(malformed)?;
                 each(Bundle {
                     manifest,
@@ -318,7 +321,8 @@ impl Assembler {
                 });
                 Ok(())
             }
-            Some(MERGED) if self.machine.is_empty() && files.is_empty() => {
+            // The top folder of a bundle of several machines has no artifacts of its own.
+            Some(MERGED) if is_top_folder && files.is_empty() => {
                 self.merged = true;
                 serde_json::from_value::<Merged>(value)
                     .map(drop)

@@ -12,6 +12,9 @@ use swarm_terminal::error::ExpectedError;
 /// The bundle of a single machine has its files at the top, without a folder for the machine.
 const NO_FOLDER: &str = "";
 
+/// A longer host name is cut to this many characters in the name of its folder.
+const MAX_FOLDER_NAME_LENGTH: usize = 64;
+
 /// Writes the bundle of one machine.
 pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {
     let mut writer = Writer::begin(path)?;
@@ -40,6 +43,7 @@ pub struct Writer {
     path: PathBuf,
     partial: PathBuf,
     folders: BTreeSet<String>,
+    /// Makes the watchdog remove the temporary file if it ends the program.
     _guard: Guard,
 }
 
@@ -112,9 +116,10 @@ impl Writer {
         let is_safe = |char: char| char.is_ascii_alphanumeric() || "-_.".contains(char);
         let mut name: String = host
             .chars()
-            .take(64)
+            .take(MAX_FOLDER_NAME_LENGTH)
             .map(|char| if is_safe(char) { char } else { '_' })
             .collect();
+        // An empty name, `.` and `..` cannot name a folder.
         if name.trim_matches('.').is_empty() {
             name = "unknown".to_owned();
         }
@@ -165,7 +170,8 @@ struct Archive<W: Write>(tar::Builder<zstd::Encoder<'static, W>>);
 
 impl<W: Write> Archive<W> {
     fn begin(out: W) -> io::Result<Self> {
-        let mut packed = zstd::Encoder::new(out, 0)?;
+        let default_level = 0;
+        let mut packed = zstd::Encoder::new(out, default_level)?;
         packed.include_checksum(true)?;
         Ok(Self(tar::Builder::new(packed)))
     }

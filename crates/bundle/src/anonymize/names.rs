@@ -26,11 +26,12 @@ impl Names {
     /// Gives each name its pseudonym.
     pub(super) fn settle(&mut self) {
         let in_stacks = self.split_off_stacks();
-        let (hosts, in_domains) = self.split_off_domains();
-        let mut pseudonyms = self.number_by_kind(&hosts);
+        let (plain_hosts, in_domains) = self.split_off_domains();
+        let mut pseudonyms = self.number_by_kind(&plain_hosts);
 
         // A compound name gets a compound pseudonym, because checks compare its parts.
-        for (number, (host, domain)) in (hosts.len() + 1..).zip(in_domains) {
+        let first_free_host_number = plain_hosts.len() + 1;
+        for (number, (host, domain)) in (first_free_host_number..).zip(in_domains) {
             let new_host = match pseudonyms.get(&host) {
                 Some(known) => known.clone(),
                 None if is_identifying(&host) => format!("host-{number}"),
@@ -85,12 +86,16 @@ impl Names {
         candidates.max_by_key(|(stack, _)| stack.len())
     }
 
-    /// Learns the domains of the hosts. Returns the hosts without one, and the others split into host and domain.
+    /// Learns the domains of the hosts. Returns the hosts without a domain, and the others split into host and domain.
+    ///
+    /// `db1.example.com` is split, and `example.com` is a domain as a whole. If a name of two parts has no known top-level
+    /// domain, each part that is no ordinary word counts as a host.
     fn split_off_domains(&mut self) -> (BTreeSet<String>, Vec<(String, String)>) {
         let mut plain = BTreeSet::new();
         let mut split = Vec::new();
         for name in &self.hosts {
-            if !hosts::is_private(name) || self.is_service_with_slot(name) {
+            let may_identify_owner = hosts::is_private(name);
+            if !may_identify_owner || self.is_service_with_slot(name) {
                 continue;
             }
             if let Some((host, domain)) = name.split_once('.')
@@ -134,6 +139,7 @@ impl Names {
         let mut pseudonyms = BTreeMap::new();
         for (kind, names) in kinds {
             let names: Vec<&String> = names.iter().filter(|name| is_identifying(name)).collect();
+            // Leading zeros keep `node-02` before `node-10`.
             let width = names.len().to_string().len();
             for (number, name) in (1..).zip(names) {
                 let top_level_domain = if kind == "domain" && name.contains('.') {

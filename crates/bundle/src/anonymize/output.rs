@@ -9,7 +9,8 @@ use swarm_facts::messages::{self, edit_under};
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::program_output::matched_words;
 
-/// Removes all other words, and notes in the manifest which results change because of that.
+/// Removes the words that no check matched from the output of applications, and notes in the manifest which results change
+/// because of that.
 pub(super) fn keep_matched_words(bundle: &mut Bundle) {
     let original = bundle.clone();
     let before = LazyCell::new(|| Snapshot::from_bundle(&original));
@@ -40,8 +41,10 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
         }
     }
 
+    // Without a change, the lazy snapshot `before` need not be built.
     if !changed.is_empty() {
-        note_changes(&before, &changed, bundle, &str::to_owned);
+        let keep_name = str::to_owned;
+        note_changes(&before, &changed, bundle, &keep_name);
     }
 }
 

@@ -68,7 +68,8 @@ impl Replacer {
     }
 }
 
-/// Whether a range stands between two dots of a property's name, such as `nifi.web.http.port`.
+/// Whether a range stands between two dots of a property's name, as `web` does in `nifi.web.http.port`. It is then a fixed
+/// word and not the name of a service. In `traefik.http.routers.web.rule`, however, the user chose it.
 fn is_in_property(text: &str, start: usize, end: usize) -> bool {
     let before = &text[..start];
     before.ends_with('.')

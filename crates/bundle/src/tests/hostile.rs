@@ -17,11 +17,14 @@ fn packed(files: &[File<'_>]) -> Vec<u8> {
     archive.into_inner().unwrap().finish().unwrap()
 }
 
+/// The message with which an archive of these files is refused.
 fn refused(files: &[File<'_>]) -> String {
     each_from(&packed(files)[..], &mut |_| {}).expect_err("it was taken")
 }
 
+/// The manifest of one machine.
 const ONE: &[u8] = br#"{"schema":"swarm-doctor.bundle/v1","tool":"0.1.0","host":"node1","taken":"2026-11-23T00:00:00Z","took_ms":1,"utc_offset_seconds":0,"unprivileged":false,"entries":[]}"#;
+/// The top manifest of a bundle of several machines.
 const SEVERAL: &[u8] = br#"{"schema":"swarm-doctor.merged/v1","tool":"0.1.0"}"#;
 
 #[test]
@@ -143,7 +146,7 @@ fn a_bomb_of_many_files_is_refused_early() {
     );
 }
 
-/// A seeded random number generator, so that a failure can be reproduced.
+/// A seeded random number generator (xorshift), so that a failure can be reproduced.
 struct Chance(u64);
 
 impl Chance {
@@ -163,6 +166,7 @@ fn damage_of_any_kind_is_survived() {
     let unpacked = zstd::decode_all(&whole[..]).unwrap();
     let (mut taken, mut turned_down) = (0, 0);
     for seed in 1..=swarm_harness::sweep::rounds(2000) as u64 {
+        // The multiplication spreads the small seeds over all 64 bits.
         let mut chance = Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let damages_unpacked = seed % 4 == 0;
         let mut bytes = if damages_unpacked {

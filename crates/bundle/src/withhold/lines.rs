@@ -14,6 +14,7 @@ pub(crate) fn drop_unused_lines(bundle: &mut Bundle) {
     edit_artifact::<artifact::Clients>(bundle, trim_clients);
 }
 
+/// Keeps the usable last lines of each task in `{"exited": [{"service": ID, "lines": [...]}]}`.
 fn trim_exited_tasks(apps: &mut Value, services: &[Service]) {
     let Some(Value::Array(tasks)) = apps.get_mut("exited") else {
         return;
@@ -26,6 +27,7 @@ fn trim_exited_tasks(apps: &mut Value, services: &[Service]) {
     }
 }
 
+/// Keeps only the errors in `[{"output": [{"line": ...}]}]`.
 fn trim_details(details: &mut Value) {
     let Value::Array(details) = details else {
         return;
@@ -42,6 +44,7 @@ fn trim_clients(clients: &mut Value) {
         return;
     };
     for client in clients {
+        // `silent_since` is set if the program listens on no port and has written nothing for some time.
         let has_halted = !client["silent_since"].is_null();
         filter_lines(client, "errors", |errors| usable_errors(errors, has_halted));
     }

@@ -29,7 +29,8 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
         harmless, shown, ..
     } = withhold_values(&mut stored, &before);
     let words = shown.remaining(harmless.withheld().clone());
-    let needs_masking = |_: &str| !words.is_empty();
+    // If there is any word to mask, every artifact with messages is edited, whatever its text is.
+    let needs_masking = |_artifact_text: &str| !words.is_empty();
     swarm_facts::messages::edit_all(&mut stored, &needs_masking, &|text| words.mask(text));
     drop_unused_lines(&mut stored);
 
@@ -39,7 +40,8 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
             changed.insert(entry.need);
         }
     }
-    note_changes(&before, &changed, &mut stored, &str::to_owned);
+    let keep_name = str::to_owned;
+    note_changes(&before, &changed, &mut stored, &keep_name);
     stored
 }
 
@@ -133,7 +135,7 @@ fn withhold_env_file(text: &str, harmless: &mut Harmless) -> String {
     lines.join("\n")
 }
 
-/// Whether checks read the setting of an application with this name.
+/// Whether checks read the setting of an application with this name. Short options such as `n` and `js` do not count.
 pub(super) fn is_setting(name: &str) -> bool {
     name.len() > 2 && PROGRAMS.iter().any(|program| program.wants(name))
 }
@@ -194,7 +196,8 @@ pub(super) fn known_names(snapshot: &Snapshot) -> Vec<String> {
     names
 }
 
-/// Checks compare the value of a constraint with the labels of nodes, so those labels have to keep it.
+/// Returns `eu` for `node.labels.zone == eu`. Checks compare this value with the labels of nodes, so it must not be withheld
+/// from those labels.
 fn constraint_value(constraint: &str) -> String {
     let value = constraint.rsplit('=').next().unwrap_or_default();
     value.trim().to_owned()

@@ -14,7 +14,8 @@ const NOTE_PREFIX: &str = "withheld/";
 
 /// Adds a note for each check and subject whose result in `stored` differs from that in `before`.
 ///
-/// `rename` maps a subject's name in `before` to its name in `stored`.
+/// Only the checks that read one of the `changed` groups are run. `rename` maps a subject's name in `before` to its name in
+/// `stored`.
 pub(crate) fn note_changes(
     before: &Snapshot,
     changed: &BTreeSet<FactGroup>,
@@ -26,14 +27,14 @@ pub(crate) fn note_changes(
     }
 
     let after = Snapshot::from_bundle(stored);
-    let before = CheckContext::new(before);
-    let after = CheckContext::new(&after);
+    let old_context = CheckContext::new(before);
+    let new_context = CheckContext::new(&after);
     let affected_checks = swarm_checks::built_in()
         .filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)));
 
     for check in affected_checks {
-        let old_results = run_check(check, &before, rename);
-        let new_results = run_check(check, &after, &str::to_owned);
+        let old_results = run_check(check, &old_context, rename);
+        let new_results = run_check(check, &new_context, &str::to_owned);
         let subjects: BTreeSet<_> = old_results
             .symmetric_difference(&new_results)
             .map(|(subject, ..)| subject)
@@ -104,6 +105,7 @@ pub fn leave_unknown(out: &mut Findings<'_>, manifest: &Manifest) {
         out.found
             .retain(|finding| finding.subject.to_string() != entry.origin);
 
+        // The note's own group is only a filler, so the gap names one that the check reads.
         let need = meta.needs.first().copied().unwrap_or(entry.need);
         let source = Source {
             need,

@@ -7,6 +7,9 @@ use swarm_facts::json_strings::Editor;
 use swarm_facts::messages;
 use swarm_redaction::Withheld;
 
+/// The position of `NAME` among the parts of `http.routers.NAME.rule`.
+const NAME_INDEX_IN_TRAEFIK_LABEL: usize = 2;
+
 #[derive(Default)]
 pub(super) struct Shown {
     /// Names, paths, and the kept parts of values.
@@ -26,7 +29,7 @@ impl Shown {
         // The value of one Traefik label can refer to a name in the key of another, such as `traefik.http.routers.NAME.rule`.
         let key = path.last().map_or("", String::as_str);
         if let Some(label) = key.strip_prefix("traefik.")
-            && let Some(name) = label.split('.').nth(2)
+            && let Some(name) = label.split('.').nth(NAME_INDEX_IN_TRAEFIK_LABEL)
         {
             self.strings.insert(name.to_owned());
         }
@@ -43,6 +46,7 @@ impl Shown {
         } else {
             (&mut self.strings, kept.unwrap_or(text))
         };
+        // Looking first saves the copy of a string that is already recorded.
         if !recorded.contains(text) {
             recorded.insert(text.to_owned());
         }

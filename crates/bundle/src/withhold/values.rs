@@ -78,6 +78,7 @@ impl Values {
         let (key, parent) = path.split_last()?;
         let key = key.as_str();
 
+        // A member of an object, such as `"name": "value"` in `Labels`.
         if maps_names_to_values(parent) {
             if TRUSTED_PREFIXES
                 .iter()
@@ -88,13 +89,15 @@ impl Values {
             return Some(harmless.value(key, text));
         }
 
+        let is_first_in_list = before.is_empty();
         Some(match key {
+            // An item of a list, such as `NAME=value` in `Env`.
             _ if NAMED_VALUE_KEYS.contains(&key) => self
                 .harmless_variables
                 .entry(text.to_owned())
                 .or_insert_with(|| harmless.entry(text))
                 .clone(),
-            _ if COMMAND_KEYS.contains(&key) && before.is_empty() => harmless.command(text),
+            _ if COMMAND_KEYS.contains(&key) && is_first_in_list => harmless.command(text),
             _ if COMMAND_KEYS.contains(&key) || ARGUMENT_KEYS.contains(&key) => {
                 harmless.argument(before, text)
             }
@@ -116,6 +119,7 @@ fn withhold_health_output(harmless: &mut Harmless, text: &str) -> String {
         return harmless.value("Output", text);
     }
 
+    // `has_failure` may have matched another wording, and then the whole text precedes the words that are added.
     let before = text
         .to_ascii_lowercase()
         .find(REFUSED)
@@ -150,11 +154,13 @@ impl Editor for Values {
         Some(kept)
     }
 
+    /// Text that is not valid JSON is treated as a value without a name.
     fn stray(&mut self, text: &str) -> Option<String> {
         Some(self.harmless.value("", text))
     }
 
-    /// Closes a `ContainerSpec` with the number that stands for its withheld values.
+    /// Appends a member such as `"Withheld":3` to a `ContainerSpec` from which values were withheld. Specifications that lost
+    /// the same values get the same number.
     fn end(&mut self, path: &[String]) -> Option<String> {
         if self.withheld_from_spec.is_empty() || path.last()? != "ContainerSpec" {
             return None;
@@ -162,10 +168,12 @@ impl Editor for Values {
 
         let mut withheld_from_spec = std::mem::take(&mut self.withheld_from_spec);
         withheld_from_spec.sort();
-        let next = self.variants.len();
+        let unused_number = self.variants.len();
         Some(format!(
             ",\"Withheld\":{}",
-            self.variants.entry(withheld_from_spec).or_insert(next)
+            self.variants
+                .entry(withheld_from_spec)
+                .or_insert(unused_number)
         ))
     }
 }

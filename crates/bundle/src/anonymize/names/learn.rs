@@ -58,9 +58,8 @@ impl Names {
         self.hosts.extend(hosts::find_host_names(bundle, snapshot));
         self.learn_search_domains(bundle);
         for (name, content) in &bundle.artifacts {
-            if name.starts_with("engine/")
-                && let Ok(value) = serde_json::from_slice::<Value>(content)
-            {
+            let is_api_answer = name.starts_with("engine/");
+            if is_api_answer && let Ok(value) = serde_json::from_slice::<Value>(content) {
                 self.learn_from_json(name, &value);
             }
         }
@@ -149,6 +148,7 @@ impl Names {
         );
 
         for route in client.routing.iter().flat_map(|table| &table.routes) {
+            // Traefik appends the provider to the name of a router, as in `web@swarm`.
             let without_provider = route.name.split('@').next();
             self.others.extend(
                 without_provider
@@ -165,12 +165,15 @@ impl Names {
         }
 
         for server in &client.dependencies {
-            if !server.is_loopback() && server.host.parse::<std::net::IpAddr>().is_err() {
+            let is_address = server.host.parse::<std::net::IpAddr>().is_ok();
+            if !server.is_loopback() && !is_address {
+                // Swarm resolves `tasks.db` to the tasks of the service `db`.
                 self.learn_service(server.host.trim_start_matches("tasks."));
             }
         }
     }
 
+    /// Learns the domains from lines of resolv.conf such as `search corp.example`, on the host and in tasks.
     fn learn_search_domains(&mut self, bundle: &Bundle) {
         for entry in bundle
             .entries(FactGroup::ResolvConf)
@@ -238,6 +241,9 @@ impl Names {
                 }
             }
             Value::Object(map) => {
+                // The containers and peers inside a network have a `Name` too, but no `IPAM`.
+                let is_network =
+                    artifact.starts_with("engine/networks") && map.contains_key("IPAM");
                 for (key, value) in map {
                     match (key.as_str(), value.as_str()) {
                         ("com.docker.stack.namespace", Some(name)) => {
@@ -255,10 +261,7 @@ impl Names {
                                 .filter_map(Value::as_str);
                             self.domains.extend(domains.map(str::to_owned));
                         }
-                        ("Name", Some(name))
-                            if artifact.starts_with("engine/networks")
-                                && map.contains_key("IPAM") =>
-                        {
+                        ("Name", Some(name)) if is_network => {
                             self.networks.insert(name.into());
                         }
                         _ => self.learn_from_json(artifact, value),
@@ -275,13 +278,15 @@ impl Names {
 
     /// Learns the registry, owners and name of an image. Public names are left out, because checks recognize programs by them.
     pub(super) fn learn_image(&mut self, image: &str) {
-        let name = image.split('@').next().unwrap_or_default();
-        let name = match name.rsplit_once(':') {
-            Some((name, tag)) if !tag.contains('/') => name,
-            _ => name,
+        let without_digest = image.split('@').next().unwrap_or_default();
+        // In `registry:5000/app`, the colon starts a port and not a tag.
+        let repository = match without_digest.rsplit_once(':') {
+            Some((repository, tag)) if !tag.contains('/') => repository,
+            _ => without_digest,
         };
         self.images.extend(
-            name.split('/')
+            repository
+                .split('/')
                 .filter(|part| !is_public(part))
                 .map(ToOwned::to_owned),
         );
