@@ -143,7 +143,8 @@ impl<'a> Claim<'a> {
         Logged::new(self.0, ValueOrigin::Mount)
     }
 
-    /// The name of a variable or a version, if the program exited after it wrote it.
+    /// The value, if it has the form of a variable's name or of a version, and the program exited after writing it. While the
+    /// program runs, anyone may have caused the line with a request.
     pub fn at_exit(self, writer: Writer) -> Option<Logged> {
         let is_word = self
             .0

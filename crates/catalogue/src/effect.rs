@@ -52,7 +52,8 @@ impl Effect {
         }
     }
 
-    /// Whether the step is too risky to recommend from a pasted text, which counts as one fact at most.
+    /// Whether the step is so risky that one fact is not enough to recommend it. A pasted text is one fact at most, so it
+    /// never justifies such a step.
     pub fn needs_two_facts(self) -> bool {
         self >= Self::EmptiesNode
     }

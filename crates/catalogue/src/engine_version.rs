@@ -29,7 +29,7 @@ impl EngineVersion {
         }
     }
 
-    /// The version that the engine logged when it last started.
+    /// The version that the engine logged when it last started, in a line such as `msg="Docker daemon" version=29.2.1`.
     pub fn of_log(log: &Log) -> Option<Self> {
         log.lines
             .iter()
@@ -49,8 +49,9 @@ impl TryFrom<String> for EngineVersion {
 
 impl fmt::Display for EngineVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Engines from 17.03 to 20.10 have a month of two digits.
-        if (17..=22).contains(&self.0) {
+        // From 17.03 until before 23.0, a version is a year and a month of two digits.
+        let is_year_and_month = (17..=22).contains(&self.0);
+        if is_year_and_month {
             write!(f, "{}.{:02}.{}", self.0, self.1, self.2)
         } else {
             write!(f, "{}.{}.{}", self.0, self.1, self.2)

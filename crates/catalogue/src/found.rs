@@ -45,7 +45,7 @@ impl ErrorMatch {
         }
     }
 
-    /// Values in a program's output are only claims, unless the user's own row asks for them.
+    /// Anyone may have caused a line of a program, so its values stay out of commands, unless the user wrote the row.
     pub(crate) fn in_program_output(row: &'static Row, text: &str) -> Self {
         Self::new(row, text, row.is_own.then_some(ValueOrigin::OwnRule))
     }
@@ -63,7 +63,7 @@ impl ErrorMatch {
 
         let mut values = BTreeMap::new();
         for (name, value) in patterns.flat_map(|pattern| pattern.values(&prepared)) {
-            let logged = if is_cut(value, text) {
+            let logged = if is_truncated(value, text) {
                 None
             } else {
                 origin.and_then(|origin| Logged::new(value, origin))
@@ -196,20 +196,15 @@ impl ErrorMatch {
     /// How many characters the row's patterns require. The more there are, the less likely the match is a coincidence.
     pub fn weight(&self) -> usize {
         let text = Text::of(&self.text);
-        let longest = self
+        let longest_matching = self
             .row
             .patterns
             .iter()
             .filter(|pattern| pattern.is_in(&text))
             .map(|pattern| pattern.length)
             .max();
-        longest.unwrap_or(0)
-            + self
-                .row
-                .also
-                .iter()
-                .map(|pattern| pattern.length)
-                .sum::<usize>()
+        let also_required: usize = self.row.also.iter().map(|pattern| pattern.length).sum();
+        longest_matching.unwrap_or(0) + also_required
     }
 
     /// Fills in the placeholders of a sentence.
@@ -228,8 +223,9 @@ impl ErrorMatch {
     fn fill_shell_line(&self, template: &str) -> String {
         fill(template, |name, before| {
             let value = self.value(name)?;
-            let may_be_in_quotes =
-                before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
+            let has_open_single_quote = before.matches('\'').count() % 2 == 1;
+            // Double quotes, backticks and escapes are not tracked, so any of them counts as still open.
+            let may_be_in_quotes = has_open_single_quote || before.contains(['"', '`', '\\']);
             let quoted = shell_quote(value);
             if may_be_in_quotes && quoted != value {
                 return None;
@@ -244,8 +240,9 @@ pub fn has_placeholder(template: &Command, name: &str) -> bool {
     template.line().contains(&format!("{{{name}}}"))
 }
 
-/// `docker service ps` cuts its columns: a command must not take the beginning of a path for the path.
-fn is_cut(value: &str, text: &str) -> bool {
+/// Whether the value is cut short, as in `/srv/da…`. `docker service ps` cuts its columns like that, and a command must not
+/// use such a beginning as if it were the whole path.
+fn is_truncated(value: &str, text: &str) -> bool {
     value.contains('…')
         || text
             .split_once('…')
@@ -262,7 +259,7 @@ pub fn fill(template: &str, mut value: impl FnMut(&str, &str) -> Option<String>)
         if let Some(name) = placeholder_at(template, brace) {
             filled += &template[copied..brace];
             filled += &value(name, &template[..brace]).unwrap_or_else(|| name.to_ascii_uppercase());
-            copied = brace + name.len() + 2;
+            copied = brace + name.len() + "{}".len();
         }
     }
     filled + &template[copied..]

@@ -51,7 +51,8 @@ impl KnownErrors {
     /// Without rows of a user.
     pub const BUILT_IN: Self = Self { own: &[] };
 
-    /// The rows that match a text from this place, in their order.
+    /// The rows that match a text from this place, in their order. Rows with a `when` are left out: they need other facts, and
+    /// [`ErrorMatch::when`] switches to them.
     pub fn matching(self, place: ErrorSource, text: &str) -> impl Iterator<Item = &'static Row> {
         let text = Text::of(text);
         self.rows(place)
@@ -81,7 +82,8 @@ impl KnownErrors {
         let tails = clause_tails(&lower);
         // Many messages start with the same words, so a few letters after those are not enough to search the samples.
         let last_clause = text.rsplit(": ").next().unwrap_or_default();
-        let is_distinctive = text.len() >= 2 * MIN_TAIL_LENGTH && last_clause.len() > 5;
+        let is_distinctive =
+            text.len() >= MIN_LENGTH_FOR_SAMPLES && last_clause.len() >= MIN_LAST_CLAUSE_LENGTH;
 
         let rows = self
             .rows(place)
@@ -90,7 +92,7 @@ impl KnownErrors {
                 has_phrase_starting_with(row, &tails)
                     || (is_distinctive && has_sample_containing(row, &lower))
             });
-        only(rows).map(|row| ErrorMatch::of(row, ""))
+        only(rows).map(match_without_values)
     }
 
     /// Identifies a fragment of a message by the samples that contain it. Returns `None` unless exactly one row fits.
@@ -99,7 +101,7 @@ impl KnownErrors {
         let rows = self
             .rows(place)
             .filter(|row| row.when.is_none() && self.depends_on_fragment(place, row, &lower));
-        only(rows).map(|row| ErrorMatch::of(row, ""))
+        only(rows).map(match_without_values)
     }
 
     /// Whether a sample of the row would no longer match it without the fragment.
@@ -125,13 +127,13 @@ impl KnownErrors {
     }
 
     fn rows(self, place: ErrorSource) -> impl Iterator<Item = &'static Row> {
-        // A search for the errors that a program may survive also covers the fatal ones, which come first.
+        // A search in `Program` (errors that a program may survive) also covers `ProgramExit` (fatal errors), which comes first.
         let fatal_errors = (place == ErrorSource::Program).then_some(ErrorSource::ProgramExit);
         let own = self
             .own
             .iter()
             .copied()
-            .filter(move |row| [Some(place), fatal_errors].contains(&row.place()));
+            .filter(move |row| row.place() == Some(place) || row.place() == fatal_errors);
         let built_in = fatal_errors
             .into_iter()
             .chain([place])
@@ -140,13 +142,23 @@ impl KnownErrors {
     }
 }
 
+/// The end of a cut-off text needs this many bytes to be compared with the phrases of the rows.
 const MIN_TAIL_LENGTH: usize = 14;
+/// A cut-off text needs this many bytes to be looked for in the samples of the rows.
+const MIN_LENGTH_FOR_SAMPLES: usize = 2 * MIN_TAIL_LENGTH;
+/// For the search in the samples, this many bytes also have to follow the last colon.
+const MIN_LAST_CLAUSE_LENGTH: usize = 6;
+
+/// The match for a text that is only a part of the row's message, from which no placeholder is filled.
+fn match_without_values(row: &'static Row) -> ErrorMatch {
+    ErrorMatch::of(row, "")
+}
 
 /// For `a: b: c`, returns those of `a: b: c`, `b: c` and `c` that are long enough to identify a message.
 fn clause_tails(text: &str) -> Vec<&str> {
     let later_clauses = text
         .match_indices(": ")
-        .map(|(colon, _)| &text[colon + 2..]);
+        .map(|(colon, _)| &text[colon + ": ".len()..]);
     std::iter::once(text)
         .chain(later_clauses)
         .map(|tail| tail.trim_start_matches('-'))
@@ -223,5 +235,6 @@ pub fn is_about_member(line: &str) -> bool {
         .iter()
         .filter(is_about_address)
         .chain(cluster_rows);
+    // The patterns in `over` match the line that shows an error to have ended.
     rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
 }

@@ -4,12 +4,14 @@ use super::{ErrorSource, Row};
 use swarm_rows::Text;
 
 impl ErrorSource {
-    /// The rows that a text could affect: one of their `patterns` or `over` patterns matches, even if `also` or `unless` disagree.
+    /// The rows for which a text may matter: it matches one of their `patterns`, which show the error, or of their `over`
+    /// patterns, which show that it has ended. The further conditions of a row (`also`, `unless`) are not tested.
     pub fn rows_near(self, text: &str) -> impl Iterator<Item = &'static Row> {
         let text = Text::of(text);
         self.rows().iter().filter(move |row| {
             let mut patterns = row.patterns.iter().chain(&row.over);
-            row.patterns.is_empty() || patterns.any(|pattern| pattern.is_in(&text))
+            let accepts_any_text = row.patterns.is_empty();
+            accepts_any_text || patterns.any(|pattern| pattern.is_in(&text))
         })
     }
 }

@@ -21,6 +21,7 @@ pub enum PackageManager {
 impl PackageManager {
     pub fn new(os: &OsRelease) -> Self {
         let is_like = |names: &[&str]| belongs_to_family(os, names);
+        // The kernel names the release of the distribution, as in `3.10.0-1160.el7.x86_64`.
         let predates_dnf = os.kernel.contains(".el7") || os.kernel.contains(".amzn2.");
 
         if is_like(&["debian", "ubuntu"]) {
@@ -63,7 +64,8 @@ impl PackageManager {
         })
     }
 
-    /// The whole command. `rpm` has the names of the packages outside Debian's family.
+    /// The whole command. `rpm` has the names of the packages outside Debian's family. If the package manager is unknown, this
+    /// is the command for apt, with that for dnf in a comment.
     pub(crate) fn line(self, is_upgrade: bool, deb: &str, rpm: &str) -> String {
         match (self, self.command(is_upgrade)) {
             (Self::Apt, Some(command)) => format!("{command} {deb}"),

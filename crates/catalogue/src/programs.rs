@@ -11,10 +11,15 @@ pub static PROGRAMS: LazyLock<Programs> =
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Programs {
+    /// Images that keep their data in a volume, by the last part of their name.
     pub stateful: Vec<String>,
+    /// Databases whose clients hold idle connections open, without keepalives.
     pub pooled: Vec<String>,
+    /// Programs that take minutes to open their first port.
     pub slow: Vec<String>,
+    /// Databases that share nothing with other servers unless they are configured to.
     pub single: Vec<String>,
+    /// Parts of the settings that make a database of `single` share its data.
     pub replication: Vec<String>,
     pub heap_variables: Vec<String>,
     code_variables: Vec<String>,
@@ -23,6 +28,7 @@ pub struct Programs {
     pub loopback_servers: Vec<LoopbackServer>,
     pub udp_ports: BTreeMap<String, u16>,
     pub bind_settings: BTreeMap<String, String>,
+    /// Options with which Traefik 3 does not start, and their replacements.
     pub traefik_removed: BTreeMap<String, String>,
     pub removed_options: Vec<RemovedOption>,
     pub lacking: Vec<Lacking>,
@@ -32,6 +38,7 @@ pub struct Programs {
     pub template_fields: Vec<String>,
     pub template_words: Vec<String>,
     pub engine_releases: Vec<EngineVersion>,
+    /// The advice for each key of a service that swarm ignores.
     pub instead_of_ignored: BTreeMap<String, String>,
     pub refused_keys: Vec<RefusedKey>,
 }
@@ -45,10 +52,12 @@ impl Programs {
     }
 }
 
+/// The advice for a key that `docker stack deploy` refuses.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct RefusedKey {
     paths: Vec<String>,
+    /// Whether the advice applies only to a service that has no image.
     pub without_image: bool,
     pub advice: String,
 }
@@ -64,12 +73,14 @@ impl RefusedKey {
 fn ends_with_path(keys: &[String], path: &str) -> bool {
     let mut keys = keys.iter().rev();
     path.rsplit('.').all(|part| match (part, keys.next()) {
+        // The keys are used up, so only the empty part before a leading dot matches.
         (_, None) => part.is_empty(),
         ("#", Some(key)) => key.parse::<u32>().is_ok(),
         (_, Some(key)) => part == "*" || part == key,
     })
 }
 
+/// An option with which a server exits, from the version `since` on.
 #[derive(Deserialize)]
 pub struct RemovedOption {
     pub image: String,
@@ -78,6 +89,7 @@ pub struct RemovedOption {
     pub instead: String,
 }
 
+/// The folder with the data of an official image, from the major version `since` on.
 #[derive(Deserialize)]
 pub struct DataFolder {
     pub image: String,
@@ -85,6 +97,7 @@ pub struct DataFolder {
     pub folder: String,
 }
 
+/// A server that listens only on the loopback address by default.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoopbackServer {
@@ -100,14 +113,17 @@ pub struct LoopbackServer {
     pub fix: String,
 }
 
+/// Programs that an image lacks, from the major version `since` on.
 #[derive(Deserialize)]
 pub struct Lacking {
     pub image: String,
     pub since: u32,
     pub programs: Vec<String>,
+    /// A health check that works without these programs.
     pub works: String,
 }
 
+/// An image that requests a fixed version of the Docker API.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApiClient {
@@ -122,6 +138,7 @@ pub struct ApiClient {
     pub instead: String,
 }
 
+/// A proxy that resolves the name of a server only at its start.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct CachingProxy {

@@ -9,13 +9,15 @@ pub fn shell_quote(text: &str) -> String {
         return quote_word(text);
     }
 
-    // A command substitution drops line breaks at the end. Only `$'\n'` can write those, which an old dash lacks.
+    // Unprintable bytes are written with `$(printf ...)`, because an old dash lacks `$'...'`. But a command substitution drops
+    // line breaks at the end, so those are appended as `$'\n'`.
     let body = text.trim_end_matches('\n');
-    if body.len() < text.len() {
+    let final_line_breaks = text.len() - body.len();
+    if final_line_breaks > 0 {
         return format!(
             "{}$'{}'",
             shell_quote(body),
-            r"\n".repeat(text.len() - body.len())
+            r"\n".repeat(final_line_breaks)
         );
     }
 

@@ -54,6 +54,7 @@ const COMMAND_SEPARATORS: [&str; 8] = [";", "&&", "||", "|", "do", "then", "unti
 impl SwarmChange {
     /// The changes that a line for a shell makes, in their order.
     pub fn in_line(line: &str) -> Vec<Self> {
+        // shlex splits only at spaces, so the `;` in `a; b` needs one before it to become a word.
         let words = shlex::split(&line.replace("; ", " ; ")).unwrap_or_default();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
 

@@ -37,7 +37,8 @@ impl KnownErrors {
         };
         let mut found = found.ok_or_else(|| format!("the sample {text:?} matches no pattern"))?;
         if let Some(when) = row.when {
-            found = found.when(when, true);
+            let holds = true;
+            found = found.when(when, holds);
         }
 
         if found.row.id == row.id {
@@ -65,7 +66,10 @@ fn find_missing_field(row: &Row, place: ErrorSource) -> Option<&'static str> {
     let only_classifies = matches!(place, ErrorSource::EngineLog | ErrorSource::Sign);
     let needs_title = matches!(place, ErrorSource::EngineExit | ErrorSource::ContainerdExit);
 
-    if row.patterns.is_empty() && row.instead_of.is_empty() {
+    // A row that takes the place of others needs no patterns, because theirs have matched the text already.
+    let replaces_other_rows = !row.instead_of.is_empty();
+
+    if row.patterns.is_empty() && !replaces_other_rows {
         Some("patterns")
     } else if only_classifies && row.kind.is_none() && row.check.is_none() {
         Some("kind")
@@ -107,8 +111,9 @@ fn verify_placeholders(
     for template in collect_templates(row) {
         // `fill` only serves to visit the placeholders here.
         fill(&template, |name, _| {
-            let is_filled = place.values().contains(&name)
-                || samples.iter().any(|sample| sample.claim(name).is_some());
+            let is_filled_from_facts = place.values().contains(&name);
+            let is_filled =
+                is_filled_from_facts || samples.iter().any(|sample| sample.claim(name).is_some());
             if !is_filled {
                 result = Err(format!("no sample fills {{{name}}}"));
             }
