@@ -135,6 +135,7 @@ impl Endpoint {
                 None => current_context(&config),
             },
         };
+        // The context `default` has no files. It stands for the host and the environment, as if no context were set.
         if let Some(name) = context_name.filter(|name| !name.is_empty() && name != "default") {
             return Self::from_context(&name, &config);
         }
@@ -180,6 +181,7 @@ impl Endpoint {
     }
 
     fn from_context(name: &str, config: &Path) -> Result<Self, EndpointError> {
+        // The docker CLI names the folders of a context by the digest of its name.
         let digest = swarm_os::sha256::of(name);
         let meta = config.join("contexts/meta").join(&digest).join("meta.json");
         let Some(Meta { endpoints }) = read_json(&meta)? else {
@@ -203,6 +205,7 @@ impl Endpoint {
         } else {
             &docker.host
         };
+        // A context uses TLS if it has certificates, or says to skip their verification.
         let uses_tls = tls != Tls::default();
         Self::parse(host, uses_tls.then_some(tls))
     }
@@ -219,8 +222,8 @@ impl Endpoint {
             "unix" if rest.starts_with('/') => Address::Unix(rest.into()),
             "unix" => return Err(invalid("the path of a socket begins with a slash")),
             "tcp" => {
-                let port = if tls.is_some() { 2376 } else { 2375 };
-                Address::Tcp(Tcp::parse(rest, port, tls).map_err(invalid)?)
+                let default_port = if tls.is_some() { 2376 } else { 2375 };
+                Address::Tcp(Tcp::parse(rest, default_port, tls).map_err(invalid)?)
             }
             "http" => Address::Tcp(Tcp::parse(rest, 80, None).map_err(invalid)?),
             "https" => {
@@ -242,7 +245,8 @@ impl Endpoint {
 }
 
 impl Tcp {
-    fn parse(rest: &str, port: u16, tls: Option<Tls>) -> Result<Self, &'static str> {
+    /// Parses the part of an address after `://`, such as `m1:2376/base` or `[fe80::1%eth0]`.
+    fn parse(rest: &str, default_port: u16, tls: Option<Tls>) -> Result<Self, &'static str> {
         // Docker allows two things that a URL does not: no host, and the zone of an IPv6 address.
         let default_host = if rest.is_empty() || rest.starts_with([':', '/']) {
             "localhost"
@@ -262,7 +266,8 @@ impl Tcp {
             url::ParseError::InvalidPort => "its port is not a number below 65536",
             _ => "its host is not a name",
         })?;
-        if url.authority().contains('@') || url.query().is_some() || url.fragment().is_some() {
+        let has_login = url.authority().contains('@');
+        if has_login || url.query().is_some() || url.fragment().is_some() {
             return Err("it has more than a host, a port and a path");
         }
 
@@ -272,7 +277,7 @@ impl Tcp {
         );
         Ok(Self {
             host,
-            port: url.port().unwrap_or(port),
+            port: url.port().unwrap_or(default_port),
             base: url.path().trim_end_matches('/').to_owned(),
             tls,
         })

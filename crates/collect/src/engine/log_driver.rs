@@ -1,4 +1,5 @@
-//! Decides whether the engine can read a container's log. A request for an unreadable log would leave an error in the engine's own.
+//! Decides whether the engine can read a container's log. A request for an unreadable log would leave an error in the engine's
+//! own log.
 
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -30,7 +31,8 @@ pub(crate) fn ensure_readable(service: &Service) -> Result<(), GapReason> {
     }
 }
 
-/// For a driver that sends logs elsewhere, the engine keeps a local cache (moby `daemon/container/container.go`, `StartLogger`).
+/// Fails unless the node has a copy of the log. Three drivers store it locally. For a driver that sends it elsewhere, the
+/// engine keeps a local cache, unless that is disabled (moby `daemon/container/container.go`, `StartLogger`).
 fn ensure_local_copy(driver: &str, is_cache_disabled: bool) -> Result<(), GapReason> {
     let what = match driver {
         "json-file" | "local" | "journald" => return Ok(()),

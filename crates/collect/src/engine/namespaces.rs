@@ -42,16 +42,20 @@ pub(crate) struct ForeignNamespaces {
 /// The command that lets the doctor see the host from a container.
 const COMMAND: &str = "docker run --rm --privileged --pid host IMAGE run";
 
+/// The kernel reports this pid for a process that is outside the pid namespace of the caller.
+const PID_OUTSIDE_NAMESPACE: u32 = 0;
+
 impl ForeignNamespaces {
     /// Compares this process with the engine behind the endpoint. A namespace that cannot be compared counts as shared.
     pub(crate) fn new(endpoint: &Endpoint) -> Self {
         let Some(socket) = endpoint.local_socket() else {
             return Self::default();
         };
-        if container::is_container()
+        // A container in which dockerd is installed is itself the node, even while that engine is down.
+        let is_container_without_engine = container::is_container()
             && listener_pid(socket).is_none()
-            && !engine::process::is_installed()
-        {
+            && !engine::process::is_installed();
+        if is_container_without_engine {
             return Self {
                 network: true,
                 processes: true,
@@ -67,7 +71,7 @@ impl ForeignNamespaces {
         };
         Self {
             network: matches!(listens_here(path), Ok(false)),
-            processes: pid == 0,
+            processes: pid == PID_OUTSIDE_NAMESPACE,
             alone: false,
         }
     }
@@ -128,6 +132,7 @@ fn listens_here(path: &Path) -> io::Result<bool> {
     let file = path.metadata()?;
     let request = SockDiagMessage::UnixRequest(UnixRequest {
         state_flags: StateFlags::LISTEN,
+        // The inode and the cookie select a single socket. These values select none, because all are listed.
         inode: 0,
         show_flags: ShowFlags::NAME | ShowFlags::VFS,
         cookie: [0xff; 8],
@@ -141,6 +146,7 @@ fn listens_here(path: &Path) -> io::Result<bool> {
 
 fn is_bound_to(response: &UnixResponse, path: &Path, file: &std::fs::Metadata) -> bool {
     let file_device = encode_device(libc::major(file.dev()), libc::minor(file.dev()));
+    // The kernel reports only the low 32 bits of the inode here.
     let file_inode = file.ino() & u64::from(u32::MAX);
     let name = response.nlas.iter().find_map(|nla| match nla {
         Nla::Name(UnixDiagName::Pathname(name)) => {
@@ -161,7 +167,7 @@ fn is_bound_to(response: &UnixResponse, path: &Path, file: &std::fs::Metadata) -
         })
 }
 
-/// The inode and the device of a `UNIX_DIAG_VFS` attribute.
+/// The inode and the device of a `UNIX_DIAG_VFS` attribute, which consists of these two numbers of four bytes each.
 fn inode_and_device(attribute: &Nla) -> (u32, u32) {
     let mut value = vec![0; attribute.value_len()];
     attribute.emit_value(&mut value);

@@ -22,6 +22,14 @@ const PROGRAMS: [&str; 6] = [
     "/snap/docker/current/bin/dockerd",
 ];
 
+/// The states in `/proc/PID/stat` of a process that has ended.
+const ZOMBIE: char = 'Z';
+const DEAD: char = 'X';
+
+/// The numbers of fields in `/proc/PID/stat`, as in proc(5).
+const PARENT_PID_FIELD: usize = 4;
+const START_TIME_FIELD: usize = 22;
+
 /// The running dockerd, without its API.
 pub(crate) async fn collect_engine_process(session: &Session) -> Vec<Artifact> {
     let endpoint = session.options.endpoint.clone();
@@ -84,7 +92,7 @@ pub(crate) fn running_dockerd() -> Option<Process> {
 }
 
 fn is_alive(process: &Process) -> bool {
-    !matches!(process.state, 'Z' | 'X')
+    !matches!(process.state, ZOMBIE | DEAD)
 }
 
 /// Whether systemd listens at the socket for an engine that does not run, so that a connection would start it
@@ -106,10 +114,12 @@ pub(crate) fn awaits_activation(root: &Path, socket: &Path) -> bool {
     }
 
     is_socket_of_unit(root, socket)
-        && find_dockerd(&proc, &pid_file).is_none_or(|process| process.state == 'Z')
+        && find_dockerd(&proc, &pid_file).is_none_or(|process| process.state == ZOMBIE)
         && swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table))
 }
 
+/// Whether `socket` is the one that the unit `docker.socket` listens on.
+///
 /// Podman and Docker Desktop link /run/docker.sock to their own sockets, so a link does not count.
 fn is_socket_of_unit(root: &Path, socket: &Path) -> bool {
     let unit_socket = root.join("run/docker.sock");
@@ -131,6 +141,7 @@ pub fn has_socket_unit(root: &Path) -> bool {
 
 /// Whether `/proc/net/unix` lists a listening socket at the path of `docker.socket`.
 fn has_listener(table: &str) -> bool {
+    // The columns are Num, RefCount, Protocol, Flags, Type, St, Inode and Path. The flag is the kernel's `__SO_ACCEPTCON`.
     const LISTENS: &str = "00010000";
     table.lines().any(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();
@@ -167,7 +178,7 @@ fn describe_socket(path: &Path) -> Option<SocketFile> {
 fn find_dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
     let named = read_pid_file(pid_file)
         .and_then(|pid| read_dockerd(proc, pid))
-        .filter(|process| process.state != 'Z');
+        .filter(|process| process.state != ZOMBIE);
     if named.is_some() {
         return named;
     }
@@ -175,7 +186,7 @@ fn find_dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
     list_pids(proc)
         .filter(|pid| !is_in_other_pid_namespace(proc, *pid))
         .filter_map(|pid| read_dockerd(proc, pid))
-        .min_by_key(|process| (process.state == 'Z', process.pid))
+        .min_by_key(|process| (process.state == ZOMBIE, process.pid))
 }
 
 fn list_pids(proc: &Path) -> impl Iterator<Item = u32> {
@@ -192,7 +203,7 @@ fn find_other_dockerds(proc: &Path, first: u32) -> Vec<Process> {
         .filter(is_alive)
         // A forked child looks like dockerd until it executes another program.
         .filter(|other| Some(&other.args) != first_args.as_ref())
-        // A rootless engine has its own network namespace.
+        // An engine in a container has its own pid namespace, and a rootless one its own network namespace. Neither competes.
         .filter(|other| {
             !is_in_other_pid_namespace(proc, other.pid) && share_network(proc, other.pid, first)
         })
@@ -212,7 +223,9 @@ fn find_containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
         .filter(|pid| !is_in_other_pid_namespace(proc, *pid))
         .filter_map(|pid| read_containerd(proc, pid))
         .collect();
-    if dockerd.is_some() && found.iter().any(|(parent, _)| *parent == dockerd) {
+    let has_own_containerd =
+        dockerd.is_some() && found.iter().any(|(parent, _)| *parent == dockerd);
+    if has_own_containerd {
         found.retain(|(parent, _)| *parent == dockerd);
     }
     found.into_iter().map(|(_, process)| process).collect()
@@ -227,10 +240,12 @@ fn read_containerd(proc: &Path, pid: u32) -> Option<(Option<u32>, Process)> {
     }
 
     let (process, stat) = read_process(proc, pid)?;
-    let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?.parse().ok();
+    let parent = stat_field(&stat, PARENT_PID_FIELD)?.parse().ok();
     is_alive(&process).then_some((parent, process))
 }
 
+/// Whether a process is in another pid namespace than this one, such as that of a container.
+///
 /// Comparing namespaces needs privileges. Without them, this uses `NSpid`, which lists several pids in a nested namespace.
 fn is_in_other_pid_namespace(proc: &Path, pid: u32) -> bool {
     let namespace = |of: PathBuf| std::fs::read_link(proc.join(of).join("ns/pid")).ok();
@@ -250,6 +265,7 @@ fn is_in_other_pid_namespace(proc: &Path, pid: u32) -> bool {
 fn read_dockerd(proc: &Path, pid: u32) -> Option<Process> {
     let directory = proc.join(pid.to_string());
     let comm = std::fs::read_to_string(directory.join("comm")).ok()?;
+    // Rule out most processes by their name, before their other files are read.
     if !comm.starts_with("docker") {
         return None;
     }
@@ -332,9 +348,17 @@ fn parse_state(stat: &str) -> Option<char> {
     stat.rsplit_once(')')?.1.trim_start().chars().next()
 }
 
-/// When a process started: `starttime`, field 22 of its stat, counts clock ticks since boot.
+/// Returns a field of `/proc/PID/stat` that follows the name, by its number in proc(5). In `7 (dockerd) S 1 ...`, the name is
+/// field 2 and may contain spaces, so the counting starts behind it.
+fn stat_field(stat: &str, number: usize) -> Option<&str> {
+    const FIRST_AFTER_NAME: usize = 3;
+    let (_, after_name) = stat.rsplit_once(") ")?;
+    after_name.split(' ').nth(number - FIRST_AFTER_NAME)
+}
+
+/// When a process started. Its stat has that time in clock ticks since boot.
 fn start_time(proc: &Path, stat: &str) -> Option<Timestamp> {
-    let ticks: i64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
+    let ticks: i64 = stat_field(stat, START_TIME_FIELD)?.parse().ok()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK).ok()??;
     let seconds_since_boot = ticks.checked_div(per_second)?;
     Timestamp::from_second(

@@ -32,8 +32,10 @@ const MAX_LOAD_FACTOR: f64 = 3.0;
 const CLIENT_TIMEOUT: u64 = 24 * 60 * 60;
 /// Maximum size of an answer in bytes. A task takes 1 to 2 KiB, so tens of thousands fit.
 const MAX_ANSWER: usize = 128 << 20;
-/// Maximum size of a log's tail, in bytes. Only an eighth of this is read from its start, because a program may write nonstop.
-const MAX_OUTPUT: usize = 2 << 20;
+/// Maximum size of a log's tail, in bytes.
+const MAX_LOG_TAIL: usize = 2 << 20;
+/// How many bytes are read from the start of a log. The limit is low, because a program may write nonstop.
+const MAX_LOG_START: usize = MAX_LOG_TAIL / 8;
 /// Maximum size of a file read from a container, in bytes.
 const MAX_FILE: usize = 1 << 20;
 /// Size of a tar archive without its file, in bytes: headers, long names and the zeros at the end.
@@ -50,6 +52,7 @@ pub struct Engine {
     transport: Arc<Transport>,
     client: Docker,
     deadline: Duration,
+    /// The negotiated version of the API; `None` if the engine did not report its own.
     version: Option<ApiVersion>,
     ping: EngineResponse,
 }
@@ -91,7 +94,7 @@ impl Engine {
         })
     }
 
-    /// The answer to the ping.
+    /// The answer to the ping, or the engine's error if its status is not 2xx.
     pub(super) fn ping(&self) -> Result<EngineResponse, GapReason> {
         self.ping.clone().into_success_body()?;
         Ok(self.ping.clone())
@@ -203,7 +206,7 @@ impl Engine {
             ..log_options(None)
         };
         self.call(limit, |client| {
-            read_log(client.logs(container, Some(options)), MAX_OUTPUT / 8)
+            read_log(client.logs(container, Some(options)), MAX_LOG_START)
         })
         .await
     }
@@ -261,7 +264,9 @@ async fn ensure_no_activation(options: &Options) -> Result<(), GapReason> {
     let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else {
         return Ok(());
     };
-    if !spawn_detached(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
+    let would_start_engine =
+        spawn_detached(move || Ok(awaits_activation(Path::new("/"), &socket))).await?;
+    if !would_start_engine {
         return Ok(());
     }
 
@@ -278,6 +283,7 @@ fn load_factor() -> f64 {
         .clamp(1.0, MAX_LOAD_FACTOR)
 }
 
+/// Asks `GET /version` for the API version, which the ping of an old engine such as 17.03 does not report.
 async fn version_of_old_engine(transport: &Transport, deadline: Duration) -> Option<String> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -411,7 +417,7 @@ async fn read_log(
 async fn read_log_tail(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
     read_log(
         log.map(|piece| piece.and_then(reject_engine_error)),
-        MAX_OUTPUT,
+        MAX_LOG_TAIL,
     )
     .await
 }
@@ -490,6 +496,7 @@ fn extract_only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
     }
 
     let mut content = Vec::new();
+    // One byte more than the limit shows whether the file exceeds it.
     file.by_ref()
         .take(MAX_FILE as u64 + 1)
         .read_to_end(&mut content)

@@ -9,6 +9,9 @@ use swarm_facts::{GapReason, Timestamp, artifact};
 /// The attributes that are kept, each with `.old` and `.new`.
 const CHANGES: [&str; 5] = ["state", "availability", "role", "updatestate", "replicas"];
 
+/// The engine keeps [`KEPT`] events. From this number on, it may have dropped older ones, perhaps for those of our own requests.
+const NEARLY_FULL: usize = KEPT - 16;
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Message {
@@ -35,6 +38,7 @@ pub(crate) async fn collect_events(session: &Session) -> Vec<Artifact> {
         return vec![place.unavailable(why)];
     }
 
+    // `since=1` is the first second of 1970, and so asks for all events that the engine still has.
     let path = format!(
         "/events?since=1&until={}.{:09}",
         session.taken.as_second(),
@@ -56,8 +60,8 @@ fn parse_events(body: &[u8]) -> Events {
         .map_while(Result::ok)
         .collect();
 
-    // The engine keeps a limited number of events. If the list is nearly full, older ones are gone, perhaps because of our own requests.
-    let from = if messages.len() >= KEPT - 16 {
+    let may_lack_older_events = messages.len() >= NEARLY_FULL;
+    let from = if may_lack_older_events {
         messages.first().and_then(time_of)
     } else {
         None
@@ -82,7 +86,9 @@ fn to_event(message: Message) -> Option<Event> {
         _ => return None,
     };
 
-    changes.retain(|name, _| message.r#type != "container" && is_change(name));
+    // The attributes of a container include its labels, which may have any name, so none of them counts as a change.
+    let is_of_container = message.r#type == "container";
+    changes.retain(|name, _| !is_of_container && is_change(name));
     Some(Event {
         at,
         kind: message.r#type,

@@ -67,6 +67,7 @@ pub(crate) async fn collect_version(session: &Session) -> Vec<Artifact> {
     vec![get::<artifact::Version>(session, "/version").await]
 }
 
+/// Builds an answer like that to `GET /version` from headers such as `Server: Docker/29.2.1 (linux)`.
 fn version_from_ping(engine: &Engine) -> Option<serde_json::Value> {
     let ping = engine.ping().ok()?;
     let server = ping.header("Server")?;
@@ -84,14 +85,16 @@ async fn may_refuse_a_service(session: &Session) -> bool {
         return false;
     }
 
+    // Most of the deadline has to remain for `GET /version`, which may follow.
     let services = tokio::time::timeout(
         session.options.deadline / 4,
         session.fact::<artifact::Services>(),
     );
     match services.await {
         Ok(Fact::Seen(services)) => services.iter().any(Service::mounts_engine_socket),
+        // If the list failed or is late, it may hold such a service. A gap that is no failure, as on a worker, does not count.
         Ok(Fact::Unseen(gap)) => gap.why.is_inconclusive(),
-        Err(_) => true,
+        Err(_timed_out) => true,
     }
 }
 
@@ -151,7 +154,8 @@ impl ListedNetwork {
         swarm_facts::parse::is_ingress(self.ingress, &self.name, &self.driver)
     }
 
-    /// A manager lists a macvlan network without this node's range, and engine 29 lists its config-only network without one, too.
+    /// Besides overlays, macvlan and ipvlan networks need it for their address range on this node. A manager's list lacks that
+    /// range, and in engine 29 so does the entry of the config-only network that defines it.
     fn needs_inspection(&self) -> bool {
         matches!(self.driver.as_str(), "overlay" | "macvlan" | "ipvlan")
     }
@@ -183,7 +187,8 @@ pub(crate) async fn collect_networks(session: &Session) -> Vec<Artifact> {
         .await,
     );
 
-    // If the list failed as well, its artifact already has the reason.
+    // Without the containers it is unknown which networks to inspect, which is a gap. If the list of networks failed as well,
+    // its artifact already has the reason.
     if let (Err(why), ArtifactStatus::Collected) = (attached, &artifacts[0].entry.status) {
         artifacts.push(rest.unavailable(why));
     }
@@ -305,20 +310,22 @@ async fn inspect_each<F: Future<Output = Artifact>>(
     artifacts
 }
 
-/// Sends a request that only a manager can answer. On a worker, `only` completes the reason "this node is a worker; only ...".
+/// Sends a request that only a manager can answer.
+///
+/// `managers_do`, such as "managers list nodes", completes the reason "this node is a worker; only ...".
 async fn get_from_manager<A: artifact::Artifact>(
     session: &Session,
     path: &str,
-    only: &str,
+    managers_do: &str,
 ) -> Artifact {
-    match ensure_manager(session, only).await {
+    match ensure_manager(session, managers_do).await {
         Ok(()) => get::<A>(session, path).await,
         Err(why) => ArtifactLocation::of::<A>(format!("GET {path}")).unavailable(why),
     }
 }
 
 /// Fails unless the engine is a working manager.
-async fn ensure_manager(session: &Session, only: &str) -> Result<(), GapReason> {
+async fn ensure_manager(session: &Session, managers_do: &str) -> Result<(), GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Info {
@@ -346,7 +353,8 @@ async fn ensure_manager(session: &Session, only: &str) -> Result<(), GapReason> 
             what: "GET /info: it does not tell of a swarm".into(),
         });
     };
-    if swarm.control_available {
+    let is_manager = swarm.control_available;
+    if is_manager {
         return Ok(());
     }
 
@@ -354,7 +362,7 @@ async fn ensure_manager(session: &Session, only: &str) -> Result<(), GapReason> 
     let unreachable = |what: String| GapReason::Unreachable { what };
     Err(match swarm.local_node_state.as_str() {
         "" | "inactive" => not_applicable("this node is in no swarm".into()),
-        "active" => not_applicable(format!("this node is a worker; only {only}")),
+        "active" => not_applicable(format!("this node is a worker; only {managers_do}")),
         "locked" => unreachable("the swarm component is locked".into()),
         "pending" => unreachable("this node is still joining the swarm".into()),
         "error" => unreachable(format!(
@@ -380,12 +388,13 @@ async fn fetch_artifact(session: &Session, place: ArtifactLocation, path: &str) 
         Err(why) => Err(why),
     };
     match answer {
+        // The secrets of services are learned from the difference between the answer and its redacted form.
         Ok(body) if place.need == FactGroup::Services => {
-            let kept = place.collected(body.clone());
+            let redacted = place.collected(body.clone());
             session
                 .secrets
-                .learn_services(&body, kept.content.as_deref().unwrap_or_default());
-            kept
+                .learn_services(&body, redacted.content.as_deref().unwrap_or_default());
+            redacted
         }
         Ok(body) => place.collected(body),
         Err(why) => place.unavailable(why),

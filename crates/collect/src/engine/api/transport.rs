@@ -27,6 +27,9 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 /// Pause before another attempt to connect to a socket whose accept queue is full.
 const QUEUE_PAUSE: Duration = Duration::from_millis(20);
 
+/// How many characters are kept of an error that is not JSON.
+const MAX_PAGE_CHARS: usize = 500;
+
 /// Connections to one engine. Each request opens a separate connection, so that none waits for another.
 pub(super) struct Transport {
     endpoint: Endpoint,
@@ -111,7 +114,7 @@ impl EngineResponse {
             Err(_) => String::from_utf8_lossy(&self.body)
                 .trim()
                 .chars()
-                .take(500)
+                .take(MAX_PAGE_CHARS)
                 .collect(),
         }
     }
@@ -188,7 +191,8 @@ impl Transport {
     fn connect_gap(&self, error: &io::Error) -> GapReason {
         let doing = format!("connect {}", self.endpoint);
         match error.raw_os_error() {
-            // The system's message without the error number that std appends.
+            // The system's message without the error number that std appends. A denied permission is left to `io_gap`, which
+            // reports it as such.
             Some(code) if error.kind() != io::ErrorKind::PermissionDenied => {
                 GapReason::Unreachable {
                     what: format!("{doing}: {}", nix::Error::from_raw(code).desc()),

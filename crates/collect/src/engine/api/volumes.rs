@@ -64,7 +64,8 @@ async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Vol
         created_at,
     } in list.volumes.unwrap_or_default()
     {
-        if driver == "local" && name.len() != ANONYMOUS_NAME_LENGTH {
+        let is_anonymous = name.len() == ANONYMOUS_NAME_LENGTH;
+        if driver == "local" && !is_anonymous {
             volumes.push(Volume {
                 name,
                 created: created_at,

@@ -48,8 +48,10 @@ const HALF_YEAR: SignedDuration = SignedDuration::from_hours(175 * 24);
 
 /// The latest time at which copied files can have been written.
 ///
-/// Syslog timestamps have no year, so it comes from the modification time, which is often the time of the copy. If that is about
-/// a year or more after the engine's last line, this limit makes them take the year that is nearest to that line.
+/// Syslog timestamps have no year, so the year is taken from a file's modification time. For a copied file, that is often the
+/// time of the copy. The engine's own timestamps do have a year. If the file was modified about a year or more after the
+/// engine's last line, the limit is half a year after that line, so that syslog timestamps get the year nearest to it.
+/// Otherwise there is no limit, and this returns [`Timestamp::MAX`].
 pub(super) fn latest_write_time(root: &Root) -> Timestamp {
     let mut newest = None;
     for log in open_all(root, &mut Vec::new()) {
@@ -73,7 +75,7 @@ pub(super) fn latest_write_time(root: &Root) -> Timestamp {
     }
 }
 
-/// The latest timestamp in any of the files. A compressed file is read only if no other has one.
+/// The latest timestamp in any of the files. Compressed files are read only if no plain file has a timestamp.
 pub(super) fn last_timestamp(
     root: &Root,
     offset_seconds: i32,
@@ -113,6 +115,7 @@ fn last_time_in(log: Log, offset_seconds: i32, latest: Timestamp) -> Option<Time
 pub(super) fn read_logs(root: &Root, span: &Span) -> Vec<Artifact> {
     let mut artifacts = Vec::new();
     let mut logs = open_all(root, &mut artifacts);
+    // A file that was last written before the span has no line in it.
     logs.retain(|log| log.written >= span.since);
 
     // Read the newest files first, because there may not be room for all.
@@ -152,6 +155,7 @@ fn parse_log_name(name: &str) -> Option<Compression> {
     };
 
     let rest = STEMS.iter().find_map(|stem| name.strip_prefix(stem))?;
+    // `.log` stands before the suffix of rotation in `daemon.log.1`, and after it in `kern-20260802.log`.
     let rest = rest
         .strip_prefix(".log")
         .or_else(|| rest.strip_suffix(".log"))
@@ -245,6 +249,7 @@ fn read_log(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifac
         Compression::Zstd => {
             zstd::Decoder::new(file).map(|file| tail::read_from_start(file, &dates, max_bytes))
         }
+        // `reason_to_skip` has already ruled out `Other`.
         Compression::Plain | Compression::Other => {
             tail::read_from_end(&file, &dates, max_bytes, span.until)
         }
@@ -257,6 +262,7 @@ fn read_log(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifac
     } = kept.unwrap_or_else(Kept::failed);
 
     if !lines.is_empty() {
+        // Echoes are the lines that the engine logged because of our own earlier runs.
         let lines = without_echoes(lines);
         *room -= lines.len();
         let mut artifact = place.collected(lines);

@@ -112,7 +112,8 @@ fn collect_logs(root: &Root, span: &Span) -> Vec<Artifact> {
         return artifacts;
     }
 
-    // The engine has no lines, but the kernel's lines from the files are still kept.
+    // The engine has no lines, but the kernel's lines from the files are still kept. The missing log is a gap, unless a crash
+    // explains it.
     let what = format!(
         "no log file and no journal has a line of the engine that is recent enough: looked at {} and in {}",
         files::NAMES,
@@ -134,7 +135,7 @@ fn collect_logs(root: &Root, span: &Span) -> Vec<Artifact> {
 }
 
 /// Whether systemd logged a crash of dockerd and no successful start since. A dockerd that crashes at once writes no line, so
-/// none is missing. The newest file comes first.
+/// its log is empty and not missing. `artifacts` must have the newest file first.
 fn ends_with_crash(artifacts: &[Artifact]) -> bool {
     let contents = artifacts
         .iter()
@@ -179,7 +180,8 @@ fn list_directory(root: &Root, directory: &Path, gaps: &mut Vec<Artifact>) -> Ve
     }
 }
 
-/// A file's gap has a path of its own, because a part of the file may have been collected.
+/// Records why a file, or a part of it, was not read. The gap goes below `unseen/`, because the lines that were read have the
+/// file's usual path in the bundle.
 fn gap_artifact(path: &Path, why: GapReason) -> Artifact {
     let artifact = format!("unseen/{}", artifact_path(path));
     ArtifactLocation::new(FactGroup::EngineLog, artifact, path.display().to_string())

@@ -46,6 +46,7 @@ impl Root {
             Err(error) => return Err(error),
         };
 
+        // `read_dir` takes only a path. This one names the directory that was opened above, with its links resolved inside the root.
         let listing = std::fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
         let mut names = listing
             .map(|entry| Ok(entry?.file_name()))
@@ -55,7 +56,8 @@ impl Root {
     }
 }
 
-/// Whether the error means that there is no such file.
+/// Whether the error means that there is no such file. A directory with the name of a log, such as `/var/log/docker`, counts
+/// as a missing file.
 pub(super) fn is_absent(error: &io::Error) -> bool {
     use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
     matches!(error.kind(), NotFound | NotADirectory | IsADirectory)

@@ -18,7 +18,8 @@ use swarm_facts::parse::log::{Folder, Reading, fold, line_timestamp, read, selec
 /// The most bytes that are kept of one file.
 pub(super) const MAX_KEPT: usize = 8 << 20;
 
-/// At least this much of the end is not folded. The rest must be, because a busy day has far more than [`MAX_KEPT`].
+/// At least this many bytes of the newest lines are kept verbatim. Older lines have to be folded, because a busy day has far
+/// more than [`MAX_KEPT`].
 const VERBATIM_BYTES: usize = 1 << 20;
 
 /// Maximum uncompressed size of one compressed file, which can only be read from its beginning.
@@ -33,6 +34,9 @@ const MAX_BATCH: usize = 16;
 
 /// Folded pieces take little memory, so their batches can be larger.
 const MAX_FOLDED_BATCH: usize = 64;
+
+/// When a thread holds more folded lines than this, it moves them from its [`Folder`] to its result.
+const MAX_BYTES_IN_FOLDER: usize = 2 * PIECE;
 
 /// The most threads that read. Each folds its share by itself, so more of them keep more lines.
 const THREADS: usize = 4;
@@ -115,19 +119,26 @@ impl Kept {
 
     /// Folds the lines before the verbatim end, once enough of them have accumulated.
     fn fold_older(&mut self) {
-        let old = self.lines.len().saturating_sub(VERBATIM_BYTES);
-        if old < self.folded + VERBATIM_BYTES {
+        const MIN_BYTES_TO_FOLD: usize = VERBATIM_BYTES;
+
+        // `lines` has three parts: those that are folded already, those to fold now, and the verbatim end.
+        let verbatim_start = self.lines.len().saturating_sub(VERBATIM_BYTES);
+        if verbatim_start < self.folded + MIN_BYTES_TO_FOLD {
             return;
         }
-        let Some(end) = self.lines[..old].iter().rposition(|b| *b == b'\n') else {
+        let Some(line_feed) = self.lines[..verbatim_start]
+            .iter()
+            .rposition(|b| *b == b'\n')
+        else {
             return;
         };
 
-        let rest = self.lines.split_off(end + 1);
-        let old = self.lines.split_off(self.folded.min(end + 1));
-        fold(&old, &mut self.lines);
+        let cut = line_feed + 1;
+        let verbatim = self.lines.split_off(cut);
+        let to_fold = self.lines.split_off(self.folded.min(cut));
+        fold(&to_fold, &mut self.lines);
         self.folded = self.lines.len();
-        self.lines.extend(rest);
+        self.lines.extend(verbatim);
     }
 
     /// Drops the oldest lines that there is no room for.
@@ -138,8 +149,8 @@ impl Kept {
         }
 
         // Cut after the line that contains the last excess byte.
-        let end = self.lines.iter().skip(excess - 1).position(|b| *b == b'\n');
-        let end = end.map_or(self.lines.len(), |end| excess + end);
+        let rest_of_line = self.lines.iter().skip(excess - 1).position(|b| *b == b'\n');
+        let end = rest_of_line.map_or(self.lines.len(), |rest| excess + rest);
         self.lines.drain(..end);
         self.folded = self.folded.saturating_sub(end);
         self.left_out = Some(LeftOut::OlderLines);
@@ -208,7 +219,8 @@ fn read_back(
             }
         }
 
-        if oldest.start > 0 && Instant::now() >= until {
+        let has_unread_beginning = oldest.start > 0;
+        if has_unread_beginning && Instant::now() >= until {
             kept.left_out = Some(LeftOut::Beginning(size - oldest.start));
             break;
         }
@@ -230,6 +242,7 @@ fn next_batch_size(last_size: usize, pieces_read: usize, kept_bytes: usize) -> u
 
     // Each verbatim line is later redacted, parsed and checked, so read only as many pieces as are likely to be needed.
     let missing_bytes = VERBATIM_BYTES - kept_bytes;
+    // The estimate assumes that the next pieces yield as many bytes each as those that were read.
     let estimate = (missing_bytes * pieces_read).div_ceil(kept_bytes.max(1));
     estimate.min(2 * last_size).min(MAX_BATCH)
 }
@@ -266,14 +279,16 @@ fn read_share(
             Ok(piece) if should_fold => folder.add(piece),
             Ok(piece) => select(piece, &mut kept.lines),
             Err(error) => {
+                // The pieces are read from the oldest on. Drop what came before the failure, so that the result has no hole.
                 kept = Kept::failed(error);
                 folder = Folder::default();
             }
         }
 
         // Dissimilar lines cannot be folded, so limit the memory by keeping only the newest.
-        if folder.held() > 2 * PIECE {
+        if folder.held() > MAX_BYTES_IN_FOLDER {
             std::mem::take(&mut folder).finish(&mut kept.lines);
+            // Keep more than the limit, so that `read_back` still sees the excess and reports it.
             kept.keep_last(MAX_KEPT + PIECE);
         }
     }
@@ -313,6 +328,7 @@ pub(super) fn read_from_start(file: impl Read, dates: &Dates, max_bytes: usize) 
         let room = (PIECE - before) as u64;
         let result = from.by_ref().take(room).read_to_end(&mut piece);
         replace_carriage_returns(&mut piece[before..]);
+        // A read of nothing means the end, unless the piece had no room left.
         let is_end = result.as_ref().is_ok_and(|read| *read == 0 && room > 0);
         kept.error = result.err();
         let is_last = is_end || kept.error.is_some();
@@ -321,11 +337,11 @@ pub(super) fn read_from_start(file: impl Read, dates: &Dates, max_bytes: usize) 
         let cut = if is_last {
             piece.len()
         } else {
-            dates.last_start(&piece).unwrap_or(piece.len())
+            dates.start_of_last_record(&piece).unwrap_or(piece.len())
         };
         let start = kept.lines.len();
         select(&piece[..cut], &mut kept.lines);
-        if age != Age::Wanted {
+        if age != Age::Recent {
             age = kept.drop_old_lines(start, age, dates);
         }
         piece.drain(..cut);
@@ -340,7 +356,8 @@ pub(super) fn read_from_start(file: impl Read, dates: &Dates, max_bytes: usize) 
         }
     }
 
-    if from.limit() == 0 {
+    let has_reached_unpack_limit = from.limit() == 0;
+    if has_reached_unpack_limit {
         kept.left_out = Some(LeftOut::End);
     }
     kept
@@ -370,6 +387,7 @@ pub(super) fn last_engine_time(file: &File, dates: &Dates) -> Option<Timestamp> 
             let text = String::from_utf8_lossy(&lines);
             text.lines()
                 .rev()
+                // The engine writes its own timestamp as `time="2026-08-02T10:11:12Z"`.
                 .filter(|line| line.contains("time=\""))
                 .find_map(|line| dates.time_of(line))
         })
@@ -433,18 +451,20 @@ impl<'a> ReversePieces<'a> {
         self.file.read_exact_at(&mut lookahead, from)?;
         replace_carriage_returns(&mut lookahead);
 
-        let starts = |first: usize| self.dates.timestamped_lines(&lookahead[first..]).next();
+        let first_timestamp_from =
+            |offset: usize| self.dates.timestamped_lines(&lookahead[offset..]).next();
         if from == 0 {
-            return Ok((0, starts(0).map(|(_, at)| at)));
+            return Ok((0, first_timestamp_from(0).map(|(_, at)| at)));
         }
 
         // Skip the rest of a partial line. If it has no end in sight, it is too long to be relevant.
-        let end = lookahead
+        let line_feed = lookahead
             .iter()
             .position(|b| *b == b'\n')
-            .filter(|end| end + 1 < lookahead.len());
-        let first = end.map_or(0, |end| end + 1);
-        Ok(match starts(first) {
+            // A line feed in the last byte has no line after it, and could leave the piece empty.
+            .filter(|line_feed| line_feed + 1 < lookahead.len());
+        let first = line_feed.map_or(0, |line_feed| line_feed + 1);
+        Ok(match first_timestamp_from(first) {
             Some((start, at)) => (from + (first + start) as u64, Some(at)),
             None => (from + first as u64, None),
         })
@@ -456,7 +476,7 @@ impl<'a> ReversePieces<'a> {
 enum Age {
     Unknown,
     Old,
-    Wanted,
+    Recent,
 }
 
 impl Age {
@@ -468,7 +488,7 @@ impl Age {
             line_end += line.len();
             match dates.time_of(&String::from_utf8_lossy(line)) {
                 Some(time) if time >= dates.since => {
-                    self = Self::Wanted;
+                    self = Self::Recent;
                     break;
                 }
                 Some(_) => self = Self::Old,
@@ -504,6 +524,7 @@ impl Dates {
         let log = read("", line, &self.reading());
         match log.lines.first() {
             Some(line) => line.at,
+            // A notice that lines were lost is relevant too.
             None => log.lost.first()?.at,
         }
     }
@@ -524,8 +545,9 @@ impl Dates {
             })
     }
 
-    /// Finds the offset of the last line with a timestamp. The very first line does not count.
-    fn last_start(&self, lines: &[u8]) -> Option<usize> {
+    /// Finds the offset of the last line with a timestamp. The very first line does not count, because a cut before it would
+    /// hold back the whole piece.
+    fn start_of_last_record(&self, lines: &[u8]) -> Option<usize> {
         let mut end = lines.len();
         while let Some(before) = lines[..end].iter().rposition(|b| *b == b'\n') {
             let line = String::from_utf8_lossy(&lines[before + 1..end]);

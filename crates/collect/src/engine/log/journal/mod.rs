@@ -67,7 +67,9 @@ struct Part {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Mark {
     micros: u64,
+    /// The index of the file among the [`Part`]s.
     part: usize,
+    /// The position of the entry in that file.
     entry: u64,
 }
 
@@ -94,6 +96,7 @@ pub(super) fn read_logs(root: &Root, span: &Span) -> Vec<Artifact> {
 
     let (lines, left_out) = read_marked_lines(&mut parts, &marks, span);
     if engine_writes {
+        // Echoes are the lines that the engine logged because of our own earlier runs.
         artifacts.push(place.collected(without_echoes(lines)));
     }
     for part in &parts {
@@ -173,28 +176,29 @@ impl Part {
         let since = u64::try_from(span.since.as_microsecond()).unwrap_or(0);
         let is_recent = self.journal.newest >= since;
         let mut engine_writes = false;
+        // A file that is too old is still searched for the engine's fields, to learn whether the engine logs to the journal at all.
         let related = if is_recent { &RELATED_FIELDS[..] } else { &[] };
 
-        for value in ENGINE_FIELDS.iter().chain(related) {
+        for field in ENGINE_FIELDS.iter().chain(related) {
             let mut entries = Vec::new();
-            if let Err(error) = self.journal.entries_with(value, &mut entries) {
+            if let Err(error) = self.journal.entries_with(field, &mut entries) {
                 self.note_error(&error);
             }
-            engine_writes |= ENGINE_FIELDS.contains(value) && !entries.is_empty();
+            engine_writes |= ENGINE_FIELDS.contains(field) && !entries.is_empty();
 
-            let mut too_old = 0;
+            let mut old_in_a_row = 0;
             for (looked_at, entry) in entries.into_iter().rev().enumerate() {
-                if too_old == MAX_OLD_ENTRIES || Instant::now() >= span.until {
+                if old_in_a_row == MAX_OLD_ENTRIES || Instant::now() >= span.until {
                     break;
                 }
                 if looked_at == MAX_ENTRIES {
-                    self.truncated_field = Some(value);
+                    self.truncated_field = Some(field);
                     break;
                 }
                 match self.journal.time(entry) {
-                    Ok(micros) if micros < since => too_old += 1,
+                    Ok(micros) if micros < since => old_in_a_row += 1,
                     Ok(micros) => {
-                        too_old = 0;
+                        old_in_a_row = 0;
                         marks.push(Mark {
                             micros,
                             part,
@@ -237,6 +241,7 @@ fn read_marked_lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8
     let mut lines = Vec::new();
     let mut size = 0;
     let mut left_out = None;
+    // Read the newest entries first, so that a limit cuts off the oldest.
     for mark in marks.iter().rev() {
         let part = &mut parts[mark.part];
         match records[mark.part].json(&part.journal, mark.entry, mark.micros) {
@@ -249,6 +254,7 @@ fn read_marked_lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8
         }
 
         if size > MAX_KEPT {
+            // The line that was just added is the one that exceeds the limit.
             lines.pop();
             let most = format_mebibytes(MAX_KEPT);
             left_out = Some(format!(
@@ -278,7 +284,8 @@ fn is_relevant(line: &str) -> bool {
         since: None,
     };
     let log = read("", line, &reading);
-    !log.lines.is_empty() || !log.lost.is_empty()
+    let reports_lost_lines = !log.lost.is_empty();
+    !log.lines.is_empty() || reports_lost_lines
 }
 
 #[cfg(test)]

@@ -65,8 +65,9 @@ impl Records {
         let bytes = file.field(offset)?;
         let field = Field::read(&bytes);
         let is_message = matches!(field, Field::Wanted(MESSAGE, _));
-        if !is_message && bytes.len() <= MAX_CACHED_FIELD_BYTES && self.0.len() < MAX_CACHED_FIELDS
-        {
+        // Messages and long values seldom repeat, so they would only fill the cache.
+        let is_worth_caching = !is_message && bytes.len() <= MAX_CACHED_FIELD_BYTES;
+        if is_worth_caching && self.0.len() < MAX_CACHED_FIELDS {
             self.0.insert(offset, field.clone());
         }
         Ok(field)
@@ -74,6 +75,7 @@ impl Records {
 }
 
 impl Field {
+    /// Parses `NAME=value`.
     fn read(bytes: &[u8]) -> Self {
         let Some(end) = bytes.iter().position(|b| *b == b'=') else {
             return Self::Unwanted;

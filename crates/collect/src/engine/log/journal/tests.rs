@@ -58,7 +58,7 @@ fn gaps(artifacts: &[Artifact]) -> Vec<String> {
     artifacts.iter().filter_map(words).collect()
 }
 
-/// What `journalctl` reads, as far as it is wanted.
+/// The records of `journalctl -o json` that concern the engine, with only the fields that the collector keeps.
 fn wanted() -> Vec<Value> {
     let text = std::fs::read_to_string(format!("{FIXTURES}/journalctl.json")).unwrap();
     let records = text
@@ -98,6 +98,7 @@ fn records(artifact: &Artifact) -> Vec<Value> {
 fn reads_what_journalctl_reads() {
     let wanted = wanted();
     assert_eq!(wanted.len(), 41);
+    // The last kind is packed with xz, which the next test covers.
     for kind in &KINDS[..3] {
         let (_directory, root) = machine(&[(PATH, &journal(kind))]);
         let artifacts = read_logs(&root, &span(LONG_AGO));
@@ -117,6 +118,7 @@ fn reads_what_journalctl_reads() {
 fn says_what_it_cannot_unpack() {
     let (_directory, root) = machine(&[(PATH, &journal("plain-xz"))]);
     let artifacts = read_logs(&root, &span(LONG_AGO));
+    // journald compresses only values of 512 bytes or more.
     let is_short = |record: &Value| {
         record["MESSAGE"]
             .as_str()

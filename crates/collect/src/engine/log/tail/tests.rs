@@ -2,12 +2,12 @@ use super::*;
 use std::io::Write as _;
 use swarm_fuzz::Mutator;
 
-const DATES: &str = "2026-08-01T12:00:00Z";
+const SPAN_START: &str = "2026-08-01T12:00:00Z";
 
 fn dates() -> Dates {
     let written = "2026-08-02T12:00:00Z".parse().unwrap();
     Dates {
-        since: DATES.parse().unwrap(),
+        since: SPAN_START.parse().unwrap(),
         written,
         offset_seconds: 0,
     }
@@ -19,9 +19,9 @@ fn file(content: &[u8]) -> File {
     file
 }
 
-/// A log of some lines, of which the engine wrote about half, from before the span into it or not that far.
+/// A random log in which the engine wrote about half of the lines. It begins before the span, and may or may not reach into it.
 fn log(dice: &mut Mutator) -> String {
-    let mut at: Timestamp = DATES.parse().unwrap();
+    let mut at: Timestamp = SPAN_START.parse().unwrap();
     at -= jiff::SignedDuration::from_secs(dice.below(20_000) as i64);
     let mut log = String::new();
     for number in 0..dice.below(200) {
@@ -69,6 +69,7 @@ fn finds_from_the_end_what_is_found_from_the_beginning() {
     let mut skipped = 0;
     for round in 0..swarm_harness::sweep::rounds(200) {
         let log = log(&mut dice);
+        // Reading forwards skips nothing, so it gives the expected result.
         let all = messages(&read_from_start(log.as_bytes(), &dates(), usize::MAX).lines);
         let file = file(log.as_bytes());
         let size = log.len() as u64;
@@ -78,6 +79,7 @@ fn finds_from_the_end_what_is_found_from_the_beginning() {
                 length,
                 ..ReversePieces::new(&file, size, &dates)
             };
+            // Count the runs that stop before the beginning of the file, to be sure that this case is tested.
             skipped += usize::from(back().last().is_some_and(|piece| piece.unwrap().start > 0));
             let some = messages(&read_back(back(), usize::MAX, later()).unwrap().lines);
             assert_eq!(some, all, "round {round}, pieces of {length} of\n{log}");
