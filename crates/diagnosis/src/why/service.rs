@@ -15,6 +15,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         if service.ports.iter().any(|port| port.ingress) {
             self.show_mesh();
         }
+        // A *vital* is something that was measured, here a published port. `owner` is the service that publishes it.
         for (vital, owner, port) in self.vitals.ports() {
             if owner == name && port.protocol == Protocol::Tcp {
                 self.show_path_to_listener(vital);
@@ -28,31 +29,31 @@ impl<'a> AnswerBuilder<'a, '_> {
             .iter()
             .flat_map(|host| host.containers.items());
         let running = &self.ctx.state_of(service).running;
-        let netns = containers
+        let netns_of_running_task = containers
             .filter(|container| running.contains(&container.task))
             .find_map(|container| container.netns.peek());
-        // The listeners behind published ports were shown above.
-        let listeners = match netns {
+        // If the service publishes ports, the path to its listeners was shown above and is not repeated.
+        let listeners = match netns_of_running_task {
             Some(netns) if service.ports.is_empty() => netns.listeners.as_slice(),
             _ => &[],
         };
         self.show_workload(name, listeners);
 
         // A management UI such as Portainer also needs its data and the Docker socket.
-        if let Some(known) = Panel::in_image(&service.image) {
+        if let Some(panel_kind) = Panel::in_image(&service.image) {
             self.show_all(
                 statement!(
                     "{name} has its database",
                     "{name} cannot write its database"
                 ),
-                panel::data_persistence(service, known, self.ctx),
+                panel::data_persistence(service, panel_kind, self.ctx),
             );
             self.show_all(
                 statement!(
                     "{name} has access to the engine",
                     "{name} cannot manage the swarm"
                 ),
-                panel::socket_access(service, known, self.ctx),
+                panel::socket_access(service, panel_kind, self.ctx),
             );
         }
     }
@@ -83,6 +84,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             .vitals
             .iter()
             .filter(|vital| matches!(&vital.part, Part::Member { service, .. } if service == name));
+        // `Health` is ordered from the best to the worst.
         if let Some(member) = members.max_by_key(|vital| vital.health) {
             for hop in member.hops() {
                 self.show_hop(member, hop);
@@ -104,14 +106,14 @@ impl<'a> AnswerBuilder<'a, '_> {
             );
         }
 
-        // A service that is still starting must not pass.
-        if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
+        // If all hops hold, the answer would say that the service works. While it is starting, an unknown hop prevents that.
+        if let Some(still_starting) = self.diagnosis.start_of(&Subject::workload(service))
             && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
         {
             let seen = workload::unknown_condition(
                 Condition::Working,
                 service,
-                gap.why.to_string(),
+                still_starting.why.to_string(),
                 self.ctx,
             );
             self.show(format!("{service} has started"), seen);
@@ -123,6 +125,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let Some(vital) = self.vitals.of_service(name) else {
             return false;
         };
+        // If tasks are missing, the findings about the service may say why.
         if vital.health == Health::Broken {
             self.attach_findings(|finding| is_about(finding, name));
         }

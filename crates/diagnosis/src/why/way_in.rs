@@ -20,12 +20,12 @@ pub(super) struct WayIn<'w> {
 }
 
 impl<'w> WayIn<'w> {
-    /// `crossed` is a node that a request from another node has passed. Nothing blocks all clients there, so it is left out.
-    /// Rules that depend on the client still count.
+    /// `proven_node` is a node on which a probe from another node has reached the port. It does not block all clients, so it is
+    /// left out of `nodes`. A firewall rule there that names the port still counts, because it may depend on the client.
     pub(super) fn new(
         port: u16,
         workload: Option<&'w str>,
-        crossed: Option<&NodeName>,
+        proven_node: Option<&NodeName>,
         ctx: &CheckContext<'_>,
     ) -> Self {
         let service = ctx
@@ -38,16 +38,16 @@ impl<'w> WayIn<'w> {
             .snapshot
             .hosts
             .iter()
-            .filter(|host| Some(&host.name) != crossed)
+            .filter(|host| Some(&host.name) != proven_node)
             .collect();
 
         let mut ingress = None;
         if let Some(service) = service {
-            if service
+            let is_in_mesh = service
                 .ports
                 .iter()
-                .any(|published| published.published == port && published.ingress)
-            {
+                .any(|published| published.published == port && published.ingress);
+            if is_in_mesh {
                 let mut networks = ctx
                     .snapshot
                     .hosts
@@ -78,7 +78,9 @@ impl<'w> WayIn<'w> {
     /// Whether a finding stops clients: a rule against this very port, an error of the ingress network, or an error that
     /// affects all ports of a serving node.
     pub(super) fn is_blocked_by(&self, finding: &Finding) -> bool {
-        if finding.flows.contains(&Flow::tcp(self.port)) {
+        let names_this_port = finding.flows.contains(&Flow::tcp(self.port));
+        if names_this_port {
+            // `Entrance` is the condition that clients reach a published port.
             return finding.breaks_any(&[Entrance, ForwardRules]);
         }
         if finding.severity != Severity::Error {
@@ -106,6 +108,7 @@ impl<'w> WayIn<'w> {
         }
 
         let breaks_forwarding = finding.breaks_any(&[Bridge, Chains, ForwardRules, Forwarding]);
+        // Clients also depend on the way out of the container (`Egress`), but only on that of the workload behind the port.
         if self.workload.is_some_and(|name| is_about(finding, name)) {
             return breaks_forwarding || finding.breaks_any(&[Egress]);
         }

@@ -35,7 +35,7 @@ pub(super) fn describe_hop(part: &Part, hop: &Observation) -> Statement {
     let node = &hop.vantage;
     let object = hop.object.as_deref();
     match (hop.condition, part) {
-        // Without a manager's list, nothing shows that these are all its tasks.
+        // The wording claims only one container: without a manager's task list, it is unknown whether all tasks run.
         (Condition::Replicas, _) => {
             statement!("a container of {name} runs", "no container of {name} runs")
         }
@@ -121,6 +121,7 @@ fn describe_clustered_app(program: &str, condition: Condition, address: Option<&
     match (condition, address) {
         (Condition::Serving, Some(address)) => format!("{program} answers at {address}").into(),
         (Condition::Serving, None) => format!("{program} answers").into(),
+        // This hop follows one in which the program answered at an address. Its other addresses were silent.
         (Condition::Listening, _) => format!("{program} listens only there").into(),
         _ => statement!(
             "{program} is in its cluster",
@@ -129,6 +130,7 @@ fn describe_clustered_app(program: &str, condition: Condition, address: Option<&
     }
 }
 
+/// The wording for a hop of an HTTP request. `object` is the address, backend or port that the hop is about.
 fn describe_request(condition: Condition, object: Option<&str>) -> Statement {
     match (condition, object) {
         (Condition::Certificate, _) => {
