@@ -10,14 +10,15 @@ const SOURCES: [&str; 5] = ["Cargo.lock", "Cargo.toml", "checks", "crates", "src
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
 
-    // A development build would compile again after each commit.
+    // A development build records nothing, because it would otherwise be compiled again after each commit.
     if env::var("PROFILE").as_deref() != Ok("release") {
         return Ok(());
     }
 
     env::set_current_dir("../..")?;
-    let history = git(&["rev-parse", "--git-path", "logs/HEAD"]);
-    for path in SOURCES.into_iter().chain(history.as_deref()) {
+    // The reflog of HEAD changes with each commit and checkout.
+    let reflog = git(&["rev-parse", "--git-path", "logs/HEAD"]);
+    for path in SOURCES.into_iter().chain(reflog.as_deref()) {
         println!(
             "cargo::rerun-if-changed={}",
             std::path::absolute(path)?.display()
@@ -46,16 +47,18 @@ fn describe_sources() -> io::Result<String> {
 
     let mut status = vec!["--no-optional-locks", "status", "--porcelain", "--"];
     status.extend(SOURCES);
-    match git(&status) {
-        Some(_) => Ok(format!(
-            "{commit} with changes (sources {:016x})",
-            hash_sources()?
-        )),
-        None => Ok(commit),
+    let has_uncommitted_changes = git(&status).is_some();
+    if !has_uncommitted_changes {
+        return Ok(commit);
     }
+    Ok(format!(
+        "{commit} with changes (sources {:016x})",
+        hash_sources()?
+    ))
 }
 
-/// The output of git, if there is any. An unpacked archive may lie inside another repository, which does not count.
+/// The output of git, or `None` if it fails or prints nothing. `--git-dir` keeps git from using an enclosing repository, in which an
+/// unpacked source archive may lie.
 #[expect(
     clippy::disallowed_methods,
     reason = "git runs at build time, not on a node"

@@ -86,7 +86,8 @@ pub async fn this_host(
 /// Whether this host alone is examined as it is now, rather than a bundle, another host or the files of another system.
 pub fn is_live(run: &Run) -> bool {
     let is_one_host = run.bundle.is_empty() && !run.fleet.all_nodes;
-    is_one_host && run.source.root == Path::new("/") && matches!(Login::of(&run.source), Ok(None))
+    let is_without_ssh = || matches!(Login::of(&run.source), Ok(None));
+    is_one_host && run.source.root == Path::new("/") && is_without_ssh()
 }
 
 /// Collects the facts of all nodes.
@@ -107,7 +108,7 @@ pub async fn live(
     policy: &Policy,
     asked: ExtraFacts,
 ) -> Result<Member, ExpectedError> {
-    // If no thread can be started, the first check that needs a table parses it.
+    // The embedded tables are parsed in the background. If no thread can be started, each is parsed on its first use.
     let _ = std::thread::Builder::new().spawn(parse_tables);
 
     let bundle = collect(source, policy, asked).await?;

@@ -22,11 +22,12 @@ pub async fn ensure_same_engine(source: &Source) -> Result<(), ExpectedError> {
         return Ok(());
     };
 
-    // Find the engine that the variables alone would have chosen.
+    // Find the engine that the variables alone would have chosen. An `ssh://` address comes back as an error.
     let (host, context) = (None, None);
     let address = match Endpoint::resolve(host, context, &|name| variables.get(name).cloned()) {
         Ok(endpoint) if !leads_here(&endpoint, source).await? => endpoint.to_string(),
         Err(EndpointError::Ssh(address)) if !names_this_host(&address) => address,
+        // The variables name this host's engine, or no usable one.
         Ok(_) | Err(_) => return Ok(()),
     };
 
@@ -41,6 +42,7 @@ pub async fn ensure_same_engine(source: &Source) -> Result<(), ExpectedError> {
     )))
 }
 
+/// Whether an endpoint is the engine of this host.
 async fn leads_here(endpoint: &Endpoint, source: &Source) -> Result<bool, ExpectedError> {
     if endpoint.is_default_socket() {
         return Ok(true);
@@ -49,6 +51,7 @@ async fn leads_here(endpoint: &Endpoint, source: &Source) -> Result<bool, Expect
         return Ok(names_this_host(&endpoint.to_string()));
     }
 
+    // A local socket or port may be forwarded to another machine. A session then finds that it can use only the API.
     let mut options = options(source, ExtraFacts::default())?;
     options.endpoint = endpoint.clone();
     Ok(Session::open(options).await.vantage != Vantage::Api)
@@ -60,12 +63,12 @@ fn names_this_host(address: &str) -> bool {
     };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
 
-    // Another port of localhost is usually forwarded, as to a virtual machine.
+    // An explicit port, as in `ssh://localhost:2222`, is usually forwarded, such as to a virtual machine.
     if ["localhost", "127.0.0.1"].contains(&host) {
         return url.port().is_none();
     }
 
-    // The kernel binds a socket only to an address of its own.
+    // The kernel binds a socket only to an address of its own. That proves nothing for loopback addresses, which every host has.
     if let Ok(addr) = host.parse::<IpAddr>() {
         return !addr.is_loopback() && UdpSocket::bind((addr, 0)).is_ok();
     }
@@ -95,6 +98,7 @@ fn variables_before_sudo() -> Option<BTreeMap<String, String>> {
     Some(variables)
 }
 
+/// Whether the command is a shell without arguments, such as `/bin/bash`.
 fn is_plain_shell(command: &str) -> bool {
     let program = command.rsplit('/').next().unwrap_or_default();
     !command.contains(' ') && ["sh", "bash", "zsh", "su"].contains(&program)

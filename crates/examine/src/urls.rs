@@ -32,7 +32,8 @@ pub async fn request_listed(
     policy: &Policy,
     diagnosis: &mut Diagnosis,
 ) -> Result<(), ExpectedError> {
-    if policy.urls.is_empty() || !diagnosis.requested.is_empty() {
+    let has_outcomes = !diagnosis.requested.is_empty();
+    if policy.urls.is_empty() || has_outcomes {
         return Ok(());
     }
 
@@ -56,6 +57,7 @@ pub async fn request_listed(
     diagnosis.add_requests(answers);
     diagnosis.requested = examination.diagnosis.requested;
 
+    // The old verdict on the requests was reached without sending them, so the new one replaces it.
     let is_of_requests = |verdict: &Verdict| verdict.check == "service/request-failed";
     diagnosis
         .verdicts

@@ -6,6 +6,8 @@ const COMMIT: Option<&str> = option_env!("SWARM_DOCTOR_COMMIT");
 pub const DATE: Option<&str> = option_env!("SWARM_DOCTOR_DATE");
 
 /// The version and the commit in one line. A node's installed swarm-doctor is used only if it has the same identity.
+///
+/// It ends with a space, because the node compares it with the first two lines of `swarm-doctor version`, each followed by a space.
 pub fn identity() -> String {
     format!(
         "swarm-doctor {} commit: {} ",

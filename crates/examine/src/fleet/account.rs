@@ -22,7 +22,7 @@ impl Account {
     pub(super) fn candidates() -> Vec<Self> {
         match Self::caller_of_sudo() {
             None => vec![Self::Own],
-            Some(caller) if has_root_login() => vec![Self::Own, caller],
+            Some(caller) if root_has_ssh_files() => vec![Self::Own, caller],
             Some(caller) => vec![caller, Self::Own],
         }
     }
@@ -30,7 +30,8 @@ impl Account {
     fn caller_of_sudo() -> Option<Self> {
         let uid = std::env::var("SUDO_UID").ok()?.parse().ok()?;
         let gid = std::env::var("SUDO_GID").ok()?.parse().ok()?;
-        if uid == 0 || !geteuid().is_root() {
+        let has_become_root = uid != 0 && geteuid().is_root();
+        if !has_become_root {
             return None;
         }
         Some(Self::Invoking { uid, gid })
@@ -51,7 +52,7 @@ impl Account {
         };
         command.uid(uid).gid(gid);
 
-        // ssh finds its files without these, but a ProxyCommand may not.
+        // ssh finds its files without these variables, but a ProxyCommand may not.
         if let Some(user) = user_by_id(uid) {
             command
                 .env("HOME", user.home)
@@ -66,7 +67,7 @@ impl Account {
 }
 
 /// Whether root has a key or a configuration for ssh.
-fn has_root_login() -> bool {
+fn root_has_ssh_files() -> bool {
     let Some(files) = user_by_id(0).and_then(|root| root.home.join(".ssh").read_dir().ok()) else {
         return false;
     };

@@ -30,6 +30,8 @@ const MAX_BUNDLE_BYTES: u64 = 128 << 20;
 const MAX_ERRORS_BYTES: usize = 8 << 10;
 /// How long the error output is read after a command has failed. A limit is needed because the pipe ends only with the connection.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
+/// The size of the pieces in which [`PROGRAM`] is read.
+const READ_BUFFER_BYTES: usize = 1 << 20;
 /// The program that is copied to a node which has no matching swarm-doctor.
 pub(super) const PROGRAM: &str = "/proc/self/exe";
 
@@ -77,6 +79,7 @@ impl Connection {
             reason = "--all-nodes names ssh as the way to the other nodes"
         )]
         let mut command = Command::new("ssh");
+        // The session script gets "swarm-doctor" as `$0`, the command script as `$1` and the mark as `$2`.
         command.args(arguments).arg(join_for_shell([
             "exec",
             "sh",
@@ -118,6 +121,7 @@ impl Connection {
         stage: &Stage,
     ) -> Result<CommandOutcome, GapReason> {
         let line = join_for_shell(arguments.iter().map(String::as_str))?;
+        // The scripts on the node read the arguments and the input as one line each.
         if line.contains('\n') || input.contains('\n') {
             return Err(GapReason::Undecidable {
                 what: "an argument has a line break".into(),
@@ -144,6 +148,7 @@ impl Connection {
             what: format!("the exchange with ssh failed: {error}"),
         })?;
         debug!(parent: span, took = ?began.elapsed(), code = ended.code, "received {} bytes", ended.bytes.len());
+        // The message that explains a failure may arrive after the exit code.
         if ended.code != Some(0) {
             let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors))
                 .await;
@@ -163,6 +168,7 @@ impl Connection {
 }
 
 impl Session {
+    /// Sends one command line, supplies the digest or a copy of this program if the node asks for it, and reads the output.
     async fn exchange(
         &mut self,
         line: &str,
@@ -187,10 +193,11 @@ impl Session {
             debug!("copying the program");
             stage.set("copying swarm-doctor");
             let mut program =
-                BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
+                BufReader::with_capacity(READ_BUFFER_BYTES, tokio::fs::File::open(PROGRAM).await?);
             let _ = tokio::io::copy_buf(&mut program, &mut self.stdin).await;
         }
 
+        // Any request shows that the login has worked and the script runs.
         let answered = request.is_some();
         if answered {
             debug!("waiting for the result");
@@ -226,6 +233,7 @@ impl Session {
             }
         }
 
+        // The output has ended without the mark, so the session is over.
         let code = self.ssh.wait().await?.code();
         Ok(CommandOutcome {
             answered,
@@ -288,7 +296,7 @@ async fn compute_program_digest() -> io::Result<String> {
 fn hash_program() -> io::Result<String> {
     let mut file = std::fs::File::open(PROGRAM)?;
     let mut digest = swarm_os::sha256::start();
-    let mut buffer = vec![0; 1 << 20];
+    let mut buffer = vec![0; READ_BUFFER_BYTES];
 
     loop {
         match file.read(&mut buffer)? {

@@ -74,12 +74,14 @@ impl FirstHost {
     pub(super) async fn bundle(&self, log_lines: Option<usize>) -> Bundle {
         let mut bundle = match self {
             Self::Direct(session) => session.bundle().await,
+            // The other host has already applied the limits below.
             Self::Ssh(_, bundle) => return (**bundle).clone(),
         };
 
         if let Some(lines) = log_lines {
             shorten_logs(&mut bundle, lines);
         }
+        // This drops the artifacts that exceed the size limits of a bundle.
         fit(&mut bundle);
         bundle
     }

@@ -65,6 +65,7 @@ pub async fn gather(
     asked: ExtraFacts,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
+    // Keeps the watchdog from ending this process while something has to be cleaned up on other hosts.
     let _guard = swarm_os::watchdog::Guard::remote();
     let arguments = collect_arguments(source, &asked, wanted.log_lines);
     let timeout = fleet
@@ -72,7 +73,9 @@ pub async fn gather(
         .saturating_add(source.listen.unwrap_or_default());
     let first = FirstHost::new(source, asked, &arguments, fleet.keep).await?;
     let template = choose_ssh_template(fleet, &first);
-    let progress = Progress::start(wanted.progress && !tracing::enabled!(tracing::Level::DEBUG));
+    // The debug log and the progress lines would both write to standard error.
+    let logs_debug = tracing::enabled!(tracing::Level::DEBUG);
+    let progress = Progress::start(wanted.progress && !logs_debug);
 
     let membership = first.membership_facts().await;
     let (mut plan, local) = plan_targets(fleet, &first, &membership)?;
@@ -101,7 +104,9 @@ pub async fn gather(
     let mut writer = wanted.save.map(Writer::of_several).transpose()?;
     let mut gathered = Gathered::default();
     let mut failures = Vec::new();
-    let mut knows_all_nodes = membership.nodes.get().is_ok() || fleet.hosts.is_some();
+    // Only a manager has the node list. With `--hosts`, the user has named all nodes.
+    let has_node_list = membership.nodes.get().is_ok();
+    let mut knows_all_nodes = has_node_list || fleet.hosts.is_some();
     loop {
         while running.len() < fleet.parallel.get()
             && let Some(target) = waiting.pop_front()
@@ -147,7 +152,7 @@ pub async fn gather(
             gathered.reach.push((hostname, Reach::Ssh(login)));
         }
 
-        // A former manager may lead another swarm by now, and the nodes of that swarm are not to be examined.
+        // A manager's node list may add targets. But a former manager may lead another swarm by now, whose nodes are not wanted.
         if let Ok(nodes) = member.snapshot.nodes.get()
             && !are_different_swarms(&membership, &member.snapshot)
         {
@@ -193,6 +198,7 @@ fn plan_targets(
         Some(path) => Plan::from_hosts_file(path, &fleet.nodes)?,
         None => Plan::new(&fleet.nodes),
     };
+    // If only the API of the first host can be read, that host is examined like any other node.
     let local = if first.shows_host() {
         plan.add_local_host(membership)
     } else {
@@ -259,6 +265,7 @@ fn find_identity_mismatch(target: &Target, member: &Member) -> Option<GapReason>
     let host = member.snapshot.hosts.first()?;
     let id = &host.info.get().ok()?.swarm.node_id;
     let wanted = target.id.as_ref()?;
+    // An engine that is in no swarm has no node ID, so nothing shows that it is another node.
     if id.as_str().is_empty() || id == wanted {
         return None;
     }

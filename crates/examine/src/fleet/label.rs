@@ -51,7 +51,7 @@ fn has_ended(owner: &str) -> bool {
 
     // A process on another host cannot be checked, so it counts as running.
     let is_on_this_host = boot == boot_and_pid_namespace();
-    // The pid may have been reused, so the start time must match too.
+    // The process has ended if its pid is gone, or was reused by a process with another start time.
     is_on_this_host
         && pid
             .parse()
@@ -67,6 +67,7 @@ fn boot_and_pid_namespace() -> String {
 
 /// The start of a process, in clock ticks since boot.
 fn process_start_time(pid: i32) -> Option<String> {
+    // `starttime` is field 22 in proc(5). Here the fields are counted from 0, after the pid and the `(name)`.
     const START_TIME_FIELD: usize = 19;
 
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;

@@ -68,6 +68,7 @@ impl Login {
     /// # Errors
     /// If the address is malformed, or `--root` names a directory of this host.
     pub fn of(source: &Source) -> Result<Option<Self>, ExpectedError> {
+        // The collectors cannot connect to an `ssh://` address themselves, so it comes back as an error.
         let Err(EndpointError::Ssh(url)) = request::endpoint(source) else {
             return Ok(None);
         };
@@ -91,8 +92,9 @@ impl Login {
         let user = url.username();
         let host = url.host_str()?.trim_matches(['[', ']']);
 
-        let has_other_parts =
-            url.password().is_some() || url.query().is_some() || url.path().len() > 1;
+        let has_path = url.path().len() > "/".len();
+        let has_other_parts = url.password().is_some() || url.query().is_some() || has_path;
+        // A user name is held to the same characters as a host, so that ssh cannot take it for an option.
         let is_user_valid = user.is_empty() || is_host(user);
         if has_other_parts || !is_host(host) || !is_user_valid {
             return None;
@@ -143,6 +145,7 @@ impl Login {
                 ))
             })?;
 
+        // The host has recorded that it was examined locally, but the user is on another machine.
         if RecordedVantage::read(&bundle).peek() == Some(&Vantage::Node) {
             bundle.set_vantage(Vantage::Ssh);
         }

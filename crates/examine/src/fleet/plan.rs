@@ -9,6 +9,8 @@ use swarm_terminal::error::ExpectedError;
 
 /// The most nodes that are examined.
 const MAX_NODES: usize = 10_000;
+/// The longest `USER@HOST` that is accepted, in bytes.
+const MAX_HOST_LENGTH: usize = 320;
 
 /// A node to examine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,7 @@ pub(super) struct Target {
 impl Target {
     fn from_node(node: &Node) -> Self {
         let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
+        // The node list may show 0.0.0.0 or a loopback address, which does not lead to the node. Then its hostname is used.
         let usable_addr = [raft_addr.map(|addr| addr.ip()), node.addr]
             .into_iter()
             .flatten()
@@ -58,6 +61,7 @@ impl Target {
         })
     }
 
+    /// Whether this entry of the `--hosts` file means `host`: by one of its IP addresses, or else by its hostname.
     fn names_host(&self, host: &Host) -> bool {
         match self.addr.parse() {
             Ok(addr) => host
@@ -173,6 +177,7 @@ impl Plan {
                 .cloned();
         }
 
+        // A host without a node ID is in no swarm.
         let id = host.own_id()?;
         let addr = host.info.peek().and_then(|info| info.swarm.node_addr);
         let addr = addr.map_or_else(|| host.name.to_string(), |addr| addr.to_string());
@@ -227,11 +232,14 @@ fn is_replaced_entry(node: &Node, nodes: &[Node]) -> bool {
             .any(|other| other.state == NodeState::Ready && other.name == node.name)
 }
 
-/// Whether a text can be given to ssh as a host: a hostname or an address, with a user where one is named. It cannot be
-/// taken for an option.
+/// Whether a text is safe to give to ssh as `[USER@]HOST`, such as `admin@node2` or `fe80::1%eth0`. A leading `-` is refused,
+/// because ssh would take the text for an option.
 pub(super) fn is_host(text: &str) -> bool {
     let is_plain = |char: char| char.is_ascii_alphanumeric() || "._:@%-".contains(char);
-    !text.is_empty() && text.len() <= 320 && !text.starts_with('-') && text.chars().all(is_plain)
+    !text.is_empty()
+        && text.len() <= MAX_HOST_LENGTH
+        && !text.starts_with('-')
+        && text.chars().all(is_plain)
 }
 
 #[cfg(test)]

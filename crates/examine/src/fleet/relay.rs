@@ -60,6 +60,7 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     let mut options = options(&relay.collect()?.source, ExtraFacts::default())?;
     options.request_deadline = REQUEST_TIMEOUT;
 
+    // At most half of the time is spent waiting, so that the rest is left for collecting.
     tokio::select! {
         () = wait_for_free_cpu(relay.node_timeout / 2) => {}
         _ = sigterm.recv() => return Ok(ExitCode::Terminated),
@@ -97,6 +98,7 @@ async fn remove_leftovers(engine: &Engine) {
 
 /// Whether the task that would remove the container has ended, as it does when its engine is killed.
 async fn is_orphan(engine: &Engine, container: &ListedContainer) -> bool {
+    // Only a container that a task has started has this label.
     let Some(parent) = container.labels.get(PARENT) else {
         return false;
     };
@@ -146,6 +148,7 @@ impl<'a> Container<'a> {
         let task = std::env::var(TASK).unwrap_or_default();
         let parent =
             list_containers_with_label(engine, &format!("com.docker.swarm.task.id={task}")).await?;
+        // The task's own container supplies the image for the second one.
         let [parent] = parent.as_slice() else {
             return Err(GapReason::Undecidable {
                 what: format!("it lists no container of task {task:?}"),
@@ -180,6 +183,7 @@ impl<'a> Container<'a> {
         let exit = self.engine.call(limit, |client| async {
             let mut responses = client.wait_container(&self.id, None::<WaitContainerOptions>);
             match responses.try_next().await {
+                // bollard reports a nonzero exit code of the container as this error.
                 Err(Error::DockerContainerWaitError { .. }) => Ok(ExitCode::Usage),
                 response => response.map(|_| ExitCode::Healthy),
             }
@@ -256,6 +260,7 @@ pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedErr
     if let Some(lines) = request.log_lines {
         swarm_bundle::shorten_logs(&mut bundle, lines);
     }
+    // This drops the artifacts that exceed the size limits of a bundle.
     swarm_bundle::fit(&mut bundle);
 
     let mut packed = Vec::new();

@@ -30,6 +30,7 @@ pub(super) async fn add_stack(
     let stored_objects: StoredObjects = serde_json::from_slice(&answer.bytes).unwrap_or_default();
     options.stored_objects = Some(stored_objects);
 
+    // The other host does not have the stack's files, so any entries for them are replaced by those that are read here.
     bundle
         .manifest
         .entries

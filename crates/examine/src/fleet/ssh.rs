@@ -94,6 +94,7 @@ impl Ssh {
             .unwrap_or(Err(GapReason::TimedOut { after_ms }))
             .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
 
+        // ssh has exited, so the next command would need a new connection.
         if !ended.is_open {
             let why = self.explain_failure(&ended);
             pool::back_off(destination, why.clone());
@@ -137,6 +138,7 @@ impl Ssh {
         for account in pool::accounts_to_try(destination) {
             let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
             let ended = connection.run(&command, &self.input, stage).await?;
+            // The script may exit with one of these codes before its first request, but it runs only after a login.
             let has_logged_in =
                 ended.answered || matches!(ended.code, Some(OTHER_PROCESSOR | NO_ROOM));
             if has_logged_in {
@@ -161,15 +163,16 @@ impl Ssh {
         let what = match ended.code {
             Some(NOT_CONNECTED) => return GapReason::Unreachable { what: last_error },
             None => "ssh was ended by a signal".to_owned(),
+            // Before it exits with this code, the script prints `uname -m` as its last error line.
             Some(OTHER_PROCESSOR) if !answered => format!(
                 "its processor is {last_error}, and this program is for {}; install swarm-doctor {} there",
                 std::env::consts::ARCH,
                 env!("CARGO_PKG_VERSION")
             ),
-            Some(NO_ROOM) => format!(
-                "no directory there has {} MiB of room and allows programs",
-                (self.program_size >> 20) + 1
-            ),
+            Some(NO_ROOM) => {
+                let needed_mib = (self.program_size >> 20) + 1;
+                format!("no directory there has {needed_mib} MiB of room and allows programs")
+            }
             Some(ARRIVED_DAMAGED) => "the copy of swarm-doctor arrived damaged".to_owned(),
             Some(code) if answered => {
                 format!("swarm-doctor ended there with code {code}: {last_error}")
@@ -179,7 +182,7 @@ impl Ssh {
         GapReason::Undecidable { what }
     }
 
-    /// The arguments of ssh for a node; the last one is the destination.
+    /// The arguments of ssh for a node; the last one is the destination. `None` if its name or address is not safe to pass.
     fn fill_template(&self, target: &Target) -> Option<Vec<String>> {
         let name = target.name.as_str();
         let addr = target.addr.as_str();
@@ -210,6 +213,7 @@ impl Ssh {
             "LogLevel=ERROR".to_owned(),
         ];
 
+        // `-T` asks for no terminal, and `-x` for no X11 forwarding.
         let mut argv = vec!["-T".to_owned(), "-x".to_owned()];
         for option in options {
             argv.extend(["-o".to_owned(), option]);
@@ -220,6 +224,7 @@ impl Ssh {
         argv
     }
 
+    /// The arguments of remote.sh: the version, processor and size of this program, whether a copy stays, and then the command.
     fn script_arguments(&self) -> Vec<String> {
         let keep = if self.keep_program { "keep" } else { "remove" };
         let fixed = [

@@ -35,6 +35,7 @@ const MAX_LOG_READS: u32 = 5;
 const CLEANUP_GRACE: Duration = Duration::from_secs(30);
 /// Where the engine of each node listens.
 const SOCKET: &str = "/var/run/docker.sock";
+const RUN_ID_LENGTH: usize = 12;
 
 /// The service that examines the nodes. It is removed when this is dropped.
 pub(super) struct Service {
@@ -165,6 +166,7 @@ impl Service {
 
         match tokio::time::timeout(self.timeout, receive).await {
             Ok(received) => received,
+            // A task is `Preparing` while its node pulls the image.
             Err(_) if state == TaskState::Preparing => Err(GapReason::Undecidable {
                 what: format!(
                     "its task did not start within {after_ms} ms; pull the image on that node, or raise --node-timeout"
@@ -200,8 +202,9 @@ impl Service {
                 Err(why) => why,
             };
 
-            // A task that has failed sends no more lines.
-            if task.status.state != TaskState::Complete || attempt == MAX_LOG_READS {
+            // The last lines of a completed task may still be on their way. A task that has failed sends no more.
+            let may_get_more_lines = task.status.state == TaskState::Complete;
+            if !may_get_more_lines || attempt == MAX_LOG_READS {
                 return Err(why);
             }
             sleep(MAX_TASK_LIST_AGE * attempt).await;
@@ -343,7 +346,8 @@ fn service_spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         image: Some(job.image.to_owned()),
         args: Some(words),
         user: Some("0".to_owned()),
-        // The task finds its own container by its task ID, because on the host's network the hostname does not identify it.
+        // Swarm replaces `{{.Task.ID}}`. The task finds its own container by that ID, because on the host's network the hostname
+        // does not identify it.
         env: Some(vec![format!("{TASK}={{{{.Task.ID}}}}")]),
         mounts: Some(vec![socket]),
         ..TaskSpecContainerSpec::default()
@@ -353,7 +357,7 @@ fn service_spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         target: Some("host".to_owned()),
         ..Default::default()
     };
-    let once = TaskSpecRestartPolicyConditionEnum::NONE;
+    let never_restart = TaskSpecRestartPolicyConditionEnum::NONE;
     let task = TaskSpec {
         container_spec: Some(container),
         networks: Some(vec![host]),
@@ -362,7 +366,7 @@ fn service_spec(run: &str, job: &Job<'_>) -> ServiceSpec {
             options: None,
         }),
         restart_policy: Some(TaskSpecRestartPolicy {
-            condition: Some(once),
+            condition: Some(never_restart),
             ..Default::default()
         }),
         placement: Some(TaskSpecPlacement {
@@ -426,5 +430,5 @@ fn run_id() -> String {
         owner_label(),
         std::time::SystemTime::now()
     ));
-    digest.chars().take(12).collect()
+    digest.chars().take(RUN_ID_LENGTH).collect()
 }
