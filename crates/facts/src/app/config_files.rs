@@ -80,12 +80,13 @@ pub(super) fn yaml_leaves(text: &str) -> Vec<Leaf> {
         let uncommented = raw_line.split(" #").next().unwrap_or_default().trim_end();
         let line = uncommented.trim_start();
         let indent = uncommented.len() - line.len();
+        // Comments, directives such as `%YAML 1.2` and document markers hold no setting.
         if line.is_empty() || line.starts_with(['#', '%']) || line == "---" {
             continue;
         }
 
-        // The items of a list may have the same indentation as the list's key.
         let item = line.strip_prefix("- ").map(str::trim_start);
+        // Leave the blocks that end before this line. The items of a list may have the same indentation as the list's key.
         parents.retain(|(column, _)| *column < indent || (item.is_some() && *column == indent));
 
         let (key, value) = match (split_yaml_pair(item.unwrap_or(line)), item) {
@@ -155,6 +156,7 @@ pub(super) fn property_leaves(
 ) -> Vec<Leaf> {
     let mut leaves = Vec::new();
     for (index, line) in text.lines().map(str::trim).enumerate() {
+        // In Java's properties files, `!` starts a comment too.
         if line.is_empty() || line.starts_with(['#', '!']) {
             continue;
         }
@@ -163,11 +165,11 @@ pub(super) fn property_leaves(
         let (name, value) = match (separator, line.split_once(char::is_whitespace)) {
             (Some(separator), _) => (&line[..separator], &line[separator + 1..]),
             (None, Some((name, value))) if wanted(name) => (name, value),
-            // A bare value, such as in ZooKeeper's `myid`, is named after its file.
+            // A line `name:` keeps that name. Any other bare value, such as in ZooKeeper's `myid`, is named after its file.
             (None, _) => (line.strip_suffix(':').unwrap_or(file_name), line),
         };
 
-        // A closing quote without an opening one belongs to the last of several words, so it stays.
+        // Only a value that begins with a quote is unquoted. In `announce-ip "10.0.0.1"`, the quotes belong to the last word and stay.
         let mut value = value.trim();
         if value.starts_with('"') {
             value = value.trim_matches('"');

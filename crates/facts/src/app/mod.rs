@@ -140,15 +140,15 @@ impl Resolved {
     /// The addresses in the DNS answer that belong to no task, and are therefore VIPs.
     pub fn vips(&self) -> Vec<IpAddr> {
         let addrs = self.dns.as_deref().unwrap_or_default();
+        // Only the name of a service has an answer for `tasks.NAME`, and only a service has a VIP.
         if self.tasks.is_empty() {
-            Vec::new()
-        } else {
-            addrs
-                .iter()
-                .filter(|addr| !self.tasks.contains(addr))
-                .copied()
-                .collect()
+            return Vec::new();
         }
+        addrs
+            .iter()
+            .filter(|addr| !self.tasks.contains(addr))
+            .copied()
+            .collect()
     }
 }
 

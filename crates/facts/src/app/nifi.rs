@@ -62,8 +62,12 @@ const HOST_CHECKED: (u32, u32) = (1, 6);
 const PORT_CHECKED: (u32, u32) = (2, 3);
 /// Since this version, nodes have a listener for load balancing, by default at the cluster address.
 const LOAD_BALANCE: (u32, u32) = (1, 8);
+/// Since this version, the image has no variables for HTTP.
+const HTTPS_ONLY: (u32, u32) = (2, 0);
 /// The oldest version that the tag `latest` of the official image can mean.
 pub(super) const LATEST: (u32, u32) = (2, 11);
+
+const DEFAULT_LOAD_BALANCE_PORT: u16 = 6342;
 
 /// The host properties that the official image overwrites from a variable at each start.
 const GENERATED_PROPERTIES: [(&str, &str); 5] = [
@@ -203,12 +207,15 @@ fn zookeeper_hosts(settings: &Settings) -> Vec<String> {
         .collect()
 }
 
-/// What `HostHeaderHandler` and, in later versions, `HostPortValidatorHandler` and Jetty's check of the SNI require.
+/// What this version of NiFi requires of the `Host` header of an HTTPS request.
+///
+/// Source: NiFi's `HostHeaderHandler` and, in later versions, `HostPortValidatorHandler` and Jetty's check of the SNI.
 fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
-    let proxy_hosts = settings.first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]);
-    let proxy_hosts = proxy_hosts
+    let proxy_hosts = settings
+        .first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"])
         .map(|setting| setting.value.clone())
         .unwrap_or_default();
+    // Without a keystore, the image generates a certificate. Without proxy hosts, that names only the hostname and localhost.
     let generates_certificate =
         proxy_hosts.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
     match version? {
@@ -222,8 +229,7 @@ fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
 fn web_scheme(settings: &Settings, source: Source, version: Version) -> Scheme {
     let serves_http = match source {
         Source::PropertiesFile => settings.value(&["nifi.web.http.port"]).is_some(),
-        // Since 2.0, the image has no variables for HTTP.
-        Source::VariablesOnly if version >= Some((2, 0)) => false,
+        Source::VariablesOnly if version >= Some(HTTPS_ONLY) => false,
         Source::VariablesOnly => {
             settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some()
                 || version.is_some_and(|version| version < HTTPS_FIRST)
@@ -243,6 +249,7 @@ fn web_endpoint(settings: &Settings, source: Source, scheme: Scheme, version: Ve
         Scheme::Https => ("nifi.web.https", "NIFI_WEB_HTTPS", 8443),
     };
     let port = settings.port(&[&format!("{property}.port"), &format!("{variable}_PORT")]);
+    // nifi.properties would name the port itself. Without a version, the scheme and with it the default port are uncertain.
     let default_port = (source == Source::VariablesOnly && version.is_some()).then_some(image_port);
     let host = find_host_setting(
         settings,
@@ -294,7 +301,7 @@ fn load_balance_endpoint(
         advertise: configured_host.map(HostSetting::of),
         port: settings
             .port(&["nifi.cluster.load.balance.port"])
-            .or(Some(6342)),
+            .or(Some(DEFAULT_LOAD_BALANCE_PORT)),
     })
 }
 
@@ -323,6 +330,7 @@ fn advertised_host(setting: &Setting) -> HostSetting {
 }
 
 fn describe_malformed(setting: &Setting) -> Malformed {
+    // Guess the intended value, such as `nifi1` for `=nifi1` or `http://nifi1/`.
     let meant = setting
         .value
         .trim_matches(['=', ' ', '/'])

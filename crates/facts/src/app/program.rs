@@ -339,7 +339,7 @@ impl Program {
 
 /// The version in an image's tag.
 pub fn version(image: &str) -> Version {
-    // With a digest, `latest` may be years old.
+    // NiFi's `latest` is a recent version. That does not hold with a digest, which may be years old and does not match here.
     if matches!(
         image.trim_start_matches("docker.io/"),
         "apache/nifi" | "apache/nifi:latest"
@@ -366,6 +366,7 @@ pub(super) fn host_of(text: &str) -> &str {
     }
     match text.matches(':').count() {
         1 => text.split(':').next().unwrap_or_default(),
+        // Without a colon there is no port, and with several it is a bare IPv6 address.
         _ => text,
     }
 }

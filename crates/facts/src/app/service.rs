@@ -35,7 +35,7 @@ impl Program {
     }
 }
 
-/// Whether a path has the extension of a configuration file.
+/// Whether a path has the extension of a configuration file. `/etc/resolv.conf` is left out, because it is not the program's own.
 pub fn is_settings(path: &str) -> bool {
     const EXTENSIONS: &[&str] = &[
         "properties",

@@ -180,17 +180,16 @@ impl Settings {
     /// Like [`Self::value`], for a list. A file has one entry for each item, so these are joined with commas.
     pub(super) fn list(&self, names: &[&str]) -> Option<Setting> {
         let last = self.value(names)?;
+        // A variable or an argument has the whole list in one value.
         let Some(file) = last.file() else {
             return Some(last.clone());
         };
 
         let mut items: Vec<&Setting> = Vec::new();
         for setting in &self.entries {
-            // The same file may have been added twice.
-            if setting.name == last.name
-                && setting.file() == Some(file)
-                && !items.contains(&setting)
-            {
+            let is_in_list = setting.name == last.name && setting.file() == Some(file);
+            // The same file may have been added twice, which repeats its items.
+            if is_in_list && !items.contains(&setting) {
                 items.push(setting);
             }
         }
@@ -255,17 +254,17 @@ fn parse_options(line: &str) -> Vec<(&str, &str)> {
         .collect();
 
     let mut options = Vec::new();
-    let mut expects_value = false;
+    let mut follows_option_name = false;
     for (index, word) in words.iter().enumerate() {
         if let Some(option) = word.strip_prefix("--").or(word.strip_prefix('-')) {
             let next_word = words.get(index + 1).filter(|next| !next.starts_with('-'));
             options.extend(parse_option(option, next_word.copied()));
-        } else if word.contains("://") && !expects_value {
+        } else if word.contains("://") && !follows_option_name {
             options.push(("", *word));
         } else if is_class_name(word) {
             options.push((*word, ""));
         }
-        expects_value = word.starts_with('-') && !word.contains('=');
+        follows_option_name = word.starts_with('-') && !word.contains('=');
     }
     options
 }

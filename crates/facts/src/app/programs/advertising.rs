@@ -105,11 +105,12 @@ pub(in crate::app) const NATS: Program = Program {
 
 /// Finds a clustered JetStream server without a name. A server with a configuration file is skipped, because the file may set one.
 fn find_unnamed_jetstream_server(settings: &Settings) -> Option<Malformed> {
-    let option = |names: &[&str]| {
+    let argument = |names: &[&str]| {
         settings
             .first(names)
             .filter(|setting| setting.origin == Origin::Argument)
     };
+    // `--name` and `-n` name the server, and `--config` and `-c` name a file.
     let may_have_name = settings
         .first(&["server_name", "name", "n", "c", "config"])
         .is_some();
@@ -117,8 +118,8 @@ fn find_unnamed_jetstream_server(settings: &Settings) -> Option<Malformed> {
         return None;
     }
 
-    let jetstream = option(&["js", "jetstream"])?;
-    let is_clustered = option(&["cluster", "cluster_listen"]).is_some();
+    let jetstream = argument(&["js", "jetstream"])?;
+    let is_clustered = argument(&["cluster", "cluster_listen"]).is_some();
     is_clustered.then(|| Malformed {
         setting: jetstream.clone(),
         why: "exits at startup: a cluster with JetStream needs a name for each server".into(),
@@ -380,6 +381,7 @@ fn find_requirements(
         .map(host_in)
         .is_some_and(|host| !host.is_empty() && host != "0.0.0.0");
     let picks_address_itself = settings.value(options.advertise).is_none() && !binds_one_address;
+    // The program then advertises the interface with the default route. That matters only if it has a peer.
     if picks_address_itself
         && let Some(fix) = options.default_route_fix
         && let Some((setting, _)) = peers.first()

@@ -35,6 +35,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
             .filter(move |setting| setting.name == name)
     };
 
+    // `listen_host` may be repeated. If one entry is a wildcard, the others restrict nothing.
     let listens_everywhere =
         settings_named("listen_host").any(|setting| is_wildcard(&setting.value));
     let hosts = if listens_everywhere {
@@ -58,6 +59,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
             port: settings.port(&["interserver_http_port"]).or(Some(9009)),
         });
 
+    // `<host>` names a replica or a Keeper to connect to, and `<hostname>` a member of Keeper's own cluster.
     let peers: Vec<String> = settings_named("host")
         .chain(settings_named("hostname"))
         .map(|setting| setting.value.clone())

@@ -43,6 +43,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
             .map(HostSetting::of)
     };
     let bind = host_setting(&["bind", "bind_addr"]);
+    // By default Consul advertises the address that it binds.
     let specific_bind = bind.clone().filter(|bind| !is_wildcard(&bind.host));
     let advertise = host_setting(&["advertise", "advertise_addr"]).or(specific_bind);
 
@@ -57,7 +58,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     let expects_other_servers = expected.is_some_and(|expected| expected > 1);
     let clustered = !peers.is_empty() || expects_other_servers;
 
-    // Any of these chooses an address, or may do so in a file.
+    // Consul has to guess its address unless one of these options sets it, or names a file that may set it.
     let address_options = [
         "bind",
         "bind_addr",

@@ -79,20 +79,24 @@ fn find_endpoints(settings: &Settings) -> Vec<Endpoint> {
         "ETCD_INITIAL_ADVERTISE_PEER_URLS",
     );
 
-    // Clients may ask any member, so a name that resolves to all of them needs no check.
     let mut for_clients = parse_urls(
         settings,
         "advertise-client-urls",
         "ETCD_ADVERTISE_CLIENT_URLS",
     );
-    for_clients
-        .retain(|url| !is_peer_host(&url.host.host) || url.host.host.parse::<IpAddr>().is_ok());
+    // Clients may ask any member, so a hostname that resolves to all of them is fine. Only other hosts are kept for the checks.
+    for_clients.retain(|url| !is_peer_hostname(&url.host.host));
 
     let mut endpoints = bound_endpoints("peer port", peer_binds);
     endpoints.extend(bound_endpoints("client port", client_binds));
     endpoints.extend(advertised_endpoints("peer port", for_peers));
     endpoints.extend(advertised_endpoints("client port", for_clients));
     endpoints
+}
+
+/// Whether the host is a name other than `localhost`, as opposed to an IP address or a wildcard.
+fn is_peer_hostname(host: &str) -> bool {
+    is_peer_host(host) && host.parse::<IpAddr>().is_err()
 }
 
 fn parse_urls(settings: &Settings, flag: &str, variable: &str) -> Vec<Url> {

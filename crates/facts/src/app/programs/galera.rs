@@ -50,12 +50,14 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     // A joining member receives the changes that it missed at its node address, unless `ist.recv_*` sets another.
     let options = settings.value(&["wsrep-provider-options", "wsrep_provider_options"]);
     let has_receive_option = options.is_some_and(|options| options.value.contains("ist.recv_"));
+    // A loopback node address is left out here, because it is already judged as the advertised address.
     let receive_address =
         node.filter(|setting| !has_receive_option && !is_loopback(host_of(&setting.value)));
 
     let mut requirements = Vec::new();
     let mut hosts = Vec::new();
     if let Some(setting) = cluster {
+        // The value looks like `gcomm://db1,db2:4567?pc.wait_prim=no`.
         let list = setting.value.trim_start_matches("gcomm://");
         hosts = parse_hosts(list.split('?').next().unwrap_or_default());
         requirements.extend(hosts.iter().map(|host| Requirement::EachPeer {
@@ -63,6 +65,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
             host: host.clone(),
         }));
     }
+    // `--wsrep-new-cluster` takes no value, so only an explicit `no` turns bootstrapping off.
     if let Some(bootstrap) =
         settings.first(&["wsrep-new-cluster", "MARIADB_GALERA_CLUSTER_BOOTSTRAP"])
         && bootstrap.value != "no"

@@ -53,6 +53,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     let listeners = find_setting(settings, "listeners", "LISTENERS");
     let advertised = find_setting(settings, "advertised.listeners", "ADVERTISED_LISTENERS");
     let advertised_host = settings.value(&["KAFKA_ADVERTISED_HOST_NAME"]);
+    // A cluster is coordinated either by its own controllers (the voters) or by ZooKeeper.
     let peers = find_setting(
         settings,
         "controller.quorum.voters",
@@ -222,10 +223,11 @@ fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malforme
         .value
         .split(',')
         .filter_map(|voter| Some(host_of(voter.split_once('@')?.1)));
-    // A template in the ID means that several tasks share this list, so even one loopback entry is wrong.
+    // One loopback entry may be the controller's own. But a template in the ID, such as `{{.Task.Slot}}`, means that several tasks
+    // share this list, and then even one is wrong.
     let is_shared_list = id.is_some_and(|id| id.value.contains("{{"));
-    let allowed = if is_shared_list { 0 } else { 1 };
-    if hosts.filter(|host| is_loopback(host)).count() <= allowed {
+    let allowed_loopbacks = if is_shared_list { 0 } else { 1 };
+    if hosts.filter(|host| is_loopback(host)).count() <= allowed_loopbacks {
         return None;
     }
 

@@ -24,7 +24,7 @@ pub(in crate::app) const KEYCLOAK: Program = Program {
 
 /// From this version on servers find each other in the database by default.
 const FINDS_BY_DATABASE: (u32, u32) = (26, 1);
-/// The first version with these settings.
+/// The first version that is built on Quarkus and has the `KC_*` settings. Older ones are built on WildFly.
 const QUARKUS: (u32, u32) = (17, 0);
 
 fn read_config(settings: &Settings, version: Version) -> Config {
@@ -41,6 +41,7 @@ fn read_config(settings: &Settings, version: Version) -> Config {
 
 fn quarkus_requirements(settings: &Settings, version: Version) -> Vec<Requirement> {
     let cache = settings.value(&["KC_CACHE", "cache"]);
+    // A server with a local cache forms no cluster.
     if cache.is_some_and(|cache| cache.value == "local") {
         return Vec::new();
     }
@@ -57,6 +58,7 @@ fn quarkus_requirements(settings: &Settings, version: Version) -> Vec<Requiremen
         Some(stack) => matches!(stack.value.as_str(), "udp" | "tcp"),
         None => version.is_some_and(|version| version < FINDS_BY_DATABASE),
     };
+    // A configuration file for the cache may choose another way to find peers.
     let config_file = settings.value(&["KC_CACHE_CONFIG_FILE", "cache-config-file"]);
     if !uses_multicast || config_file.is_some() {
         return Vec::new();

@@ -60,6 +60,7 @@ fn find_host_with_underscore(setting: &Setting) -> Option<Malformed> {
         .value
         .split([' ', ','])
         .filter(|word| word.contains("://"));
+    // A host with `$` has a variable, as in `$MINIO_HOST`, whose value is unknown.
     let host = urls
         .map(|url| url_host_and_port(url).0)
         .find(|host| host.contains('_') && !host.contains('$'))?;
@@ -74,8 +75,10 @@ fn find_host_with_underscore(setting: &Setting) -> Option<Malformed> {
 /// Whether the setting names servers, as opposed to local folders.
 fn lists_servers(setting: &Setting) -> bool {
     match setting.name.as_str() {
+        // A URL without an option's name counts only in the command, and not inside some variable.
         "" => setting.origin == Origin::Argument,
         "MINIO_VOLUMES" => setting.value.contains("://"),
+        // The only other key is `MINIO_DISTRIBUTED_NODES`.
         _ => true,
     }
 }

@@ -41,6 +41,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     let peers: Vec<String> = join_settings
         .flat_map(|setting| parse_hosts(&setting.value))
         .collect();
+    // The number of servers is not a port, but `port` parses any small number.
     let expects_other_servers = settings
         .port(&["bootstrap-expect", "bootstrap_expect"])
         .is_some_and(|expected| expected > 1);
@@ -50,6 +51,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         endpoints: vec![Endpoint {
             what: "serf".into(),
             bind: find_host(settings, &["bind", "bind_addr"]),
+            // These are the keys of Nomad's `advertise` block.
             advertise: find_host(settings, &["serf", "rpc"]),
             port: Some(4648),
         }],

@@ -27,14 +27,14 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         .filter_map(|(_, setting)| node_host(setting))
         .map(str::to_owned)
         .collect();
-    let joins = settings.value(&[
+    let join_setting = settings.value(&[
         "RABBITMQ_CLUSTER_NODE_NAME",
         "cluster_formation.peer_discovery_backend",
     ]);
     let advertise = name.and_then(|name| Some(HostSetting::host(node_host(name)?, name)));
 
     Config {
-        clustered: joins.is_some() || !peers.is_empty(),
+        clustered: join_setting.is_some() || !peers.is_empty(),
         endpoints: vec![Endpoint {
             what: "node name".into(),
             bind: None,
@@ -56,7 +56,7 @@ fn node_host(node_name: &Setting) -> Option<&str> {
 fn find_requirements(settings: &Settings, node_name: Option<&Setting>) -> Vec<Requirement> {
     let mut requirements = Vec::new();
 
-    // If the node name has a fully qualified host, the container's hostname does not matter.
+    // With long names, the node needs a fully qualified host. That is the container's hostname, unless the node name supplies one.
     let has_full_host = node_name
         .and_then(node_host)
         .is_some_and(|host| host.contains('.'));
@@ -69,6 +69,7 @@ fn find_requirements(settings: &Settings, node_name: Option<&Setting>) -> Vec<Re
         });
     }
 
+    // Discovery by DNS derives a peer's name from its address, for which Docker's DNS server returns the name of the task.
     if let Some(setting) = settings.value(&["cluster_formation.peer_discovery_backend"])
         && matches!(setting.value.as_str(), "dns" | "rabbit_peer_discovery_dns")
     {

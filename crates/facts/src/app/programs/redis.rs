@@ -76,6 +76,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         .is_some_and(|setting| setting.value == "yes");
     let nodes = settings.value(&["REDIS_NODES"]);
     let primary = find_primary(settings);
+    // The value of `replicaof` is `HOST PORT`.
     let primary_address = primary.and_then(|setting| setting.value.split_whitespace().next());
     let sentinel = sentinel_endpoint(settings);
     let clustered = is_cluster_enabled
@@ -136,6 +137,7 @@ fn find_primary(settings: &Settings) -> Option<&Setting> {
 }
 
 fn is_sentinel(settings: &Settings) -> bool {
+    // A replica names its primary and a replication mode. A Sentinel names only the primary.
     let only_watches_primary = settings.value(&["REDIS_MASTER_HOST"]).is_some()
         && settings.first(&["REDIS_REPLICATION_MODE"]).is_none();
     only_watches_primary
@@ -236,7 +238,7 @@ fn sentinel_endpoint(settings: &Settings) -> Option<Endpoint> {
     })
 }
 
-/// The host in `sentinel monitor NAME HOST ...`, unless it is an IP address.
+/// The host in `sentinel monitor NAME HOST ...`, unless it is an IP address, a wildcard or `localhost`.
 fn monitored_hostname(line: &Setting) -> Option<&str> {
     let host = line
         .value

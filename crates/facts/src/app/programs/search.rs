@@ -117,7 +117,8 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     }
 }
 
-/// Finds a literal host in `names`, or else in `network.host`. Special values, lists and variables do not count.
+/// Finds a literal host in `names`, or else in `network.host`. Special values (`_site_`), lists (`[a, b]`) and variables (`${HOST}`)
+/// do not count.
 fn find_host(settings: &Settings, names: &[&str]) -> Option<HostSetting> {
     [settings.value(names), settings.value(&["network.host"])]
         .into_iter()
@@ -144,6 +145,7 @@ fn one_network_requirement(settings: &Settings) -> Option<Requirement> {
         .value(PUBLISH_KEYS)
         .cloned()
         .unwrap_or_else(|| Setting::unset("network.host"));
+    // `_site_` and `_global_` stand for any private or any public address of the container.
     let picks_address =
         is_wildcard(&host.value) || matches!(host.value.as_str(), "" | "_site_" | "_global_");
     picks_address.then_some(Requirement::OneNetwork {

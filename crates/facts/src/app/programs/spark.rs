@@ -12,7 +12,7 @@ pub(in crate::app) const SPARK: Program = Program {
     images: &["spark", "spark-master", "spark-worker"],
     signature_vars: &["SPARK_MASTER_HOST"],
     files: &[],
-    // The URL of the master may stand alone in the command.
+    // The URL of the master may stand alone in the command, and then has the empty name.
     keys: &[
         "SPARK_MASTER_HOST",
         "SPARK_MASTER_URL",
@@ -27,7 +27,7 @@ pub(in crate::app) const SPARK: Program = Program {
 /// The master binds its configured host, and exits if the container does not have that address. Workers keep using their
 /// connection, whatever address the master advertises.
 fn read_config(settings: &Settings, _: Version) -> Config {
-    // A worker may have the variables of its master.
+    // A worker may have `SPARK_MASTER_HOST` too, but does not bind it. It is recognised by the Java class in its command.
     let is_worker = settings.first(&[WORKER_CLASS]).is_some();
     let host = if is_worker {
         None
@@ -55,6 +55,7 @@ fn find_host_with_underscore(settings: &Settings) -> Option<Malformed> {
         .entries
         .iter()
         .filter(|setting| setting.value.starts_with("spark://"));
+    // A host with `{{` is a template, whose value is unknown.
     let (setting, host) = masters
         .map(|setting| (setting, url_host_and_port(&setting.value).0))
         .find(|(_, host)| host.contains('_') && !host.contains("{{"))?;

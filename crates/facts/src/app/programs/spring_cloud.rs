@@ -41,25 +41,25 @@ fn read_config(settings: &Settings, _: Version) -> Config {
     let by_address = settings
         .value(REGISTER_BY_ADDRESS)
         .filter(|setting| !setting.value.eq_ignore_ascii_case("false"));
+    // The entries hold only the `keys` above, and each key that is not in `REGISTER_BY_ADDRESS` chooses an address.
     let is_address_chosen = settings.entries.iter().any(|setting| {
         !REGISTER_BY_ADDRESS.contains(&setting.name.as_str()) && !setting.value.is_empty()
     });
 
-    let requirement = if is_address_chosen {
-        None
-    } else {
-        by_address.map(|setting| Requirement::OneNetwork {
-        setting: setting.clone(),
-        how: "registers the address of its first network interface",
-        fix: "SPRING_CLOUD_INETUTILS_PREFERREDNETWORKS to the beginning of the subnet that the services share, such as 10.0.1",
-        variables: &[],
-        certain: true,
-    })
-    };
+    let mut requirements = Vec::new();
+    if !is_address_chosen && let Some(setting) = by_address {
+        requirements.push(Requirement::OneNetwork {
+            setting: setting.clone(),
+            how: "registers the address of its first network interface",
+            fix: "SPRING_CLOUD_INETUTILS_PREFERREDNETWORKS to the beginning of the subnet that the services share, such as 10.0.1",
+            variables: &[],
+            certain: true,
+        });
+    }
 
     Config {
         clustered: by_address.is_some(),
-        requirements: requirement.into_iter().collect(),
+        requirements,
         ..Config::default()
     }
 }

@@ -155,7 +155,7 @@ fn describe_unlisted_id(id: &Setting, servers: &[Server]) -> Option<Malformed> {
     })
 }
 
-/// From this version on the entry names the client port, which nothing else opens.
+/// From this version on, the official image opens a client port only if the server's entry names it, as in `zoo1:2888:3888;2181`.
 const CLIENT_PORT_IN_ENTRY: (u32, u32) = (3, 5);
 
 /// Detects that the server's own entry in the official image's variable lacks the client port.
@@ -203,6 +203,7 @@ fn find_servers(settings: &Settings) -> Vec<Server> {
     let Some(list) = settings.value(&["ZOO_SERVERS", "ZOOKEEPER_SERVERS"]) else {
         return Vec::new();
     };
+    // Confluent's image separates the entries with `;`. In `ZOO_SERVERS`, a `;` precedes the client port within an entry.
     let separators: &[char] = match list.name.as_str() {
         "ZOOKEEPER_SERVERS" => &[';'],
         _ => &[',', ' '],
@@ -239,6 +240,7 @@ fn parse_server(entry: &str, position: usize, list: &Setting) -> Server {
     }
 }
 
+/// The first host in `a:2888:3888;2181` or `[::1]:2888:3888`. An entry may list several addresses, separated by `|`.
 fn first_host(address: &str) -> &str {
     let address = address.trim();
     if address.starts_with('[') {
