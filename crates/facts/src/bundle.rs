@@ -146,6 +146,8 @@ pub fn member(list: &str, id: &str) -> String {
 
 /// The path of an artifact that was collected inside a task's container.
 pub fn in_task(container: &ContainerId, file: &str) -> String {
-    let short: String = container.as_str().chars().take(12).collect();
-    format!("tasks/{short}/{file}")
+    const SHORT_ID_LENGTH: usize = 12;
+
+    let short_id: String = container.as_str().chars().take(SHORT_ID_LENGTH).collect();
+    format!("tasks/{short_id}/{file}")
 }

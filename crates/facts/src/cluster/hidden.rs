@@ -71,7 +71,7 @@ pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
         names.extend(snapshot.nodes.items().iter().map(|node| node.name.as_str()));
     }
 
-    // A worker does not know all names, and may have taken one for a secret.
+    // A worker does not know the names of all services and nodes, so it may have taken such a name for a secret.
     withheld.forget_words_in(&names.join("\n"));
     withheld
 }
@@ -91,7 +91,8 @@ pub(crate) fn password_in<'a>(variable: &str, value: &'a str) -> Option<&'a str>
         // A percent-encoded password cannot be compared with others.
         url_password(value).filter(|password| !password.contains('%'))?
     };
-    if password.is_empty() || password.starts_with("/run/secrets/") {
+    let is_path_of_secret = password.starts_with("/run/secrets/");
+    if password.is_empty() || is_path_of_secret {
         return None;
     }
     Some(password)
@@ -145,6 +146,7 @@ impl ValueFlaw {
     }
 }
 
+/// Whether the value is one quoted string. A list such as `"a","b"` is not.
 fn is_wrapped_in(value: &str, quote: char) -> bool {
     value
         .strip_prefix(quote)
@@ -159,15 +161,17 @@ fn is_cut_hash(name: &str, value: &str) -> bool {
     const CRYPT_LENGTH: usize = 13;
     let name = name.to_ascii_lowercase();
     // An intact hash is `$apr1$...`, `{SHA}...` or a crypt hash. One that starts with `*` was redacted.
-    let is_hash = |hash: &str| hash.starts_with(['$', '{', '*']) || hash.len() == CRYPT_LENGTH;
+    let is_intact_hash =
+        |hash: &str| hash.starts_with(['$', '{', '*']) || hash.len() == CRYPT_LENGTH;
     let lists_users = name.ends_with("htpasswd")
         || name.ends_with("basicauth.users")
         || name.ends_with("auth.basic");
 
+    // A list of users looks like `ann:HASH,bob:HASH`.
     let mut hashes = value
         .split(',')
         .filter_map(|user| Some(user.split_once(':')?.1));
-    value.starts_with("=19=") || (lists_users && hashes.any(|hash| !is_hash(hash)))
+    value.starts_with("=19=") || (lists_users && hashes.any(|hash| !is_intact_hash(hash)))
 }
 
 #[cfg(test)]

@@ -119,12 +119,14 @@ impl<'a> JoinProgress<'a> {
 
         let reached = match join.reached {
             Some((step, _)) => step,
+            // An error shows that an attempt has begun, even if no step was logged.
             None if join.error.is_some() => Step::Started,
             None => return None,
         };
         join.missing = generation.step_after(reached);
-        if join.missing.is_none() {
-            // The join is complete, so a session that fails afterwards is another problem.
+        let is_complete = join.missing.is_none();
+        if is_complete {
+            // A session that fails after the join is another problem, so only an error that the engine never recovers from is kept.
             join.error = join.error.filter(|error| recovery_step(error).is_none());
         }
         Some(join)
@@ -137,6 +139,7 @@ impl<'a> JoinProgress<'a> {
             self.reached = Some((step, line));
         }
         if step == Step::Started {
+            // Any response so far belongs to an earlier request.
             self.response = None;
         }
 
@@ -148,9 +151,10 @@ impl<'a> JoinProgress<'a> {
     }
 
     fn record_error(&mut self, line: &'a Line) {
-        // These errors are a failure to get the root CA, and the exit of the swarm component.
-        if recovery_step(line) == Some(Step::ManagerSelected) {
-            // The node has no certificate, so later steps no longer count, although gossip logs them while it stops.
+        // Two errors have this recovery step: "failed to retrieve remote root CA certificate" and "cluster exited with error".
+        let lacks_certificate = recovery_step(line) == Some(Step::ManagerSelected);
+        if lacks_certificate {
+            // Steps after the request for the certificate no longer count, although gossip logs them while it stops.
             self.reached = self
                 .reached
                 .filter(|(step, _)| *step <= Step::CertificateRequested);
@@ -181,8 +185,7 @@ impl JoinProgress<'_> {
         shows_request(since_start(log))
     }
 
-    /// Whether the latest attempt is the answer to a request to join. A member whose engine starts connects to the managers
-    /// before the engine serves its API, and the log of a member may begin at any time.
+    /// Whether the latest attempt follows a request to join, as opposed to a member that connects to its managers again.
     pub fn is_requested(log: &Log) -> bool {
         let lines = since_start(log);
         if shows_request(lines) {
@@ -190,6 +193,8 @@ impl JoinProgress<'_> {
         }
 
         let earlier_lines = &log.lines[..log.lines.len() - lines.len()];
+        // The last earlier line is the engine's start or its leaving a swarm. Without it, the log may begin at any time in the life
+        // of a member, and proves no request.
         let Some(reset) = earlier_lines.last() else {
             return false;
         };
@@ -198,6 +203,7 @@ impl JoinProgress<'_> {
             return true;
         }
 
+        // A member whose engine starts connects to the managers before it serves its API. A request can only come afterwards.
         let api_ready = lines
             .iter()
             .position(|line| line.message.starts_with("API listen on"));
@@ -240,8 +246,10 @@ fn recovery_step(error: &Line) -> Option<Step> {
     join_error(error)?.kind
 }
 
-/// Whether this is Red Hat's log line of the request that the client sends after a join returned: `{Action=<node id>,
-/// ... PID=3592}`, after `{Action=join, ... PID=3592}`.
+/// Whether a line shows that the join has returned to the client, which then sends a request for the new node.
+///
+/// Red Hat's builds log each request with the client's pid: first `{Action=join, ... PID=3592}`, then
+/// `{Action=<node id>, ... PID=3592}`.
 fn is_response(line: &Line, lines: &[Line]) -> bool {
     const NODE_ID_LENGTH: usize = 25;
 

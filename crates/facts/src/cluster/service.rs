@@ -176,7 +176,9 @@ impl Service {
 
     /// Whether it was changed within the last hour, other than by a rollback.
     pub fn was_just_updated(&self, now: Timestamp) -> bool {
-        self.previous_image.is_some()
+        // Any update records the previous image, even if it keeps that image.
+        let has_previous_spec = self.previous_image.is_some();
+        has_previous_spec
             && !self.update_state().is_rollback()
             && self
                 .updated
@@ -190,7 +192,9 @@ impl Service {
 
     /// How long a task may take to stop, in seconds, with the default of the engine.
     pub fn stop_seconds(&self) -> u64 {
-        self.stop_grace.unwrap_or(10)
+        const ENGINE_DEFAULT_SECONDS: u64 = 10;
+
+        self.stop_grace.unwrap_or(ENGINE_DEFAULT_SECONDS)
     }
 
     /// Its aliases on any network.
@@ -241,8 +245,9 @@ impl Service {
         });
         let (label, port) = only(port_labels)?;
 
-        // The swarm provider requires a port even if the labels only define middlewares, or routes to other services.
+        // Traefik requires a port label even if it sends the service no requests, so in each case below the port may be made up.
         let has_rule = self.labels.keys().any(|name| name.ends_with(".rule"));
+        // `traefik.http.routers.R.service=api` names its target, whose port would be in `traefik.http.services.api.loadbalancer...`.
         let routes_elsewhere = self.labels.iter().any(|(name, value)| {
             name.ends_with(".service") && !label.contains(&format!(".services.{value}."))
         });
@@ -250,7 +255,8 @@ impl Service {
             .labels
             .get("traefik.enable")
             .is_some_and(|value| value == "false");
-        if !has_rule || routes_elsewhere || is_disabled || base_name(&self.image) == "traefik" {
+        let is_traefik_itself = base_name(&self.image) == "traefik";
+        if !has_rule || routes_elsewhere || is_disabled || is_traefik_itself {
             return None;
         }
         Some((label, port.parse().ok()?))
@@ -395,6 +401,7 @@ impl Mount {
         self.kind == "volume"
             && !self.source.is_empty()
             && matches!(self.driver.as_str(), "" | "local")
+            // With options, the local driver can mount shared storage such as NFS.
             && self.options.is_empty()
     }
 }
