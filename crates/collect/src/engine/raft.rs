@@ -76,6 +76,7 @@ fn read_record_head(file: &mut BufReader<File>) -> io::Result<Option<Vec<u8>>> {
     let head_length = frame.length().min(HEAD_BYTES);
     let mut head = Vec::new();
     file.by_ref().take(head_length).read_to_end(&mut head)?;
+    // The file ends in the middle of this record, so the record was not written completely.
     if (head.len() as u64) < head_length {
         return Ok(None);
     }
@@ -87,10 +88,12 @@ fn read_record_head(file: &mut BufReader<File>) -> io::Result<Option<Vec<u8>>> {
 
 /// Returns the log's end after one more record. An entry replaces all earlier ones with the same or a higher index.
 fn apply_record(record: &[u8], end: Option<RaftLog>) -> Option<RaftLog> {
+    // The arrays are indexed by protobuf field number, which starts at 1.
     let ([_, kind, ..], data) = parse_varint_fields(record);
     let (fields, _) = parse_varint_fields(data);
     match (kind, fields) {
         (ENTRY, [_, _, term, index]) => Some(RaftLog { term, index }),
+        // A snapshot moves the end only if it lies beyond the last entry.
         (SNAPSHOT_MARK, [_, index, term, _]) if end.is_none_or(|end| end.index < index) => {
             Some(RaftLog { term, index })
         }
@@ -105,6 +108,8 @@ fn parse_varint_fields(mut bytes: &[u8]) -> ([u64; 4], &[u8]) {
         let Some(value) = read_varint(&mut bytes) else {
             break;
         };
+        // A key has the wire type in its lowest three bits, and the field number above them. For a field of bytes, `value`
+        // was its length, so its content comes next.
         let is_varint = key & 7 == 0;
         if !is_varint {
             return (numbers, bytes);

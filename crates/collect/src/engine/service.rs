@@ -44,6 +44,7 @@ fn named_service(manager: ServiceManager, name: &str) -> EngineService {
 
 fn systemd_service(root: &Path, dockerd: Option<u32>) -> EngineService {
     let unit = find_unit(root, dockerd);
+    // The unit `snap.docker.dockerd.service` runs the snap's app `docker.dockerd`.
     if let Some(app) = unit
         .strip_prefix("snap.")
         .and_then(|unit| unit.strip_suffix(".service"))
@@ -55,10 +56,11 @@ fn systemd_service(root: &Path, dockerd: Option<u32>) -> EngineService {
         .into_iter()
         .filter(|unit| is_masked(root, unit))
         .map(str::to_owned);
+    let is_installed = unit_file(root, &unit).is_some();
     EngineService {
         masked: masked.collect(),
         drop_ins: list_drop_ins(root, &unit),
-        disabled: unit_file(root, &unit).is_some() && !is_enabled(root, &unit),
+        disabled: is_installed && !is_enabled(root, &unit),
         ..named_service(ServiceManager::Systemd, &unit)
     }
 }
@@ -75,7 +77,7 @@ pub(crate) fn find_unit(root: &Path, dockerd: Option<u32>) -> String {
     installed.unwrap_or("docker.service").to_owned()
 }
 
-/// The systemd unit in whose control group a process is.
+/// The systemd unit in whose control group a process is, from a line such as `0::/system.slice/docker.service`.
 fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
     let groups =
         std::fs::read_to_string(root.join("proc").join(pid.to_string()).join("cgroup")).ok()?;
@@ -197,10 +199,11 @@ pub(crate) fn find_unit_mistake(root: &Path, service: &EngineService) -> Option<
     let mut is_oneshot = false;
     for path in unit_files(root, service) {
         let content = match files::read(&path) {
-            Ok(file) => file?.content,
+            Ok(Some(file)) => file.content,
             // A link to /dev/null masks a drop-in.
             Err(_) if !path.is_file() => continue,
-            Err(_) => return None,
+            // A file that is missing or unreadable might correct the mistake.
+            Ok(None) | Err(_) => return None,
         };
 
         for (line, key, value) in service_settings(&String::from_utf8_lossy(&content)) {
@@ -213,6 +216,7 @@ pub(crate) fn find_unit_mistake(root: &Path, service: &EngineService) -> Option<
             };
             match (key, value) {
                 ("Type", _) => is_oneshot = value == "oneshot",
+                // An empty value clears the commands that were set before.
                 ("ExecStart", "") => {
                     has_command = false;
                     mistake = mistake_here(UnitMistakeKind::NoCommand);
@@ -248,7 +252,8 @@ fn settings_paths(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     paths.collect()
 }
 
-/// Whether the settings of the engine have a line with this scheme or key, and this path or `:PORT`.
+/// Whether a line of the engine's settings contains both `scheme` and `place`, such as `tcp://` and `:2375`, or
+/// `ListenStream=` and `/run/docker.sock`.
 pub(crate) fn is_set_to_listen_on(root: &Path, scheme: &str, place: &str) -> bool {
     let names_place = |line: &str| {
         !line.trim_start().starts_with('#') && line.contains(scheme) && line.contains(place)

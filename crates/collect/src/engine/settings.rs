@@ -40,15 +40,15 @@ pub async fn data_root(session: &Session) -> PathBuf {
     .await;
     let service = engine_service(session).await;
     let root = root.unwrap_or_else(|| service.default_data_root().into());
-    if find_setting(session, &["--userns-remap"], &["userns-remap"])
+    let remaps_users = find_setting(session, &["--userns-remap"], &["userns-remap"])
         .await
-        .is_none()
-    {
+        .is_some();
+    if !remaps_users {
         return root;
     }
 
-    let seen = session.path(&root);
-    let remapped = spawn_detached(move || Ok(find_remapped_folder(&seen))).await;
+    let local_path = session.path(&root);
+    let remapped = spawn_detached(move || Ok(find_remapped_folder(&local_path))).await;
     root.join(remapped.ok().flatten().unwrap_or_default())
 }
 
@@ -80,7 +80,8 @@ pub(crate) async fn namespace_folder(session: &Session) -> PathBuf {
         .into()
 }
 
-/// Whether the engine may have mounted a network namespace. The files of removed ones stay in their folder for a while.
+/// Whether the engine may have mounted a network namespace. This is `false` only if dockerd's mounts were read and none is a
+/// namespace. The folder of namespaces cannot decide it, because the files of removed namespaces stay there for a while.
 pub(crate) async fn may_have_namespaces(session: &Session) -> bool {
     let engine = session.fact::<artifact::EngineProcess>().await.peek();
     let Some(dockerd) = engine.and_then(|engine| engine.running()) else {
@@ -91,6 +92,7 @@ pub(crate) async fn may_have_namespaces(session: &Session) -> bool {
     let Ok(Some(mounts)) = read(Path::new(&path)) else {
         return true;
     };
+    // In mountinfo the type of the file system follows ` - `, and a namespace has the type `nsfs`.
     String::from_utf8_lossy(&mounts.content).contains(" - nsfs ")
 }
 
