@@ -15,6 +15,8 @@ use swarm_os::container;
 
 /// The other directories: containerd's data, the logs of the host, and the run-time state of the engine.
 const OTHER_DIRECTORIES: [&str; 3] = ["/var/lib/containerd", "/var/log", "/run"];
+/// The unit of `st_blocks`, whatever the block size of the file system.
+const STAT_BLOCK_BYTES: u64 = 512;
 
 pub(crate) async fn collect_disk(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.api_only_gap() {
@@ -113,12 +115,15 @@ fn free_space(
     let read_only = stat.flags().contains(FsFlags::ST_RDONLY);
     let size = stat.blocks() * stat.fragment_size();
     let free = stat.blocks_available() * stat.fragment_size();
-    let is_almost_full = free < size / 50 || (free < size / 4 && free < 64 << 20);
+    // The search for large files starts at absolute paths such as `/var/log`, which lie outside any other root directory.
     let is_host_path = path == Path::new(&shown);
+    let searches_large_files = is_almost_full(free, size) && is_host_path && !read_only;
+    let tenth_of_disk = size / 10;
+    let has_under_a_fifth_free = stat.blocks_available() < stat.blocks() / 5;
 
     Ok(Some(Disk {
-        largest: if is_almost_full && is_host_path && !read_only {
-            largest_files::find_largest(&real, &mountinfo, size / 10)
+        largest: if searches_large_files {
+            largest_files::find_largest(&real, &mountinfo, tenth_of_disk)
         } else {
             Vec::new()
         },
@@ -134,12 +139,17 @@ fn free_space(
             .metadata()
             .ok()
             .map(|file| file.len()),
-        largest_logs: if stat.blocks_available() < stat.blocks() / 5 {
+        largest_logs: if has_under_a_fifth_free {
             largest_logs(path)
         } else {
             Vec::new()
         },
     }))
+}
+
+/// Whether less than 2% is free, or both less than 25% and less than 64 MiB.
+fn is_almost_full(free: u64, size: u64) -> bool {
+    free < size / 50 || (free < size / 4 && free < 64 << 20)
 }
 
 /// The three largest logs of the first 5,000 containers below a data root.
@@ -162,7 +172,7 @@ fn measure_log(data_root: &Path, container_folder: &std::fs::DirEntry) -> Option
         container: container_folder.file_name().into_string().ok()?,
         bytes: 0,
     };
-    log.bytes = data_root.join(log.path()).metadata().ok()?.blocks() * 512;
+    log.bytes = data_root.join(log.path()).metadata().ok()?.blocks() * STAT_BLOCK_BYTES;
     Some(log)
 }
 

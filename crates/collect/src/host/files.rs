@@ -37,6 +37,7 @@ pub(crate) fn unmounted_gap(session: &Session, path: &Path) -> Option<GapReason>
 
     let mounts = read(Path::new("/proc/self/mountinfo")).ok().flatten()?;
     let mounts = String::from_utf8_lossy(&mounts.content).into_owned();
+    // The mount at `/` is the container's image, so neither it nor a file that Docker generated comes from the node.
     let mounted = Mount::find(&mounts, path)
         .is_some_and(|mount| mount.point != "/" && !mount.is_generated_by_docker());
     if mounted {
@@ -72,6 +73,7 @@ impl<'a> Mount<'a> {
             .max_by_key(|mount| mount.point.len())
     }
 
+    /// Parses a line such as `23 22 8:1 /docker /var/lib/docker ro,relatime - ext4 /dev/sda1 rw`.
     fn parse(line: &'a str) -> Option<Self> {
         let (mount, file_system) = line.split_once(" - ")?;
         let mut mount = mount.split(' ').skip(3);
@@ -171,7 +173,8 @@ fn read_open_file(file: File, doing: &str) -> Result<FileContent, GapReason> {
         return Err(irregular("it is a FIFO, not a file"));
     }
     // A link to /dev/null disables a file; other devices may return data without end.
-    if !kind.is_file() && metadata.rdev() != libc::makedev(1, 3) {
+    let is_dev_null = metadata.rdev() == libc::makedev(1, 3);
+    if !kind.is_file() && !is_dev_null {
         return Err(irregular("it is a device, not a file"));
     }
 

@@ -14,6 +14,8 @@ const TIME_LIMIT: Duration = Duration::from_millis(500);
 const LIKELY_FOLDERS: [&str; 5] = ["/var/log", "/tmp", "/var/tmp", "/var/crash", "/var/backups"];
 /// A small file counts towards its folder, or towards its ancestor at this depth.
 const MAX_FOLDER_DEPTH: usize = 5;
+/// The unit of `st_blocks`, whatever the block size of the file system.
+const STAT_BLOCK_BYTES: u64 = 512;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct FileId {
@@ -51,7 +53,8 @@ struct WalkFilter<'a> {
     visited: BTreeSet<FileId>,
 }
 
-/// Finds the files and folders of at least `min_bytes` on the file system of `directory`, largest first.
+/// Finds the files and folders of at least `min_bytes` on the file system of `directory`, largest first. `directory` is usually
+/// the engine's data root.
 pub(crate) fn find_largest(directory: &Path, mountinfo: &str, min_bytes: u64) -> Vec<Bulk> {
     let Ok(directory_id) = directory.metadata().map(FileId::from) else {
         return Vec::new();
@@ -119,7 +122,7 @@ fn measure_sizes(
         for file in files {
             let bytes = file
                 .metadata()
-                .map_or(0, |metadata| metadata.blocks() * 512);
+                .map_or(0, |metadata| metadata.blocks() * STAT_BLOCK_BYTES);
             let is_large = bytes >= min_bytes;
             let path = if is_large {
                 file.into_path()
@@ -146,6 +149,7 @@ fn enclosing_folder(file: &Path) -> PathBuf {
 }
 
 impl WalkFilter<'_> {
+    /// Whether the walk that began at `root` should count this file or enter this folder. Marks the entry as visited.
     fn admit(&mut self, entry: &DirEntry, root: &Path) -> bool {
         // Do not touch other mounts, because a file server that is gone would block the search.
         if entry.depth() > 0 && self.other_mounts.iter().any(|mount| mount == entry.path()) {

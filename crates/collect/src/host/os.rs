@@ -20,9 +20,9 @@ pub(crate) async fn collect_os_release(session: &Session) -> Vec<Artifact> {
     }
 
     // A container without the node's file still shares its kernel, so that part is worth collecting.
-    let hidden = unmounted_gap(session, Path::new("/etc/os-release")).is_some();
+    let is_unmounted = unmounted_gap(session, Path::new("/etc/os-release")).is_some();
     if let ArtifactStatus::Failed { .. } = &file.entry.status
-        && !hidden
+        && !is_unmounted
     {
         return vec![file];
     }
@@ -52,7 +52,7 @@ pub(crate) fn hostname(root: &Path) -> String {
         .into()
 }
 
-/// Returns the UTC offset in seconds from `/etc/localtime` below `root`, or from this machine's if a copy lacks the file.
+/// Returns the UTC offset in seconds from `/etc/localtime` below `root`, or from this machine's if `root` lacks the file.
 ///
 /// `TimeZone::system` would search the zone database for the zone's name, which takes milliseconds.
 pub(crate) fn utc_offset(root: &Path, at: Timestamp) -> i32 {
@@ -101,16 +101,19 @@ fn os_release_value(text: &str, key: &str) -> String {
     value.map(unquote).unwrap_or_default()
 }
 
+/// A short digest of the machine ID, because the ID itself is confidential (machine-id(5)).
 fn machine_digest() -> Option<String> {
+    const MACHINE_ID_DIGITS: usize = 32;
+    const DIGEST_DIGITS: usize = 16;
     let file = read(Path::new("/etc/machine-id")).ok()??;
     let id = file.content.trim_ascii();
-    if id.len() != 32 {
+    if id.len() != MACHINE_ID_DIGITS {
         return None;
     }
     Some(
         swarm_os::sha256::of([b"swarm-doctor ", id].concat())
             .chars()
-            .take(16)
+            .take(DIGEST_DIGITS)
             .collect(),
     )
 }
@@ -157,6 +160,7 @@ fn container_manager() -> Option<String> {
         return (!name.is_empty()).then(|| String::from_utf8_lossy(name).into_owned());
     }
 
+    // OpenVZ has `/proc/vz` on the host and in its guests, but `/proc/bc` only on the host.
     let is_openvz_guest = Path::new("/proc/vz").exists() && !Path::new("/proc/bc").exists();
     is_openvz_guest.then(|| "openvz".to_owned())
 }

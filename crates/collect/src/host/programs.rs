@@ -101,6 +101,7 @@ fn build_input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapRea
         missing: None,
     };
     snapshot.visit(&mut picker);
+    // A program names a fact of the host with the prefix `host.`.
     picker.prefix = HOST;
     host.visit(&mut picker);
     if let Some(why) = picker.missing {
@@ -175,7 +176,8 @@ async fn communicate(running: &mut ProcessGroup, input: Vec<u8>) -> Result<Progr
     tokio::spawn(async move { stdin.write_all(&input).await });
     let mut output = Vec::new();
     let mut errors = Vec::new();
-    let status = {
+    // This is `None` if the reading ends first, because the program closed its pipes or wrote too much.
+    let status_if_exited = {
         let mut read = pin!(async {
             tokio::join!(
                 read_limited(stdout, &mut output),
@@ -199,46 +201,46 @@ async fn communicate(running: &mut ProcessGroup, input: Vec<u8>) -> Result<Progr
         return Err(GapReason::Malformed { line: 0, what });
     }
 
-    let status = match status {
+    let status = match status_if_exited {
         Some(status) => status,
         None => running.wait().await,
     };
     let status = status.map_err(|error| io_gap(&error, "wait for the program"))?;
-    let Some(status) = status.code() else {
+    let Some(exit_code) = status.code() else {
         return Err(GapReason::Undecidable {
             what: format!("the program was ended by a signal ({status})"),
         });
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Ok(ProgramEnd::Exited {
-        status,
+        status: exit_code,
         output: text(&output),
         errors: text(&errors),
     })
 }
 
-/// Reads until the end, or a little more than is accepted.
+/// Reads until the pipe is closed, or until more than [`MAX_OUTPUT`] bytes were read.
 async fn read_limited(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
     while into.len() <= MAX_OUTPUT && matches!(pipe.read_buf(into).await, Ok(1..)) {}
 }
 
 /// The command of a program, if only root and the current user can change what it runs.
 fn build_command(program: &Program) -> Result<Command, GapReason> {
-    let file = std::path::absolute(&program.file)
+    let declaration = std::path::absolute(&program.file)
         .map_err(|error| io_gap(&error, "find the current folder"))?;
-    let path = file
+    let executable = declaration
         .parent()
         .unwrap_or(Path::new("/"))
         .join(executable_name(program));
     let current_user = Uid::effective();
-    ensure_protected(&file, current_user)?;
-    ensure_protected(&path, current_user)?;
+    ensure_protected(&declaration, current_user)?;
+    ensure_protected(&executable, current_user)?;
 
     #[expect(
         clippy::disallowed_methods,
         reason = "the user installed this program as a check"
     )]
-    let mut command = Command::new(&path);
+    let mut command = Command::new(&executable);
     command.args(program.command.iter().skip(1));
 
     let user = program.user.as_deref();

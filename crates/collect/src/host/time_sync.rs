@@ -59,6 +59,7 @@ fn is_process(entry: &fs::DirEntry) -> bool {
         .all(u8::is_ascii_digit)
 }
 
+/// Finds a time service among process names. Of several, the first by name is chosen, so that the order of processes does not matter.
 fn service_among(names: impl Iterator<Item = String>) -> Option<&'static str> {
     names
         .filter_map(|name| SERVICES.iter().find(|(comm, _)| *comm == name.trim_end()))

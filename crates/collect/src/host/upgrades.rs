@@ -28,7 +28,7 @@ fn upgrades_since(
     local: Offset,
 ) -> Result<Vec<Upgrade>, GapReason> {
     let mut found = Vec::new();
-    let mut unread = None;
+    let mut why_incomplete = None;
     for name in [
         "dpkg.log.1.gz",
         "dpkg.log.1",
@@ -49,24 +49,24 @@ fn upgrades_since(
         }
 
         if path.extension().is_some_and(|extension| extension == "gz") {
-            unread = Some(format!("{name} is compressed"));
+            why_incomplete = Some(format!("{name} is compressed"));
             continue;
         }
         if metadata.len() > MAX_BYTES {
-            unread = Some(format!("only the end of {name} was read"));
+            why_incomplete = Some(format!("only the end of {name} was read"));
         }
         match read_tail(&path, metadata.len()) {
             Ok(text) => found.extend(
                 text.lines()
                     .filter_map(|line| Upgrade::from_line(line, local)),
             ),
-            Err(error) => unread = Some(format!("{name}: {error}")),
+            Err(error) => why_incomplete = Some(format!("{name}: {error}")),
         }
     }
 
     found.retain(|upgrade| upgrade.at >= start);
     found.sort();
-    match unread {
+    match why_incomplete {
         Some(what) if found.is_empty() => Err(GapReason::Undecidable { what }),
         _ => Ok(found),
     }
