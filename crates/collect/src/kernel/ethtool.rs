@@ -3,16 +3,23 @@
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_GENERIC};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
 use std::io;
+use std::ops::Range;
 use swarm_facts::host::Interface;
 
 /// Timeout of one answer of the kernel.
 const TIMEOUT: TimeVal = TimeVal::new(1, 0);
 /// Kinds of interfaces without a hardware NIC.
 const VIRTUAL: [&str; 6] = ["veth", "bridge", "vxlan", "dummy", "ifb", "tun"];
-/// The prefixes of the features that are kept.
-const KEPT: [&str; 3] = ["tx-checksum", "tx-udp_tnl", "rx-gro"];
+/// The prefixes of the features that concern checksums and tunnels.
+const RELEVANT_FEATURES: [&str; 3] = ["tx-checksum", "tx-udp_tnl", "rx-gro"];
 /// The netlink header and the generic netlink header.
 const HEADER_BYTES: usize = 20;
+/// The position of the message type in the netlink header.
+const MESSAGE_TYPE: Range<usize> = 4..6;
+/// The position of the negated errno in an error message, right after the netlink header.
+const ERROR_CODE: Range<usize> = 16..20;
+/// An attribute begins with its length and its type, of two bytes each.
+const ATTRIBUTE_HEADER_BYTES: usize = 4;
 // From `linux/genetlink.h`.
 const GENL_ID_CTRL: u16 = 16;
 const CTRL_CMD_GETFAMILY: u8 = 3;
@@ -78,7 +85,11 @@ fn query_features(family: u16, name: &str) -> io::Result<Vec<String>> {
                 .trim_end_matches('\0')
                 .to_owned()
         })
-        .filter(|name| KEPT.iter().any(|kept| name.starts_with(kept)))
+        .filter(|name| {
+            RELEVANT_FEATURES
+                .iter()
+                .any(|prefix| name.starts_with(prefix))
+        })
         .collect();
     names.sort();
     Ok(names)
@@ -100,13 +111,13 @@ fn request(kind: u16, command: u8, attributes: &[u8]) -> io::Result<Vec<u8>> {
     socket.send(&message, 0)?;
     let (answer, _) = socket.recv_from_full()?;
 
-    let kind = answer
-        .get(4..6)
+    let answer_kind = answer
+        .get(MESSAGE_TYPE)
         .and_then(|bytes| bytes.try_into().ok())
         .map(u16::from_ne_bytes);
-    if kind == Some(libc::NLMSG_ERROR as u16) {
+    if answer_kind == Some(libc::NLMSG_ERROR as u16) {
         let code = answer
-            .get(16..20)
+            .get(ERROR_CODE)
             .and_then(|bytes| bytes.try_into().ok())
             .map(i32::from_ne_bytes);
         return Err(io::Error::from_raw_os_error(
@@ -118,7 +129,7 @@ fn request(kind: u16, command: u8, attributes: &[u8]) -> io::Result<Vec<u8>> {
 
 /// An attribute, padded to four bytes.
 fn encode_attribute(kind: u16, value: &[u8]) -> Vec<u8> {
-    let length = u16::try_from(value.len() + 4).unwrap_or(u16::MAX);
+    let length = u16::try_from(value.len() + ATTRIBUTE_HEADER_BYTES).unwrap_or(u16::MAX);
     let mut attribute = [&length.to_ne_bytes()[..], &kind.to_ne_bytes(), value].concat();
     attribute.resize(attribute.len().next_multiple_of(4), 0);
     attribute
@@ -140,7 +151,7 @@ fn parse_attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
         };
         let length = usize::from(word(0)?);
         let kind = word(2)? & TYPE_MASK;
-        let value = rest.get(4..length)?;
+        let value = rest.get(ATTRIBUTE_HEADER_BYTES..length)?;
         rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
         Some((kind, value))
     })

@@ -76,7 +76,8 @@ fn list_tcp_sockets(family: i32, states: StateFlags, port: u16) -> io::Result<Ve
     Ok(sockets)
 }
 
-/// A node that loses power leaves its connection open. A living node sends a heartbeat every few seconds, so a quiet one may be gone.
+/// Whether a connection has received nothing for a minute. A running node sends a heartbeat every few seconds, so such a
+/// connection may be left over from a node that lost power.
 fn is_quiet(attributes: &[Nla]) -> bool {
     const QUIET_MS: u32 = 60_000;
     /// The position of `tcpi_last_data_recv` in the kernel's `struct tcp_info`.

@@ -67,7 +67,7 @@ pub(crate) async fn collect_modules(session: &Session) -> Vec<Artifact> {
         .await
 }
 
-/// Whether a module is known not to be loaded. A netlink request to it would load it, which `run` must not do.
+/// Whether a module is known not to be loaded. A netlink request to it would load it, which collecting facts must not do.
 pub(crate) async fn is_unloaded(session: &Session, name: &str) -> bool {
     let modules = session.fact::<artifact::Modules>().await;
     let state = modules
@@ -97,7 +97,7 @@ impl<'a> Kernel<'a> {
     /// Cheap sources come first; files of hundreds of KiB are read only for modules that those do not decide.
     fn modules(&self) -> Modules {
         let mut modules = Modules::default();
-        add_missing(&mut modules, |known| self.find_active(known));
+        fill_undecided(&mut modules, |known| self.find_active(known));
         self.add_listed(
             &mut modules,
             &self.module_path("modules.builtin"),
@@ -105,8 +105,9 @@ impl<'a> Kernel<'a> {
         );
 
         // Without `/proc/modules` no module can be loaded, even if module files exist.
+        let can_load_modules = self.loaded.is_some();
         let dependencies = self.module_path("modules.dep");
-        if !is_complete(&modules) && self.loaded.is_some() {
+        if !is_complete(&modules) && can_load_modules {
             self.add_listed(&mut modules, &dependencies, ModuleState::Loadable);
         }
 
@@ -117,26 +118,26 @@ impl<'a> Kernel<'a> {
                 .lines()
                 .filter_map(|line| line.split_once('='))
                 .collect();
-            add_missing(&mut modules, |known| {
+            fill_undecided(&mut modules, |known| {
                 self.find_in_configuration(known, &path, &options)
             });
         }
 
-        add_missing(&mut modules, |_| Some(self.not_installed(&dependencies)));
+        fill_undecided(&mut modules, |_| Some(self.not_installed(&dependencies)));
         modules
     }
 
     /// Gives `state` to the undecided modules that the file `list` names.
     fn add_listed(&self, modules: &mut Modules, list: &Path, state: ModuleState) {
         let listed = read_module_list(list);
-        add_missing(modules, |known| {
+        fill_undecided(modules, |known| {
             listed
                 .contains(known.name)
                 .then(|| self.module(state, list, known.name))
         });
     }
 
-    /// A module that is active.
+    /// Finds a module in `/proc/modules`. If it is not listed there, but a file shows that it is active, it is built in.
     fn find_active(&self, known: &Known) -> Option<Module> {
         let loaded = self.loaded.as_deref().unwrap_or_default();
         if let Some(line) = loaded
@@ -174,6 +175,7 @@ impl<'a> Kernel<'a> {
         let (state, line) = match value {
             Some("y") => (ModuleState::BuiltIn, format!("{}=y", known.option)),
             None => (ModuleState::Missing, format!("{} is not set", known.option)),
+            // `=m` says that the module was built, but not whether its file is installed.
             Some(_) => return None,
         };
         Some(self.module(state, path, &line))
@@ -188,14 +190,15 @@ impl<'a> Kernel<'a> {
             return self.module(ModuleState::Missing, dependencies, "not in the list");
         }
 
-        // The file system of a container has no modules, which says nothing about the host.
-        if has_any_kernel && !self.module_path("").exists() {
+        // Only the modules of another kernel show an update. A container has no modules at all, which says nothing about the host.
+        let module_directory = self.module_path("");
+        if has_any_kernel && !module_directory.exists() {
             let what = "no module directory for the running kernel; the kernel was updated and the host not rebooted";
-            return self.module(ModuleState::Missing, &self.module_path(""), what);
+            return self.module(ModuleState::Missing, &module_directory, what);
         }
         self.module(
             ModuleState::Unknown,
-            &self.module_path(""),
+            &module_directory,
             "not found, and no other source decides",
         )
     }
@@ -238,7 +241,7 @@ impl<'a> Kernel<'a> {
 }
 
 /// Asks `source` about each module that has no state yet.
-fn add_missing(modules: &mut Modules, source: impl Fn(&Known) -> Option<Module>) {
+fn fill_undecided(modules: &mut Modules, source: impl Fn(&Known) -> Option<Module>) {
     for known in &KNOWN {
         if !modules.0.contains_key(known.name)
             && let Some(module) = source(known)

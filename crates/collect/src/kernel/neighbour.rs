@@ -13,8 +13,10 @@ use std::time::Duration;
 use swarm_facts::artifact;
 use swarm_facts::host::{Neighbour, NeighbourState as State};
 
-/// An entry confirmed within this time was confirmed by the probes.
+/// An entry counts as reachable only if it was confirmed within this time, that is, during this run's probes.
 const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
+/// How many of the last failed connections in the engine's log are taken for addresses of managers.
+const MAX_LOGGED_ADDRESSES: usize = 8;
 
 /// The other nodes and the routers in the neighbour table.
 pub(crate) async fn collect_neighbours(session: &Session) -> Vec<Artifact> {
@@ -28,7 +30,7 @@ pub(crate) async fn collect_neighbours(session: &Session) -> Vec<Artifact> {
         wanted.extend(
             lines
                 .filter_map(|line| Some(line.dialled()?.0.ip()))
-                .take(8),
+                .take(MAX_LOGGED_ADDRESSES),
         );
     }
     let routes = session.fact::<artifact::Routes>().await;

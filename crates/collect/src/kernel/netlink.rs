@@ -296,8 +296,9 @@ pub(crate) fn list_plain_rules() -> io::Result<Vec<PolicyRule>> {
         }
     }
 
-    // Read the routes once for all rules, and only if needed. Most hosts have no such rule.
-    if rules.iter().any(|rule| rule.table.is_some()) {
+    // Read the routes once for all rules, and only if needed. Most hosts have no rule that leads to another table.
+    let any_rule_names_table = rules.iter().any(|rule| rule.table.is_some());
+    if any_rule_names_table {
         let tables = read_route_tables()?;
         for table in rules.iter_mut().filter_map(|rule| rule.table.as_mut()) {
             table.routes = tables.get(&table.number).cloned().unwrap_or_default();
@@ -307,7 +308,8 @@ pub(crate) fn list_plain_rules() -> io::Result<Vec<PolicyRule>> {
     Ok(rules)
 }
 
-/// Returns `None` for a rule with another selector, such as a firewall mark, because it may not apply to the engine's packets.
+/// Returns `None` for a rule that selects by more than address and port, such as by a firewall mark, because it may not apply to
+/// the engine's packets.
 fn parse_plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
     let RuleHeader {
         dst_len,
@@ -369,6 +371,7 @@ fn parse_plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
     }
 
     let is_plain = tos == 0 && !flags.contains(RuleFlags::Invert);
+    // A rule that selects nothing, such as the default `from all lookup main`, is left out.
     let has_selector = rule.from.is_some() || rule.to.is_some() || rule.is_by_flow();
     if kind == RouteKind::Unicast {
         rule.table = Some(RouteTable {
@@ -513,6 +516,7 @@ fn receive_answer<T: NetlinkDeserializable>(
     let mut datagram = Vec::with_capacity(*buffer_size);
     loop {
         datagram.clear();
+        // With `MSG_TRUNC`, the kernel returns the full size of a datagram even if the buffer was too small for it.
         let size = socket.recv(&mut datagram, libc::MSG_TRUNC)?;
         if size > datagram.len() {
             *buffer_size = size.next_power_of_two();
@@ -529,6 +533,7 @@ fn receive_answer<T: NetlinkDeserializable>(
             match message.payload {
                 NetlinkPayload::InnerMessage(inner) => answer.push(inner),
                 NetlinkPayload::Done(_) => return Ok(is_consistent.then_some(answer)),
+                // An error message without a code is the acknowledgement that ends the answer to a `query`.
                 NetlinkPayload::Error(acknowledged) if acknowledged.code.is_none() => {
                     return Ok(Some(answer));
                 }

@@ -49,8 +49,9 @@ fn add_interface_settings(sysctls: &mut Sysctls) {
         let Ok(name) = device.file_name().into_string() else {
             continue;
         };
-        // veth interfaces are left out, and a dot in the name would make the sysctl's key ambiguous.
-        if name.starts_with("veth") || name.contains('.') {
+        let is_container_link = name.starts_with("veth");
+        // Dots separate the parts of a sysctl's key, so a name such as `eth0.100` would make the key ambiguous.
+        if is_container_link || name.contains('.') {
             continue;
         }
 

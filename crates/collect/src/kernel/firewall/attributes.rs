@@ -16,10 +16,9 @@ impl<'a> Attributes<'a> {
         NlasIterator::new(self.0).map_while(Result::ok).map(|nla| {
             let length = nla.value_length();
             let whole: &'a [u8] = nla.into_inner();
-            (
-                u16::from_ne_bytes([whole[2], whole[3]]) & TYPE_MASK,
-                &whole[4..4 + length],
-            )
+            // The header has two bytes for the length, and then two for the type.
+            let kind = u16::from_ne_bytes([whole[2], whole[3]]) & TYPE_MASK;
+            (kind, &whole[NLA_HEADER_SIZE..NLA_HEADER_SIZE + length])
         })
     }
 

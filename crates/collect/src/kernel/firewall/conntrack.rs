@@ -20,7 +20,7 @@ use swarm_facts::{FactGroup, GapReason, artifact};
 const GET: u16 = 1 << 8 | 1;
 
 /// The addresses that completed a connection to 7946/tcp. A busy host tracks hundreds of thousands of connections, so they are
-/// listed only if the log gives a reason.
+/// listed only if the engine's log shows that a table exchange of gossip timed out.
 pub(crate) async fn collect_gossip_clients(session: &Session) -> Vec<Artifact> {
     let origin = "netlink: conntrack, connections to 7946/tcp";
     let unavailable =
@@ -31,11 +31,14 @@ pub(crate) async fn collect_gossip_clients(session: &Session) -> Vec<Artifact> {
         .await
         .iter()
         .filter_map(|log| log.content.as_deref());
-    if !logs.any(|log| memchr::memmem::find(log, BULK_SYNC.as_bytes()).is_some()) {
+    let has_exchange_timed_out =
+        logs.any(|log| memchr::memmem::find(log, BULK_SYNC.as_bytes()).is_some());
+    if !has_exchange_timed_out {
         return unavailable(GapReason::NotAsked {
             reason: "no table exchange of gossip timed out".into(),
         });
     }
+    // A request would make the kernel load the module, and collecting facts must change nothing.
     if modules::is_unloaded(session, "nf_conntrack_netlink").await {
         return unavailable(GapReason::NotApplicable {
             reason: "nf_conntrack_netlink is not loaded".into(),

@@ -81,6 +81,7 @@ fn decode_native(name: &str, data: Attributes<'_>) -> Option<Expr> {
             from: constant(NFTA_RANGE_FROM_DATA)?,
             to: constant(NFTA_RANGE_TO_DATA)?,
         },
+        // Only the form with a mask and an XOR is decoded; a shift stays unknown.
         "bitwise" if data.u32(NFTA_BITWISE_OP).unwrap_or(0) == NFT_BITWISE_BOOL => Expr::Bitwise {
             from: data.u32(NFTA_BITWISE_SREG)?,
             to: data.u32(NFTA_BITWISE_DREG)?,
@@ -99,9 +100,11 @@ fn decode_native(name: &str, data: Attributes<'_>) -> Option<Expr> {
             to: data.u32(NFTA_LOOKUP_DREG),
             negated: data.u32(NFTA_LOOKUP_FLAGS).unwrap_or(0) & NFT_LOOKUP_F_INV != 0,
         },
+        // With a source register, the expression writes to the packet instead of loading from it.
         "payload" if data.get(NFTA_PAYLOAD_SREG).is_none() => decode_payload(data)?,
         "meta" => decode_meta(data)?,
         "ct" => decode_conntrack(data)?,
+        // An update of a set that has expressions of its own, such as a rate limit, stays unknown.
         "dynset"
             if data.get(NFTA_DYNSET_EXPR).is_none()
                 && data.get(NFTA_DYNSET_EXPRESSIONS).is_none() =>
@@ -152,10 +155,13 @@ fn decode_constant(data: Attributes<'_>, number: u16) -> Option<Bytes> {
 }
 
 fn decode_payload(data: Attributes<'_>) -> Option<Expr> {
+    const MAC_BYTES: u32 = 6;
     let offset = data.u32(NFTA_PAYLOAD_OFFSET)?;
     let length = data.u32(NFTA_PAYLOAD_LEN)?;
+    // An Ethernet header has the destination MAC address first, and then the source.
+    let covers_source_mac = offset == MAC_BYTES && length == MAC_BYTES;
     let what = match data.u32(NFTA_PAYLOAD_BASE)? {
-        NFT_PAYLOAD_LL_HEADER if offset == 6 && length == 6 => Load::SourceMac,
+        NFT_PAYLOAD_LL_HEADER if covers_source_mac => Load::SourceMac,
         NFT_PAYLOAD_NETWORK_HEADER => Load::Network { offset, length },
         NFT_PAYLOAD_TRANSPORT_HEADER => Load::Transport { offset, length },
         _ => return None,
@@ -166,6 +172,7 @@ fn decode_payload(data: Attributes<'_>) -> Option<Expr> {
     })
 }
 
+/// Decodes a lookup in the routing table, such as `fib saddr . iif oif missing` or `fib daddr type local`.
 fn decode_fib(data: Attributes<'_>) -> Option<Expr> {
     let flags = data.u32(NFTA_FIB_FLAGS)?;
     let without_mark = flags & !NFTA_FIB_F_MARK;
@@ -188,6 +195,7 @@ fn decode_fib(data: Attributes<'_>) -> Option<Expr> {
 
 fn decode_meta(data: Attributes<'_>) -> Option<Expr> {
     let key = data.u32(NFTA_META_KEY)?;
+    // With a source register, the expression sets the key instead of loading it.
     if let Some(from) = data.u32(NFTA_META_SREG) {
         if key == NFT_META_MARK {
             return Some(Expr::SetMark { from: Some(from) });
@@ -219,6 +227,7 @@ fn decode_meta(data: Attributes<'_>) -> Option<Expr> {
 }
 
 fn decode_conntrack(data: Attributes<'_>) -> Option<Expr> {
+    // With a source register, the expression sets a key of the connection. Every key is treated as the mark.
     if data.get(NFTA_CT_SREG).is_some() {
         return Some(Expr::SetCtMark);
     }

@@ -11,7 +11,8 @@ use swarm_facts::firewall::{Expr, IpSet, Member, Part, Reach, Table, Xt};
 
 /// `NFNL_SUBSYS_IPSET` with `IPSET_CMD_LIST`.
 const LIST: u16 = 6 << 8 | 7;
-/// `IPSET_ATTR_PROTOCOL`, with the first version that reports set indexes.
+/// The encoded attribute `IPSET_ATTR_PROTOCOL`: length 5, type 1, version 7 and padding. Version 7 is the first that reports set
+/// indexes.
 const PROTOCOL: [u8; 8] = [5, 0, 1, 0, 7, 0, 0, 0];
 /// The maximum number of stored members of one set.
 const MAX_MEMBERS: usize = 20_000;
@@ -71,6 +72,7 @@ fn list_sets() -> io::Result<Vec<IpSet>> {
         for entry in attributes.list(IPSET_ATTR_ADT) {
             match decode_member(&set.parts, entry) {
                 Some(member) if set.members.len() < MAX_MEMBERS => set.members.push(member),
+                // The member cannot be decoded or the list is full. Either way, the stored set is incomplete.
                 _ => set.cut = true,
             }
         }
@@ -90,6 +92,7 @@ fn u8_of(attributes: Attributes<'_>, number: u16) -> Option<u8> {
 fn decode_part(method: &str, word: &str) -> Part {
     match word {
         "ip" | "net" => Part::Addr,
+        // A bitmap stores a port without its protocol.
         "port" if method == "bitmap" => Part::AnyPort,
         "port" => Part::Port,
         "iface" => Part::Link,
@@ -123,6 +126,7 @@ fn decode_set_header(name: &str, attributes: Attributes<'_>) -> Option<IpSet> {
 
 fn decode_member(parts: &[Part], entry: Attributes<'_>) -> Option<Member> {
     let flags = entry.u32(IPSET_ATTR_CADT_FLAGS).unwrap_or(0);
+    // A type such as `hash:net,net` has two addresses, and each has its own attributes.
     let mut address_attributes = [
         (IPSET_ATTR_IP, IPSET_ATTR_IP_TO, IPSET_ATTR_CIDR),
         (IPSET_ATTR_IP2, IPSET_ATTR_IP2_TO, IPSET_ATTR_CIDR2),
@@ -142,6 +146,7 @@ fn decode_member(parts: &[Part], entry: Attributes<'_>) -> Option<Member> {
             ),
             Part::AnyPort => Reach::Port(u16_of(entry, IPSET_ATTR_PORT)?, None),
             Part::Link if flags & IPSET_FLAG_PHYSDEV != 0 => Reach::Other,
+            // iptables writes a prefix of interface names as `eth+`.
             Part::Link if flags & IPSET_FLAG_IFACE_WILDCARD != 0 => {
                 Reach::Link(entry.text(IPSET_ATTR_IFACE)? + "+")
             }

@@ -24,19 +24,21 @@ const INFO_BYTES: usize = 84;
 const INFO_VALID_HOOKS: usize = 32;
 const INFO_HOOK_ENTRIES: usize = 36;
 const INFO_TABLE_SIZE: usize = 80;
+/// The number of netfilter's hooks, from `PREROUTING` to `POSTROUTING`.
+const HOOK_COUNT: usize = 5;
 
 /// The layout for IPv4 or IPv6, which differ in the header of an entry.
 struct Layout {
     family: Family,
     domain: Domain,
     level: libc::c_int,
-    names: &'static str,
+    /// The file that lists the names of the tables.
+    names_file: &'static str,
     /// The length of the part with addresses and interfaces.
     header_bytes: usize,
     /// The offset of the matches, behind counters that are aligned to eight bytes.
-    matches: usize,
-    /// The length of an address.
-    addr: usize,
+    matches_offset: usize,
+    address_bytes: usize,
 }
 
 const LAYOUTS: [Layout; 2] = [
@@ -44,19 +46,19 @@ const LAYOUTS: [Layout; 2] = [
         family: Family::Ip,
         domain: Domain::IPV4,
         level: libc::IPPROTO_IP,
-        names: "/proc/thread-self/net/ip_tables_names",
+        names_file: "/proc/thread-self/net/ip_tables_names",
         header_bytes: 84,
-        matches: 112,
-        addr: 4,
+        matches_offset: 112,
+        address_bytes: 4,
     },
     Layout {
         family: Family::Ip6,
         domain: Domain::IPV6,
         level: libc::IPPROTO_IPV6,
-        names: "/proc/thread-self/net/ip6_tables_names",
+        names_file: "/proc/thread-self/net/ip6_tables_names",
         header_bytes: 136,
-        matches: 168,
-        addr: 16,
+        matches_offset: 168,
+        address_bytes: 16,
     },
 ];
 
@@ -64,7 +66,7 @@ const LAYOUTS: [Layout; 2] = [
 pub(super) fn read_tables() -> io::Result<Vec<Table>> {
     let mut tables = Vec::new();
     for layout in &LAYOUTS {
-        let names = match fs::read_to_string(layout.names) {
+        let names = match fs::read_to_string(layout.names_file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             names => names?,
         };
@@ -103,8 +105,11 @@ fn read_table(layout: &Layout, name: &str) -> io::Result<Table> {
 
     let valid_hooks = info_field(INFO_VALID_HOOKS)?;
     let mut starts = Vec::new();
-    for hook in (0..5).filter(|hook| valid_hooks & (1 << hook) != 0) {
-        starts.push((info_field(INFO_HOOK_ENTRIES + 4 * hook)? as usize, hook));
+    for hook in (0..HOOK_COUNT).filter(|hook| valid_hooks & (1 << hook) != 0) {
+        starts.push((
+            info_field(INFO_HOOK_ENTRIES + size_of::<u32>() * hook)? as usize,
+            hook,
+        ));
     }
 
     let chains = TableParser {
@@ -196,6 +201,7 @@ struct Extension<'a> {
 
 impl<'a> Extension<'a> {
     fn parse(entry: &'a [u8], offset: usize) -> Option<Self> {
+        // The header has two bytes for the size, 29 for the name, and one for the revision.
         const HEADER_BYTES: usize = 32;
         let size = u16_at(entry, offset)?;
         let (header, info) = entry
@@ -277,6 +283,7 @@ impl TableParser<'_> {
         names
     }
 
+    /// Legacy iptables stores no priorities. The kernel has a fixed one for each table (`NF_IP_PRI_*`).
     fn base(&self, hook: usize) -> Base {
         let nat = self.name == "nat";
         let (hook, _) = hook_of(hook);
@@ -302,16 +309,21 @@ impl TableParser<'_> {
     }
 
     fn parse_entry(&self, offset: usize) -> Option<Entry<'_>> {
+        const IPT_F_GOTO: u8 = 2;
+        const IP6T_F_GOTO: u8 = 4;
+
         let bytes = self.entries.get(offset..)?;
+        // The header is followed by `nfcache` (4 bytes), `target_offset` (2) and `next_offset` (2).
         let target_offset = u16_at(bytes, self.layout.header_bytes + 4)?;
         let length = u16_at(bytes, self.layout.header_bytes + 6)?;
+        // An entry is always longer than its header. A length of 0 would keep the caller at the same offset forever.
         if length <= self.layout.header_bytes {
             return None;
         }
         let bytes = bytes.get(..length)?;
 
         let (mut matches, flags) = self.parse_header(bytes)?;
-        let mut match_offset = self.layout.matches;
+        let mut match_offset = self.layout.matches_offset;
         while match_offset < target_offset {
             let extension = Extension::parse(bytes, match_offset)?;
             matches.extend(xt::decode_match(
@@ -323,7 +335,11 @@ impl TableParser<'_> {
             match_offset += extension.size;
         }
 
-        let goto_flag = if self.is_v6() { 4 } else { 2 };
+        let goto_flag = if self.is_v6() {
+            IP6T_F_GOTO
+        } else {
+            IPT_F_GOTO
+        };
         Some(Entry {
             offset,
             length,
@@ -345,8 +361,9 @@ impl TableParser<'_> {
         const IPT_INV_FRAG: u8 = 0x20;
         const IPT_INV_PROTO: u8 = 0x40;
 
-        let (addresses, rest) = bytes.split_at_checked(4 * self.layout.addr)?;
-        let address = |index: usize| decode_ip(addresses.chunks(self.layout.addr).nth(index)?);
+        let (addresses, rest) = bytes.split_at_checked(4 * self.layout.address_bytes)?;
+        let address =
+            |index: usize| decode_ip(addresses.chunks(self.layout.address_bytes).nth(index)?);
         let source = Net {
             addr: address(0)?,
             mask: address(2)?,
@@ -362,17 +379,21 @@ impl TableParser<'_> {
         let inverted = *rest.get(flags_offset + 1)?;
         let is_inverted = |bit: u8| inverted & bit != 0;
 
+        let (in_name, out_name) = (&rest[..16], &rest[16..32]);
+        let (in_mask, out_mask) = (&rest[32..48], &rest[48..64]);
+
         let mut tests = Vec::new();
+        // A mask of zeros matches every address, so it is a test only if it is inverted.
         if !source.mask.is_unspecified() || is_inverted(IPT_INV_SRCIP) {
             tests.push((Xt::Source(source), IPT_INV_SRCIP));
         }
         if !destination.mask.is_unspecified() || is_inverted(IPT_INV_DSTIP) {
             tests.push((Xt::Destination(destination), IPT_INV_DSTIP));
         }
-        if let Some(name) = xt::decode_interface(&rest[..16], &rest[32..48]) {
+        if let Some(name) = xt::decode_interface(in_name, in_mask) {
             tests.push((Xt::InInterface(name), IPT_INV_VIA_IN));
         }
-        if let Some(name) = xt::decode_interface(&rest[16..32], &rest[48..64]) {
+        if let Some(name) = xt::decode_interface(out_name, out_mask) {
             tests.push((Xt::OutInterface(name), IPT_INV_VIA_OUT));
         }
         if protocol != 0 {
@@ -392,7 +413,9 @@ impl TableParser<'_> {
     fn to_rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
         let mut exprs = entry.matches.clone();
         let target = &entry.target;
-        if !target.name.is_empty() {
+        // The standard target, which is a verdict or a jump, has no name.
+        let is_standard_target = target.name.is_empty();
+        if !is_standard_target {
             exprs.extend(xt::decode_target(
                 &target.name,
                 target.revision,

@@ -2,6 +2,9 @@
 
 use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
 
+/// The size of `struct nfgenmsg`: the family, a version, and two bytes for the generation.
+const HEADER_BYTES: usize = 4;
+
 /// A message of netfilter: `struct nfgenmsg` and attributes.
 pub(super) struct Message {
     pub(super) kind: u16,
@@ -45,11 +48,11 @@ impl NetlinkSerializable for Message {
     }
 
     fn buffer_len(&self) -> usize {
-        4 + self.attributes.len()
+        HEADER_BYTES + self.attributes.len()
     }
 
     fn serialize(&self, buffer: &mut [u8]) {
-        buffer[..4].copy_from_slice(&[self.family, 0, 0, 0]);
-        buffer[4..].copy_from_slice(&self.attributes);
+        buffer[..HEADER_BYTES].copy_from_slice(&[self.family, 0, 0, 0]);
+        buffer[HEADER_BYTES..].copy_from_slice(&self.attributes);
     }
 }

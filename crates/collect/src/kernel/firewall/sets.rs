@@ -27,6 +27,7 @@ pub(super) fn decode_set(name: String, attributes: Attributes<'_>, messages: &[M
         );
     }
     let is_filled_by_rules = flags & NFT_SET_EVAL != 0;
+    // A set that rules fill may get more elements at any time, so it also counts as incomplete.
     let cut = listed.len() > MAX_ELEMENTS || is_filled_by_rules;
 
     let has_separate_ends =
@@ -105,6 +106,7 @@ fn join_intervals(mut listed: Vec<ListedElement>) -> Vec<Element> {
     } in listed
     {
         if !ends_interval {
+            // An element without a key is the catch-all `*`, which has no end.
             awaits_end = element.key.is_some();
             intervals.push(element);
         } else if awaits_end && let Some(interval) = intervals.last_mut() {

@@ -20,6 +20,7 @@ pub(super) fn read_tables() -> io::Result<Vec<Table>> {
     for _ in 0..MAX_ATTEMPTS {
         let mut reader = Reader::default();
         match reader.read_tables() {
+            // The parts that were read belong to different generations of the rules, so try again.
             Ok(_) if reader.rules_changed => {}
             // A table or a set was deleted between two requests.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

@@ -53,8 +53,8 @@ fn is_installed(program: &str) -> bool {
     Command::new(program).arg("-V").output().is_ok()
 }
 
-/// Two hosts connected by a veth pair, each a thread in a separate network namespace; none where namespaces or programs are
-/// missing. `here` can run jobs on the other host.
+/// Runs `here` on the first of two hosts, which are threads in separate network namespaces, connected by a veth pair. `here` can
+/// run jobs on the other host. Skips the test and returns `None` if namespaces or programs are missing.
 fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     if let Some(program) = ["ip", "nft", "iptables"]
         .into_iter()
@@ -63,15 +63,19 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
         swarm_harness::skip(&format!("{program} is not installed"));
         return None;
     }
-    let (tell, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
-    let (born, id) = mpsc::channel();
+    let (job_sender, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
+    let (id_sender, id_receiver) = mpsc::channel();
     let other = std::thread::spawn(move || {
-        born.send(unshare(CloneFlags::CLONE_NEWNET).map(|()| nix::unistd::gettid()))
+        id_sender
+            .send(unshare(CloneFlags::CLONE_NEWNET).map(|()| nix::unistd::gettid()))
             .unwrap();
         jobs.into_iter().for_each(|job| job());
     });
     let first = std::thread::spawn(move || {
-        let id = match (id.recv().unwrap(), unshare(CloneFlags::CLONE_NEWNET)) {
+        let id = match (
+            id_receiver.recv().unwrap(),
+            unshare(CloneFlags::CLONE_NEWNET),
+        ) {
             (Ok(id), Ok(())) => id,
             (one, two) => {
                 return Err(format!(
@@ -83,8 +87,8 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
         sh(&format!(
             "ip link set eth1 netns {id}; ip addr add {HERE}/24 dev eth0; ip link set eth0 up"
         ));
-        let other = Other(tell);
-        other.does(|| {
+        let other = Other(job_sender);
+        other.run(|| {
             sh(&format!(
                 "ip addr add {THERE}/24 dev eth1; ip link set eth1 up; ip link set lo up"
             ))
@@ -101,7 +105,7 @@ struct Other(mpsc::Sender<Box<dyn FnOnce() + Send>>);
 
 impl Other {
     /// Runs a job on the other host, and waits for its result.
-    fn does<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
+    fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (send, received) = mpsc::channel();
         self.0
             .send(Box::new(move || drop(send.send(job()))))
@@ -174,15 +178,15 @@ fn link_to_other_host() -> Link {
 }
 
 /// Loads each ruleset, and compares the kernel's behaviour for packets to every port, in and out, with the evaluation.
-/// Only for a ruleset marked with `true` may the outcome be undetermined.
+/// A ruleset is marked with `true` if the outcome of at least one packet must be undetermined.
 fn compare(rulesets: &'static [(&'static str, bool)]) {
     two_hosts(move |other| {
         let link = link_to_other_host();
         let own = Listening::on(HERE);
         let (keep, kept) = mpsc::channel();
-        other.does(move || keep.send(Listening::on(THERE)).unwrap());
+        other.run(move || keep.send(Listening::on(THERE)).unwrap());
         let theirs = kept.recv().unwrap();
-        for (script, open) in rulesets {
+        for (script, is_undetermined) in rulesets {
             sh(&format!("{script}\n"));
             let rules = read_ruleset(true).unwrap();
             let mut undecided = 0;
@@ -193,16 +197,16 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                     (Direction::Out, Protocol::Tcp),
                     (Direction::Out, Protocol::Udp),
                 ] {
-                    let seen = match (direction, protocol) {
+                    let was_delivered = match (direction, protocol) {
                         (Direction::In, Protocol::Tcp) => {
-                            other.does(move || connects_by_tcp(HERE, port))
+                            other.run(move || connects_by_tcp(HERE, port))
                         }
                         (Direction::Out, Protocol::Tcp) => connects_by_tcp(THERE, port),
                         (Direction::Forward, _) | (_, Protocol::Esp) => {
                             panic!("not sent in this test")
                         }
                         (Direction::In, Protocol::Udp) => {
-                            other.does(move || sends_by_udp(HERE, port));
+                            other.run(move || sends_by_udp(HERE, port));
                             heard(&own.0[at].1)
                         }
                         (Direction::Out, Protocol::Udp) => {
@@ -210,8 +214,8 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                             heard(&theirs.0[at].1)
                         }
                     };
-                    let mut said = evaluate(&rules, &packet(direction, protocol, port, &link));
-                    if protocol == Protocol::Tcp && said == Outcome::Passes {
+                    let mut predicted = evaluate(&rules, &packet(direction, protocol, port, &link));
+                    if protocol == Protocol::Tcp && predicted == Outcome::Passes {
                         // A connection also needs a reply.
                         let back = if direction == Direction::In {
                             Direction::Out
@@ -221,19 +225,19 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                         let mut answer = packet(back, protocol, port, &link);
                         answer.flow = Flow::Answer;
                         std::mem::swap(&mut answer.source_port, &mut answer.destination_port);
-                        said = evaluate(&rules, &answer);
+                        predicted = evaluate(&rules, &answer);
                     }
-                    match said {
+                    match predicted {
                         Outcome::Redirected { how, .. } => {
                             panic!("{script}: no rule redirects, and {how} did")
                         }
-                        Outcome::Undetermined { depends_on: on, .. } if !open => {
+                        Outcome::Undetermined { depends_on: on, .. } if !is_undetermined => {
                             panic!("{script}: {port}/{protocol} {direction:?} depends on {on}")
                         }
                         Outcome::Undetermined { .. } => undecided += 1,
                         Outcome::Passes => {
                             assert!(
-                                seen,
+                                was_delivered,
                                 "{script}: {port}/{protocol} {direction:?} passes, but was lost"
                             )
                         }
@@ -242,14 +246,14 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
                         } => {
                             let rule = place.rule.map(|(_, rule)| rule.as_nft(place.table));
                             assert!(
-                                !seen,
+                                !was_delivered,
                                 "{script}: {port}/{protocol} {direction:?} was delivered despite {rule:?}"
                             );
                         }
                     }
                 }
             }
-            assert_eq!(undecided > 0, *open, "{script}");
+            assert_eq!(undecided > 0, *is_undetermined, "{script}");
             sh(
                 "nft flush ruleset; for v in '' 6; do for t in $(cat /proc/net/ip${v}_tables_names 2>/dev/null); do \
                 ip${v}tables-legacy -t $t -F; ip${v}tables-legacy -t $t -X; \
@@ -334,11 +338,11 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
         -A INPUT -m mark --mark 9 -j DROP
         -A OUTPUT -g out
         -A out -d 192.0.2.2 -p udp --dport 7946 -j DROP";
-    const OPEN: &str = "-A INPUT -m limit --limit 1000/s -p udp --dport 7946 -j ACCEPT
+    const UNDETERMINED: &str = "-A INPUT -m limit --limit 1000/s -p udp --dport 7946 -j ACCEPT
         -A INPUT -p udp --dport 7946 -j DROP
         -A INPUT -m recent --name x --rcheck -p tcp --dport 2377 -j DROP";
     let programs = ["iptables", "iptables-legacy"].map(|program| {
-        [(RULES, false), (MORE, true), (OPEN, true)].map(|(rules, open)| {
+        [(RULES, false), (MORE, true), (UNDETERMINED, true)].map(|(rules, is_undetermined)| {
             let lines = rules.lines().map(|line| {
                 let line = line.trim();
                 let new = if line.contains("-g out") {
@@ -348,10 +352,10 @@ fn iptables_rules_are_evaluated_as_in_the_kernel() {
                 };
                 format!("{new}{program} {line}\n")
             });
-            // Each line is a separate script.
+            // `compare` needs `'static` scripts, because it moves them to another thread.
             (
                 &*Box::leak(lines.collect::<String>().into_boxed_str()),
-                open,
+                is_undetermined,
             )
         })
     });

@@ -5,6 +5,13 @@ use swarm_facts::firewall::{
     Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt,
 };
 
+/// The bits of `INVALID`, `ESTABLISHED`, `RELATED` and `NEW`, which are the same in every state mask.
+const COMMON_STATES: u32 = 0x0f;
+/// The bit of `UNTRACKED` in `-m state` and in [`Xt::State`]. `-m conntrack` has another bit for it.
+const UNTRACKED_STATE: u32 = 0x40;
+/// The flag of `-j CT --notrack`.
+const XT_CT_NOTRACK: u8 = 1;
+
 /// Decodes a match into one expression for each of its tests.
 pub(super) fn decode_match(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
     decode_known_match(name, revision, info, v6).unwrap_or_else(|| {
@@ -23,7 +30,9 @@ fn decode_known_match(name: &str, revision: u32, info: &[u8], v6: bool) -> Optio
         ("sctp", 0) => decode_sctp(info),
         ("multiport", 1) => decode_multiport(info),
         ("conntrack", 2 | 3) => decode_conntrack(info, revision),
-        ("state", 0) => Some(vec![positive(Xt::State(u32_at(info, 0)? & 0x4f))]),
+        ("state", 0) => Some(vec![positive(Xt::State(
+            u32_at(info, 0)? & (COMMON_STATES | UNTRACKED_STATE),
+        ))]),
         ("mark", 1) => decode_mark(info, |value, mask| Xt::Mark { value, mask }),
         ("connmark", 1) => decode_mark(info, |value, mask| Xt::ConnectionMark { value, mask }),
         ("mac", 0) => decode_source_mac(info),
@@ -57,7 +66,7 @@ pub(super) fn decode_target(name: &str, revision: u32, info: &[u8], v6: bool) ->
         // CONNMARK copies one of the two marks to the other.
         "CONNMARK" => return vec![Expr::SetMark { from: None }, Expr::SetCtMark],
         "NOTRACK" => Expr::Notrack,
-        "CT" if info.first().is_some_and(|flags| flags & 1 != 0) => Expr::Notrack,
+        "CT" if info.first().is_some_and(|flags| flags & XT_CT_NOTRACK != 0) => Expr::Notrack,
         "CT" => Expr::Aside {
             name: "ct".to_owned(),
         },
@@ -166,6 +175,7 @@ fn decode_tcp(info: &[u8]) -> Option<Vec<Expr>> {
         return None;
     };
     let mut tests = decode_ports(info, negated)?;
+    // `--tcp-option` cannot be evaluated.
     if option != 0 {
         return None;
     }
@@ -178,7 +188,7 @@ fn decode_tcp(info: &[u8]) -> Option<Vec<Expr>> {
     Some(tests)
 }
 
-/// `struct xt_udp`.
+/// `struct xt_udp`: two port ranges, and the inversion bits.
 fn decode_udp(info: &[u8]) -> Option<Vec<Expr>> {
     decode_ports(info, *info.get(8)?)
 }
@@ -187,9 +197,12 @@ fn decode_udp(info: &[u8]) -> Option<Vec<Expr>> {
 fn decode_sctp(info: &[u8]) -> Option<Vec<Expr>> {
     const SOURCE: u32 = 1;
     const DESTINATION: u32 = 2;
-    let tested = u32_at(info, 284)?;
-    let negated = u32_at(info, 288)?;
-    if tested & !(SOURCE | DESTINATION) != 0 {
+    const FLAGS_OFFSET: usize = 284;
+    const INVERT_FLAGS_OFFSET: usize = 288;
+    let tested = u32_at(info, FLAGS_OFFSET)?;
+    let negated = u32_at(info, INVERT_FLAGS_OFFSET)?;
+    let tests_chunk_types = tested & !(SOURCE | DESTINATION) != 0;
+    if tests_chunk_types {
         return None;
     }
 
@@ -212,10 +225,12 @@ fn decode_sctp(info: &[u8]) -> Option<Vec<Expr>> {
 /// The port ranges that `struct xt_tcp` and `struct xt_udp` start with.
 fn decode_ports(info: &[u8], negated: u8) -> Option<Vec<Expr>> {
     const ALL_PORTS: Range16 = Range16(0, u16::MAX);
+    const INVERT_SOURCE: u8 = 1;
+    const INVERT_DESTINATION: u8 = 2;
     let source = port_range_at(info, 0)?;
     let destination = port_range_at(info, 4)?;
-    let negates_source = negated & 1 != 0;
-    let negates_destination = negated & 2 != 0;
+    let negates_source = negated & INVERT_SOURCE != 0;
+    let negates_destination = negated & INVERT_DESTINATION != 0;
 
     let mut tests = Vec::new();
     if source != ALL_PORTS || negates_source {
@@ -232,6 +247,9 @@ fn decode_ports(info: &[u8], negated: u8) -> Option<Vec<Expr>> {
 
 /// `struct xt_multiport_v1`: port side, count, 15 numbers, and for each whether the next one ends a range.
 fn decode_multiport(info: &[u8]) -> Option<Vec<Expr>> {
+    const PORTS_OFFSET: usize = 2;
+    const RANGE_FLAGS_OFFSET: usize = 32;
+    const INVERT_OFFSET: usize = 47;
     let [side, count] = *info.get(..2)? else {
         return None;
     };
@@ -242,11 +260,11 @@ fn decode_multiport(info: &[u8]) -> Option<Vec<Expr>> {
     };
 
     let mut ranges = Vec::new();
-    let port = |index: usize| u16_at(info, 2 + 2 * index);
+    let port = |index: usize| u16_at(info, PORTS_OFFSET + 2 * index);
     let mut index = 0;
     while index < usize::from(count) {
         let first = port(index)?;
-        let starts_range = *info.get(32 + index)? != 0;
+        let starts_range = *info.get(RANGE_FLAGS_OFFSET + index)? != 0;
         if starts_range {
             index += 1;
         }
@@ -254,7 +272,7 @@ fn decode_multiport(info: &[u8]) -> Option<Vec<Expr>> {
         index += 1;
     }
 
-    let negated = *info.get(47)? != 0;
+    let negated = *info.get(INVERT_OFFSET)? != 0;
     Some(vec![negated_if(
         negated,
         Xt::Multiport(Ports { side, ranges }),
@@ -271,25 +289,46 @@ fn decode_conntrack(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     const DIRECTION: u16 = 1 << 12;
     const WRITTEN_AS_STATE: u16 = 1 << 13;
 
-    // The fields begin at offset 136, after eight addresses and two times.
-    let tested = u16_at(info, 146)? & !WRITTEN_AS_STATE;
-    let negated = u16_at(info, 148)?;
+    // These fields follow eight addresses and two times.
+    const PROTOCOL_OFFSET: usize = 136;
+    const SOURCE_PORT_OFFSET: usize = 138;
+    const DESTINATION_PORT_OFFSET: usize = 140;
+    const MATCH_FLAGS_OFFSET: usize = 146;
+    const INVERT_FLAGS_OFFSET: usize = 148;
+    const STATE_OFFSET: usize = 150;
+    const STATUS_OFFSET: usize = 152;
+    const LAST_SOURCE_PORT_OFFSET: usize = 154;
+    const LAST_DESTINATION_PORT_OFFSET: usize = 156;
+
+    // `WRITTEN_AS_STATE` tests nothing. It only records that the rule was written as `-m state`.
+    let tested = u16_at(info, MATCH_FLAGS_OFFSET)? & !WRITTEN_AS_STATE;
+    let negated = u16_at(info, INVERT_FLAGS_OFFSET)?;
     let mut tests = Vec::new();
     for bit in (0..16)
         .map(|bit| 1_u16 << bit)
         .filter(|bit| tested & bit != 0)
     {
         let ask = match bit {
-            STATE => decode_states(u16_at(info, 150)?),
-            PROTOCOL => Xt::Protocol(u8::try_from(u16_at(info, 136)?).ok()?),
-            STATUS => Xt::Status(u16_at(info, 152)?.into()),
+            STATE => decode_states(u16_at(info, STATE_OFFSET)?),
+            PROTOCOL => Xt::Protocol(u8::try_from(u16_at(info, PROTOCOL_OFFSET)?).ok()?),
+            STATUS => Xt::Status(u16_at(info, STATUS_OFFSET)?.into()),
             SOURCE_PORT => Xt::FirstPorts {
                 which: Fib::Source,
-                ports: conntrack_ports(info, revision, 138, 154)?,
+                ports: conntrack_ports(
+                    info,
+                    revision,
+                    SOURCE_PORT_OFFSET,
+                    LAST_SOURCE_PORT_OFFSET,
+                )?,
             },
             DESTINATION_PORT => Xt::FirstPorts {
                 which: Fib::Destination,
-                ports: conntrack_ports(info, revision, 140, 156)?,
+                ports: conntrack_ports(
+                    info,
+                    revision,
+                    DESTINATION_PORT_OFFSET,
+                    LAST_DESTINATION_PORT_OFFSET,
+                )?,
             },
             DIRECTION => Xt::Reply,
             _ => return None,
@@ -312,8 +351,12 @@ fn decode_states(mask: u16) -> Xt {
     const DNAT: u16 = 1 << 7;
     const UNTRACKED: u16 = 1 << 8;
 
-    let mut states = u32::from(mask & 0x0f);
-    for (bit, state) in [(UNTRACKED, 64), (SNAT, Xt::SNAT), (DNAT, Xt::DNAT)] {
+    let mut states = u32::from(mask) & COMMON_STATES;
+    for (bit, state) in [
+        (UNTRACKED, UNTRACKED_STATE),
+        (SNAT, Xt::SNAT),
+        (DNAT, Xt::DNAT),
+    ] {
         if mask & bit != 0 {
             states += state;
         }
@@ -336,13 +379,13 @@ fn conntrack_ports(
     Some(Range16(port, port))
 }
 
-/// `struct xt_mac_info`.
+/// `struct xt_mac_info`: the address, two bytes of padding, and the inversion flag.
 fn decode_source_mac(info: &[u8]) -> Option<Vec<Expr>> {
     let mac = Bytes(info.get(..6)?.to_vec());
     Some(vec![negated_if(u32_at(info, 8)? != 0, Xt::SourceMac(mac))])
 }
 
-/// `struct xt_pkttype_info`.
+/// `struct xt_pkttype_info`: the packet type and the inversion flag.
 fn decode_packet_type(info: &[u8]) -> Option<Vec<Expr>> {
     let kind = u8::try_from(u32_at(info, 0)?).ok()?;
     Some(vec![negated_if(
@@ -361,19 +404,20 @@ fn decode_physdev(info: &[u8]) -> Option<Vec<Expr>> {
     (tested == BRIDGED).then(|| vec![negated_if(negated & BRIDGED != 0, Xt::Bridged)])
 }
 
-/// `struct xt_mark_mtinfo1` and `struct xt_connmark_mtinfo1`.
+/// `struct xt_mark_mtinfo1` and `struct xt_connmark_mtinfo1`: the value, the mask and the inversion flag.
 fn decode_mark(info: &[u8], to_test: fn(u32, u32) -> Xt) -> Option<Vec<Expr>> {
     let value = u32_at(info, 0)?;
     let mask = u32_at(info, 4)?;
     Some(vec![negated_if(*info.get(8)? != 0, to_test(value, mask))])
 }
 
-/// `struct xt_addrtype_info_v1`.
+/// `struct xt_addrtype_info_v1`: the types of the source, those of the destination, and flags.
 fn decode_address_types(info: &[u8]) -> Option<Vec<Expr>> {
     const INVERT_SOURCE: u32 = 1;
     const INVERT_DESTINATION: u32 = 2;
     let flags = u32_at(info, 4)?;
-    if flags & !(INVERT_SOURCE | INVERT_DESTINATION) != 0 {
+    let is_limited_to_interface = flags & !(INVERT_SOURCE | INVERT_DESTINATION) != 0;
+    if is_limited_to_interface {
         return None;
     }
 
@@ -393,7 +437,7 @@ fn decode_address_types(info: &[u8]) -> Option<Vec<Expr>> {
     Some(tests)
 }
 
-/// `struct xt_iprange_mtinfo`.
+/// `struct xt_iprange_mtinfo`: the first and last address of the source and of the destination, in 16 bytes each, and flags.
 fn decode_address_ranges(info: &[u8], v6: bool) -> Option<Vec<Expr>> {
     let flags = *info.get(64)?;
     let length = if v6 { 16 } else { 4 };
@@ -447,12 +491,15 @@ fn decode_u32(info: &[u8]) -> Option<Vec<Expr>> {
 
 /// `struct xt_u32_test`: eleven steps and eleven value ranges of 8 bytes each, and how many of each are in use.
 fn decode_u32_test(test: &[u8]) -> Option<Number> {
-    let [step_count, range_count] = *test.get(176..178)? else {
+    const RANGES_OFFSET: usize = 11 * 8;
+    const COUNTS_OFFSET: usize = 2 * RANGES_OFFSET;
+    let [step_count, range_count] = *test.get(COUNTS_OFFSET..COUNTS_OFFSET + 2)? else {
         return None;
     };
 
     let mut way = Vec::new();
     for index in 0..usize::from(step_count) {
+        // A step has a number of four bytes, and then its operator.
         let step = match test.get(8 * index + 4)? {
             0 => Step::And,
             1 => Step::Up,
@@ -464,22 +511,25 @@ fn decode_u32_test(test: &[u8]) -> Option<Number> {
 
     let mut ranges = Vec::new();
     for index in 0..usize::from(range_count) {
-        ranges.push((u32_at(test, 88 + 8 * index)?, u32_at(test, 92 + 8 * index)?));
+        let offset = RANGES_OFFSET + 8 * index;
+        ranges.push((u32_at(test, offset)?, u32_at(test, offset + 4)?));
     }
     Some(Number { way, ranges })
 }
 
 /// `struct xt_bpf_info` and `struct xt_bpf_info_v1`, if they contain the program.
 fn decode_bpf(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
-    let (count, begins) = match revision {
+    const XT_BPF_MODE_BYTECODE: u16 = 0;
+    // Revision 1 begins with a mode. In its other modes, the rule only refers to a program that is loaded elsewhere.
+    let (count, program_offset) = match revision {
         0 => (u16_at(info, 0)?, 4),
-        _ if u16_at(info, 0)? == 0 => (u16_at(info, 2)?, 8),
+        _ if u16_at(info, 0)? == XT_BPF_MODE_BYTECODE => (u16_at(info, 2)?, 8),
         _ => return None,
     };
 
     let mut program = Vec::new();
     for index in 0..usize::from(count) {
-        let offset = begins + 8 * index;
+        let offset = program_offset + 8 * index;
         let bytes = info.get(offset..offset + 8)?;
         program.push(Instruction {
             code: u16_at(bytes, 0)?,
@@ -494,6 +544,7 @@ fn decode_bpf(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
 /// `struct xt_policy_info`. Any IPsec policy counts as a match, whatever details the rule asks for.
 fn decode_policy(info: &[u8]) -> Option<Vec<Expr>> {
     const NONE: u16 = 4;
+    // These fields follow four policy elements of 76 bytes each.
     let flags_and_count = info.get(304..308)?;
     let wants_ipsec = u16_at(flags_and_count, 0)? & NONE == 0;
     Some(vec![negated_if(wants_ipsec, Xt::Clear)])
@@ -503,10 +554,12 @@ fn decode_policy(info: &[u8]) -> Option<Vec<Expr>> {
 fn decode_owner(info: &[u8]) -> Option<Vec<Expr>> {
     const USER: u8 = 1;
     const SOCKET: u8 = 4;
+    // These fields follow the range of users and the range of groups.
     let [tested, negated] = *info.get(16..18)? else {
         return None;
     };
-    if tested & !(USER | SOCKET) != 0 {
+    let tests_groups = tested & !(USER | SOCKET) != 0;
+    if tests_groups {
         return None;
     }
 
@@ -528,12 +581,18 @@ fn decode_owner(info: &[u8]) -> Option<Vec<Expr>> {
 /// counters and exceptions.
 fn decode_ipset(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     const NEGATED: u8 = 1;
-    const NO_EXCEPTIONS: u32 = 1 << 7;
+    const MAX_PARTS: u8 = 3;
+    /// `NEGATED`, and one bit for each part that is set if the part is taken from the packet's source.
+    const KNOWN_FLAGS: u8 = 0x0f;
+    /// The option `--return-nomatch`.
+    const RETURN_NOMATCH: u32 = 1 << 7;
+    const OPTIONS_OFFSET: usize = 40;
     let index = u16_at(info, 0)?;
     let [parts, flags] = *info.get(2..4)? else {
         return None;
     };
 
+    // The operators that compare the packet counter and the byte counter. An operator of 0 means no comparison.
     let counter_offsets: &[usize] = match revision {
         3 => &[8, 24],
         4 => &[16, 32],
@@ -542,14 +601,20 @@ fn decode_ipset(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     let tests_counters = counter_offsets
         .iter()
         .any(|offset| info.get(*offset).is_none_or(|kind| *kind != 0));
-    let options = if revision > 2 { u32_at(info, 40)? } else { 0 };
-    if parts > 3 || flags & !0x0f != 0 || tests_counters || options & NO_EXCEPTIONS != 0 {
+    let options = if revision > 2 {
+        u32_at(info, OPTIONS_OFFSET)?
+    } else {
+        0
+    };
+    let has_unknown_form = parts > MAX_PARTS || flags & !KNOWN_FLAGS != 0;
+    if has_unknown_form || tests_counters || options & RETURN_NOMATCH != 0 {
         return None;
     }
 
     let sources = (1..=parts).map(|part| flags & (1 << part) != 0).collect();
     let set = Xt::Set {
         index,
+        // The kernel gives only the index here. `read_ipsets` fills in the name.
         name: String::new(),
         sources,
     };

@@ -104,7 +104,7 @@ fn needs_owner(socket: &Bound) -> bool {
 }
 
 fn find_owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
-    let sought: BTreeSet<_> = bound
+    let required: BTreeSet<_> = bound
         .iter()
         .filter(|socket| needs_owner(socket))
         .map(|socket| socket.inode)
@@ -113,7 +113,7 @@ fn find_owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listene
     let mut search = OwnerSearch::new(&bound);
     // The engine owns most relevant sockets, so it is examined first, which often avoids a search in all processes.
     let engine_seen = engine.is_some_and(|pid| search.examine(pid).is_ok());
-    let all_seen = search.examine_all(&sought, engine);
+    let all_seen = search.examine_all(&required, engine);
 
     // A socket that no process has belongs to the kernel. That holds only if all of the host's processes were searched, which
     // seeing the engine confirms, and if the socket was not closed meanwhile.
@@ -130,22 +130,24 @@ fn find_owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listene
 
 /// A search for the processes that own sockets.
 struct OwnerSearch {
-    sought: BTreeSet<u64>,
+    /// The inodes of the sockets whose owner has not been found yet.
+    unowned: BTreeSet<u64>,
+    /// The owners by the inode of their socket.
     found: BTreeMap<u64, Owner>,
-    files: usize,
+    examined_files: usize,
 }
 
 impl OwnerSearch {
     fn new(bound: &[Bound]) -> Self {
         Self {
-            sought: bound.iter().map(|socket| socket.inode).collect(),
+            unowned: bound.iter().map(|socket| socket.inode).collect(),
             found: BTreeMap::new(),
-            files: 0,
+            examined_files: 0,
         }
     }
 
-    /// Examines the other processes until each `sought` socket has an owner. Returns `true` only if it has read every process.
-    fn examine_all(&mut self, sought: &BTreeSet<u64>, seen: Option<u32>) -> bool {
+    /// Examines the other processes until each `required` socket has an owner. Returns `true` only if it has read every process.
+    fn examine_all(&mut self, required: &BTreeSet<u64>, already_examined: Option<u32>) -> bool {
         let own_namespace = fs::read_link("/proc/thread-self/ns/net");
         let (Ok(own_namespace), Ok(entries)) = (own_namespace, fs::read_dir("/proc")) else {
             return false;
@@ -155,15 +157,17 @@ impl OwnerSearch {
             .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
 
         let mut all_seen = true;
-        for pid in pids.filter(|pid| Some(*pid) != seen) {
-            if self.sought.is_disjoint(sought) || self.files > MAX_FILES {
+        for pid in pids.filter(|pid| Some(*pid) != already_examined) {
+            let has_all_owners = self.unowned.is_disjoint(required);
+            if has_all_owners || self.examined_files > MAX_FILES {
                 return false;
             }
             match fs::read_link(format!("/proc/{pid}/ns/net")) {
                 // Processes in containers are skipped, because their sockets are in other network namespaces.
                 Ok(namespace) if namespace != own_namespace => {}
+                // The process has exited.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                _ => all_seen &= self.examine(pid).is_ok(),
+                Ok(_) | Err(_) => all_seen &= self.examine(pid).is_ok(),
             }
         }
         all_seen
@@ -176,9 +180,9 @@ impl OwnerSearch {
             entries => entries?,
         };
         for entry in entries.flatten() {
-            self.files += 1;
+            self.examined_files += 1;
             if let Some(inode) = socket_inode(&entry)
-                && self.sought.remove(&inode)
+                && self.unowned.remove(&inode)
             {
                 let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
                 self.found.insert(
@@ -193,13 +197,15 @@ impl OwnerSearch {
         Ok(())
     }
 
-    /// The sockets with their owners; those in `kernel` without a process belong to the kernel.
-    fn listeners(&self, bound: Vec<Bound>, kernel: &BTreeSet<u64>) -> Vec<Listener> {
+    /// The sockets with their owners. A socket that no process has belongs to the kernel if its inode is in `searched_everywhere`.
+    fn listeners(&self, bound: Vec<Bound>, searched_everywhere: &BTreeSet<u64>) -> Vec<Listener> {
         let mut listeners = Vec::new();
         for socket in bound {
             let owner = match self.found.get(&socket.inode) {
                 Some(owner) => owner.clone(),
-                None if socket.tunnel || kernel.contains(&socket.inode) => Owner::Kernel,
+                None if socket.tunnel || searched_everywhere.contains(&socket.inode) => {
+                    Owner::Kernel
+                }
                 None => Owner::Unknown,
             };
             listeners.push(Listener {
@@ -239,6 +245,7 @@ fn socket_inode(descriptor: &fs::DirEntry) -> Option<u64> {
 /// The sockets in the network namespace of this thread, sorted.
 fn list_bound_sockets() -> io::Result<Vec<Bound>> {
     let mut bound = query_sock_diag().or_else(|_| read_proc_net())?;
+    // A socket with port 0 is not bound yet.
     bound.retain(|socket| socket.port != 0);
     bound.sort();
     Ok(bound)
@@ -325,6 +332,7 @@ fn read_proc_net() -> io::Result<Vec<Bound>> {
                         .skip(1)
                         .filter_map(|line| parse_socket_line(line, protocol, state)),
                 ),
+                // A kernel without IPv6 has no `tcp6` and `udp6`.
                 Err(error) if file.ends_with('6') && error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -333,25 +341,30 @@ fn read_proc_net() -> io::Result<Vec<Bound>> {
     Ok(bound)
 }
 
+/// Parses a line such as `1: 0100007F:0016 00000000:0000 0A 00000000:0000000F 00:00000000 00000000 0 0 42 1`, if its socket is in
+/// this state.
 fn parse_socket_line(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
+    const LOCAL_ADDRESS: usize = 1;
+    const STATE: usize = 3;
+    const QUEUES: usize = 4;
+    const INODE: usize = 9;
+
     let fields: Vec<_> = line.split_whitespace().collect();
-    let (addr, port) = fields.get(1)?.split_once(':')?;
-    if u8::from_str_radix(fields.get(3)?, 16).ok()? != state {
+    let (addr, port) = fields.get(LOCAL_ADDRESS)?.split_once(':')?;
+    if u8::from_str_radix(fields.get(STATE)?, 16).ok()? != state {
         return None;
     }
 
     let addr = parse_hex_address(addr)?;
     let port = u16::from_str_radix(port, 16).ok()?;
+    let (_send_queue, receive_queue) = fields.get(QUEUES)?.split_once(':')?;
     Some(Bound {
         protocol,
         port,
         addr: addr.to_canonical(),
-        inode: fields.get(9)?.parse().ok()?,
+        inode: fields.get(INODE)?.parse().ok()?,
         tunnel: false,
-        queued: accept_queue(
-            protocol,
-            u32::from_str_radix(fields.get(4)?.split_once(':')?.1, 16).ok()?,
-        ),
+        queued: accept_queue(protocol, u32::from_str_radix(receive_queue, 16).ok()?),
         unread_seconds: None,
     })
 }

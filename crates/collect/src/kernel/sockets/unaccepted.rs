@@ -47,7 +47,7 @@ pub(super) fn at_ipv6_sockets() -> io::Result<Vec<Unaccepted>> {
 }
 
 fn unread_seconds(socket: &InetResponse) -> Option<u32> {
-    // A FIN counts as one byte.
+    // A FIN counts as one byte in the queue, so a single byte need not be data.
     if socket.header.recv_queue <= 1 {
         return None;
     }
