@@ -9,10 +9,12 @@ pub(crate) struct IpPacket<'a> {
     pub(crate) payload: &'a [u8],
 }
 
+/// Parses an IPv4 header (RFC 791) or the fixed IPv6 header (RFC 8200). Returns `None` if it is truncated.
 pub(crate) fn parse(packet: &[u8]) -> Option<IpPacket<'_>> {
     let version = packet.first()? >> 4;
     match version {
         4 => {
+            // The lower half of the first byte is the length of the header in words of four bytes.
             let header_length = usize::from(packet.first()? & 0x0f) * 4;
             Some(IpPacket {
                 from: bytes_at::<4>(packet, 12)?.into(),
@@ -47,6 +49,7 @@ pub(crate) fn internet_checksum(packet: &[u8]) -> u16 {
         .filter_map(|pair| u16_at(pair, 0))
         .map(u32::from);
     let sum: u32 = words.sum();
+    // The carries are added back in twice, because the first addition can carry again (RFC 1071).
     let folded = (sum & 0xffff) + (sum >> 16);
     !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default()
 }

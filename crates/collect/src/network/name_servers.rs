@@ -15,8 +15,13 @@ pub(crate) async fn collect_name_servers(session: &Session) -> Vec<Artifact> {
     let Some(focus) = &session.options.focus else {
         return Vec::new();
     };
-    let is_asked = focus.trim_start_matches("node/") == os::hostname(&session.options.root);
-    if !is_asked || session.off_node_gap().is_some() {
+    let is_about_this_node =
+        focus.trim_start_matches("node/") == os::hostname(&session.options.root);
+    if !is_about_this_node {
+        return Vec::new();
+    }
+    // Outside the node's network namespace, the answers would not be those that the node gets.
+    if session.off_node_gap().is_some() {
         return Vec::new();
     }
 

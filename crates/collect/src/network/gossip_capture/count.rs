@@ -110,6 +110,7 @@ fn count_unanswered(forward: &[Datagram], backward: &[Datagram], capture_end: Du
         let mut replies = backward
             .iter()
             .filter(|reply| reply.follows(ping, PROBE_TIMEOUT));
+        // A large datagram may be an ack with news attached, so it is ruled out only if it is certainly the other side's ping.
         if has_timed_out && replies.all(|reply| is_ping(reply, forward)) {
             unanswered += 1;
         }

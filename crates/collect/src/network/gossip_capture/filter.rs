@@ -20,17 +20,19 @@ const DROP: u8 = 29;
 
 /// Accepts gossip over UDP, ESP, and ICMP errors about either.
 pub(super) const PROGRAM: [SockFilter; 30] = [
+    // The upper half of the first byte is the IP version, so 0x40 is IPv4 and 0x60 is IPv6.
     load_u8(0),
     keep_ip_version(),
     jump_if_equal(2, 0x40, 3, 17),
-    // IPv4: the protocol is the byte at 9.
+    // 3: In IPv4, the protocol is the byte at 9.
     load_u8(9),
     jump_if_equal(4, ESP as u32, ACCEPT, 5),
     jump_if_equal(5, ICMP as u32, 14, 6),
     jump_if_equal(6, UDP as u32, 7, DROP),
-    // Only the first fragment has ports.
+    // 7: Only the first fragment has ports, so a packet with a fragment offset (the 13 bits of 0x1fff) is dropped.
     load_u16(6),
     jump_if_any_bit(8, 0x1fff, DROP, 9),
+    // 9: The source port, and then the destination port.
     load_header_length(),
     load_payload_u16(0),
     jump_if_equal(11, GOSSIP_PORT as u32, ACCEPT, 12),
@@ -40,7 +42,7 @@ pub(super) const PROGRAM: [SockFilter; 30] = [
     load_header_length(),
     load_payload_u8(0),
     jump_if_equal(16, UNREACHABLE as u32, ACCEPT, DROP),
-    // IPv6: the protocol is the byte at 6, and the content begins at 40.
+    // 17: In IPv6, the protocol is the byte at 6, and the content begins at 40.
     jump_if_equal(17, 0x60, 18, DROP),
     load_u8(6),
     jump_if_equal(19, ESP as u32, ACCEPT, 20),

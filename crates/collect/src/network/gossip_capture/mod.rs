@@ -39,12 +39,14 @@ fn listen(peers: &[IpAddr], max_time: Duration) -> Result<GossipCapture, GapReas
     let heard = capture(peers, conclusive_time.min(max_time))
         .map_err(|error| io_gap(&error, "open a packet socket"))?;
 
+    // Each peer has either refused gossip, or exchanged acks with this node in both directions.
     let has_all_results = heard
         .peers
         .iter()
         .all(|peer| peer.refused || (peer.answers > 0 && peer.answered > 0));
+    let had_time_for_every_peer = conclusive_time <= max_time;
     Ok(GossipCapture {
-        conclusive: has_all_results || conclusive_time <= max_time,
+        conclusive: has_all_results || had_time_for_every_peer,
         ..heard
     })
 }
@@ -69,6 +71,7 @@ fn capture(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
         let size = match socket.recv(&mut packet) {
             Ok(size) => size,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+            // The read timeout has expired.
             Err(error) if matches!(error.raw_os_error(), Some(libc::EAGAIN)) => break,
             Err(error) => return Err(error),
         };
@@ -77,10 +80,9 @@ fn capture(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
         let Some(packet) = packet.get(..size).and_then(packet::classify) else {
             continue;
         };
-        match (
-            heard.contains_key(&packet.from),
-            heard.contains_key(&packet.to),
-        ) {
+        let is_from_peer = heard.contains_key(&packet.from);
+        let is_to_peer = heard.contains_key(&packet.to);
+        match (is_from_peer, is_to_peer) {
             (true, false) => heard
                 .entry(packet.from)
                 .or_default()

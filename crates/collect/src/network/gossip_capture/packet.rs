@@ -26,7 +26,8 @@ pub(super) enum Content {
     /// A gossip packet of this length in bytes.
     Gossip(u16),
     Esp,
-    /// An ICMP error about a gossip packet to `from`, from any sender.
+    /// An ICMP error about a gossip packet. [`Packet::from`] is then the host that the gossip was sent to, even if a router sent
+    /// the error.
     Refused,
 }
 
@@ -69,5 +70,6 @@ fn gossip_length(datagram: &[u8]) -> Option<u16> {
     if !ports.contains(&GOSSIP_PORT) {
         return None;
     }
-    u16_at(datagram, 4)?.checked_sub(UDP_HEADER_BYTES)
+    let length_with_header = u16_at(datagram, 4)?;
+    length_with_header.checked_sub(UDP_HEADER_BYTES)
 }

@@ -10,12 +10,12 @@ use swarm_facts::swarm::GOSSIP_PORT;
 
 const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 
-/// Datagrams as (milliseconds, comes, bytes).
+/// Summarizes a capture that ends after `until` milliseconds. Each datagram is given as (milliseconds, is received, bytes).
 fn counted(datagrams: &[(u64, bool, u16)], until: u64) -> PeerCapture {
     let mut listened = PeerTraffic::default();
-    for (at, comes, bytes) in datagrams {
+    for (at, is_received, bytes) in datagrams {
         let (content, at) = (Content::Gossip(*bytes), Duration::from_millis(*at));
-        if *comes {
+        if *is_received {
             listened.note_received(content, at)
         } else {
             listened.note_sent(content, at)
@@ -167,7 +167,7 @@ fn the_kernels_filter_lets_gossip_esp_and_refusals_through_and_nothing_else() {
             "{expected:?} in {seen:?}"
         );
     }
-    // Refusals of other ports come as far as this.
+    // Refusals of other ports pass the kernel's filter, but are classified as `None`.
     let datagrams = seen
         .iter()
         .filter(|(_, packet)| packet.is_some_and(|packet| packet.content != Content::Esp));

@@ -113,6 +113,7 @@ async fn call(
             .to_str()
             .ok()
     };
+    // The gRPC status 0 means success.
     match (trailer("grpc-status"), extract_pem(&body.to_bytes())) {
         (Some("0"), Some(pem)) => Ok(parse_root_ca(&pem)),
         (Some("0"), None) => Err("an answer without a certificate".to_owned()),
@@ -134,12 +135,15 @@ fn parse_root_ca(pem: &[u8]) -> RootCa {
 
 /// Extracts field 1 of the protobuf message. It follows the gRPC header of five bytes, its tag, and its length as a varint.
 fn extract_pem(body: &[u8]) -> Option<Vec<u8>> {
-    let [0, _, _, _, _, 0x0a, message @ ..] = body else {
+    const NOT_COMPRESSED: u8 = 0;
+    const FIELD_1_TAG: u8 = 0x0a;
+    const MAX_LENGTH_BYTES: usize = 4;
+    let [NOT_COMPRESSED, _, _, _, _, FIELD_1_TAG, message @ ..] = body else {
         return None;
     };
 
     let mut length = 0_usize;
-    for (index, byte) in message.iter().enumerate().take(4) {
+    for (index, byte) in message.iter().enumerate().take(MAX_LENGTH_BYTES) {
         length |= usize::from(byte & 0x7f) << (7 * index);
         if byte & 0x80 == 0 {
             return message.get(index + 1..)?.get(..length).map(<[u8]>::to_vec);

@@ -86,6 +86,7 @@ pub fn with_port(named: &str) -> String {
         return SocketAddr::from((ip, MANAGER_PORT)).to_string();
     }
     match named.rsplit_once(':') {
+        // In `[2001:db8::1]`, the last colon belongs to the address.
         Some((_, port)) if !port.contains(']') => named.to_owned(),
         _ => format!("{named}:{MANAGER_PORT}"),
     }
@@ -100,7 +101,7 @@ async fn probe_manager(addr: SocketAddr, deadline: Duration) -> Manager {
     );
 
     let mut greeting = None;
-    // memberlist logs a TLS handshake as a malformed message, so the gossip port is not asked.
+    // memberlist logs a TLS handshake as a malformed message, so none is sent if the user named the gossip port.
     if port == Outcome::Open && addr.port() != GOSSIP_PORT {
         greeting = Some(greet(addr, deadline * TLS_DEADLINES).await);
     }

@@ -42,7 +42,9 @@ pub(super) fn measure(
         .min(MAX_THREADS);
     let group = burst_group_size(peers.len());
     let measure = &|part: &mut [Peer]| measure_part(part, group, &answers_tcp);
-    let mut parts = peers.chunks_mut(peers.len().div_ceil(threads).max(PEERS_PER_THREAD));
+    let peers_per_part = peers.len().div_ceil(threads).max(PEERS_PER_THREAD);
+    let mut parts = peers.chunks_mut(peers_per_part);
+    // This thread measures the first part itself.
     let Some(first) = parts.next() else {
         return Ok(());
     };
@@ -84,7 +86,8 @@ fn measure_part(
     lossy.retain(|index| times[index].contains(&None));
     if !lossy.is_empty() {
         for (index, more) in burst(&lossy)? {
-            if more.iter().any(Option::is_some) {
+            let still_answers = more.iter().any(Option::is_some);
+            if still_answers {
                 times.entry(index).or_default().extend(more);
             } else {
                 times.remove(&index);
@@ -117,11 +120,14 @@ fn measure_part(
 
 /// The SYNs that were sent, by peer.
 struct Syns {
+    /// The socket of each SYN, with the index of its peer.
     open: Vec<(usize, Socket)>,
+    /// The first answer of each peer, or `None` until it has answered.
     outcomes: Vec<Option<Outcome>>,
 }
 
-/// Sends one burst to the peers with the indexes `to`.
+/// Sends one burst to the peers with the indexes `to`. In each round every peer gets one echo, and after every `group` rounds there
+/// is a pause for the replies.
 fn send_burst(
     socket: &mut IcmpSocket,
     peers: &[Peer],
@@ -142,7 +148,7 @@ fn send_burst(
     let mut sent = Sent::new();
     let mut began = Instant::now();
     for round in 0..BURST_ECHOES {
-        let from = requests.len();
+        let first_of_round = requests.len();
         for index in to {
             let peer = &peers[*index];
             requests.push(Request::new(*index, peer.endpoint, SMALL));
@@ -150,10 +156,11 @@ fn send_burst(
                 syns.send(*index, peer.endpoint);
             }
         }
-        sent.extend(socket.send(&mut requests, from));
+        sent.extend(socket.send(&mut requests, first_of_round));
 
         let rounds_sent = round + 1;
-        if rounds_sent < BURST_ECHOES && rounds_sent % group == 0 {
+        let is_between_groups = rounds_sent < BURST_ECHOES && rounds_sent % group == 0;
+        if is_between_groups {
             // The interval includes the time spent sending, and is not cut short by early replies.
             let next_group = began + BURST_INTERVAL;
             socket.receive(&mut sent, &mut requests, next_group)?;

@@ -83,11 +83,13 @@ fn belongs_to(encapsulation: Encapsulation, protocol: u8, payload: &[u8]) -> boo
     match encapsulation {
         Encapsulation::Esp => protocol == ESP,
         Encapsulation::Vxlan { port, vni } => {
-            protocol == UDP && u16_at(payload, 2) == Some(port) && read_vni(payload) == Some(vni)
+            let destination_port = u16_at(payload, 2);
+            protocol == UDP && destination_port == Some(port) && read_vni(payload) == Some(vni)
         }
     }
 }
 
+/// The VNI takes three bytes. It follows the UDP header (8 bytes) and the flags of the VXLAN header (4 bytes).
 fn read_vni(udp: &[u8]) -> Option<u32> {
     let [high, middle, low] = *udp.get(12..15)? else {
         return None;
@@ -102,9 +104,8 @@ fn is_reply(payload: &[u8], echo: u16) -> bool {
     let Some(inner) = payload.get(HEADERS..).and_then(ip::parse) else {
         return false;
     };
-    inner.protocol == ICMP
-        && inner.payload.first() == Some(&ECHO_REPLY)
-        && u16_at(inner.payload, 4) == Some(echo)
+    let identifier = u16_at(inner.payload, 4);
+    inner.protocol == ICMP && inner.payload.first() == Some(&ECHO_REPLY) && identifier == Some(echo)
 }
 
 /// The filter as classic BPF. Offset 0 is the IP header.
@@ -119,7 +120,7 @@ fn build_filter(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFil
     }
     use Step::{AcceptIf, Do, RejectUnless};
 
-    // Require IPv4, and load the protocol.
+    // Require IPv4, whose first byte begins with a 4, and load the protocol (offset 9).
     let mut steps = vec![
         Do(bpf::load_u8(0)),
         Do(bpf::keep_ip_version()),
@@ -129,6 +130,7 @@ fn build_filter(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFil
     match encapsulation {
         Encapsulation::Esp => steps.push(RejectUnless(ESP.into())),
         Encapsulation::Vxlan { port, .. } => {
+            // The destination port is at offset 2 of the UDP header.
             steps.extend([
                 RejectUnless(UDP.into()),
                 Do(bpf::load_header_length()),

@@ -158,12 +158,12 @@ fn probe_with(
     let capture = underlay.capture(&silent, encapsulation);
     let mut sent_on_underlay = underlay.socket.send(&mut on_underlay, 0);
     // On a slow path, replies to the first attempt may arrive during the second, so keep waiting for them too.
-    let from = requests.len();
+    let first_attempt_length = requests.len();
     requests.append(&mut on_overlay);
-    sent.extend(socket.send(&mut requests, from));
+    sent.extend(socket.send(&mut requests, first_attempt_length));
     socket.receive(&mut sent, &mut requests, Instant::now() + TIMEOUT)?;
 
-    let (first, second) = requests.split_at(from);
+    let (first, second) = requests.split_at(first_attempt_length);
     count_packets(second, &mut peers);
     count_packets(&on_underlay, &mut peers);
     record_results(second, mtu, &mut peers);
@@ -180,6 +180,7 @@ fn probe_with(
         .unwrap_or_default();
     for request in on_underlay {
         let peer = &mut peers[request.node];
+        // The underlay matters only for a node that stayed silent on the overlay in both attempts.
         if peer.small == Echo::Lost {
             peer.underlay = Some(request.echo.unwrap_or(Echo::Lost));
             peer.capture = counts.get(&peer.node).copied();
@@ -193,7 +194,8 @@ struct SecondAttempt {
     on_underlay: Vec<Request>,
 }
 
-/// Retries a silent node at its last endpoint and on the underlay. A node that lost only the full echo gets a range of sizes.
+/// Retries a silent node at its last endpoint and on the underlay. A node that lost only the full echo gets it again, and also the
+/// largest echo that would fit each of the usual [`MTUS`].
 fn plan_second_attempt(
     peers: &mut [Peer],
     nodes: &[Vec<Endpoint>],
@@ -396,6 +398,7 @@ impl IcmpSocket {
             let (size, arrived) = match self.read(&mut datagram, flags) {
                 Ok(read) => read,
                 Err(Errno::EINTR) => continue,
+                // The timeout has expired, or nothing is left to read.
                 Err(_) => break,
             };
 
@@ -418,6 +421,7 @@ impl IcmpSocket {
 
 fn classify_send_error(error: &io::Error) -> Echo {
     match error.raw_os_error() {
+        // The kernel does not report the MTU with this error, and 0 means that none was reported.
         Some(libc::EMSGSIZE) => Echo::TooBig { mtu: 0 },
         Some(errno) => Echo::NotSent { errno },
         None => Echo::Lost,
@@ -471,12 +475,14 @@ fn parse_answer(packet: &[u8], identifier: u16) -> Option<Answer> {
             })
         }
         UNREACHABLE => {
+            // After its header of 8 bytes, an ICMP error quotes the packet that caused it.
             let quoted = ip::parse(icmp.get(8..)?)?;
             let sequence = own_sequence_number(quoted.payload, identifier)?;
             if quoted.payload.first() != Some(&ECHO_REQUEST) {
                 return None;
             }
             let reply = match *icmp.get(1)? {
+                // The last two bytes of the header are the MTU of the next hop (RFC 1191).
                 FRAGMENTATION_NEEDED => Reply::TooBig {
                     mtu: u16_at(icmp, 6)?.into(),
                 },
@@ -494,10 +500,12 @@ fn parse_answer(packet: &[u8], identifier: u16) -> Option<Answer> {
 
 /// The sequence number of an echo, if it is ours.
 fn own_sequence_number(icmp: &[u8], identifier: u16) -> Option<u16> {
-    if u16_at(icmp, 4)? != identifier {
+    const IDENTIFIER_OFFSET: usize = 4;
+    const SEQUENCE_OFFSET: usize = 6;
+    if u16_at(icmp, IDENTIFIER_OFFSET)? != identifier {
         return None;
     }
-    u16_at(icmp, 6)
+    u16_at(icmp, SEQUENCE_OFFSET)
 }
 
 #[cfg(test)]
