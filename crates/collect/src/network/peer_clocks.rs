@@ -15,6 +15,13 @@ use tracing::debug;
 
 const TIMESTAMP_REQUEST: u8 = 13;
 const TIMESTAMP_REPLY: u8 = 14;
+
+// The offsets of the fields of a timestamp message.
+const IDENTIFIER_OFFSET: usize = 4;
+const ORIGINATE_OFFSET: usize = 8;
+const RECEIVE_OFFSET: usize = 12;
+const TRANSMIT_OFFSET: usize = 16;
+
 const MILLIS_PER_DAY: u32 = 86_400_000;
 
 pub(crate) async fn collect_peer_clocks(session: &Session) -> Vec<Artifact> {
@@ -67,6 +74,7 @@ fn measure_clocks(peers: &[IpAddr], timeout: Duration) -> io::Result<Vec<PeerClo
             Err(_) => break,
         };
 
+        // A raw socket receives all ICMP packets. Only the first reply of each peer counts.
         if let Some((addr, ahead)) =
             parse_reply(&packet[..size], identifier, millis_since_midnight())
             && let Some(clock) = offsets.get_mut(&addr)
@@ -111,13 +119,13 @@ fn parse_reply(packet: &[u8], identifier: u16, arrived: u32) -> Option<(IpAddr, 
         payload: icmp,
         ..
     } = ip::parse(packet)?;
-    if *icmp.first()? != TIMESTAMP_REPLY || u16_at(icmp, 4)? != identifier {
+    if *icmp.first()? != TIMESTAMP_REPLY || u16_at(icmp, IDENTIFIER_OFFSET)? != identifier {
         return None;
     }
 
-    let sent = read_timestamp(icmp, 8)?;
-    let peer_received = read_timestamp(icmp, 12)?;
-    let peer_replied = read_timestamp(icmp, 16)?;
+    let sent = read_timestamp(icmp, ORIGINATE_OFFSET)?;
+    let peer_received = read_timestamp(icmp, RECEIVE_OFFSET)?;
+    let peer_replied = read_timestamp(icmp, TRANSMIT_OFFSET)?;
     // Averaging both directions cancels the travel time.
     let ahead = (time_difference(sent, peer_received) + time_difference(arrived, peer_replied)) / 2;
     Some((from, ahead))
@@ -141,7 +149,7 @@ mod tests {
     use super::*;
     use crate::network::probe::in_new_namespace;
 
-    /// What a node with that clock answers.
+    /// Parses a reply from 192.0.2.2, whose clock showed `there` between our times `asked` and `arrived`.
     fn answered(asked: u32, there: u32, arrived: u32) -> Option<(IpAddr, i64)> {
         let mut packet = vec![
             0x45, 0, 0, 40, 0, 0, 0, 0, 64, 1, 0, 0, 192, 0, 2, 2, 192, 0, 2, 1,

@@ -21,7 +21,7 @@ use swarm_os::proc_table;
 /// The maximum number of namespaces that are entered.
 const MAX_NAMESPACES: usize = 64;
 /// The column of the netmask in `/proc/net/route`.
-const MASK: usize = 7;
+const MASK_COLUMN: usize = 7;
 /// The time that the engine gets to write a change to an IPVS table.
 const CATCH_UP: Duration = Duration::from_millis(600);
 /// Limits the probes of published ports.
@@ -38,9 +38,10 @@ pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
 
     let networks = list_networks(session).await;
     let firewall = Reader::of(session).await;
-    let may_have_any = settings::may_have_namespaces(session).await;
-    let read =
-        spawn_detached(move || read_sandboxes(&directory, firewall, &networks, may_have_any));
+    let may_have_namespaces = settings::may_have_namespaces(session).await;
+    let read = spawn_detached(move || {
+        read_sandboxes(&directory, firewall, &networks, may_have_namespaces)
+    });
     match read.await {
         Ok(sandboxes) => vec![place.collected_as_json(&sandboxes)],
         Err(why) => vec![place.unavailable(why)],
@@ -52,7 +53,7 @@ fn read_sandboxes(
     directory: &Path,
     firewall: Reader,
     networks: &[Network],
-    may_have_any: bool,
+    may_have_namespaces: bool,
 ) -> Result<Vec<Sandbox>, GapReason> {
     let mut sandboxes = Vec::new();
     let names = list_balancer_namespaces(directory)?;
@@ -63,7 +64,9 @@ fn read_sandboxes(
         }
     }
 
-    if may_have_any && listed > 1 && sandboxes.is_empty() {
+    // A removed namespace leaves its file behind for a while. But if the engine has mounted namespaces and none of several
+    // files can be entered, this process cannot see the engine's mounts.
+    if may_have_namespaces && listed > 1 && sandboxes.is_empty() {
         let what = format!(
             "no namespace in {} can be entered from here",
             directory.display()
@@ -127,6 +130,7 @@ fn try_enter(path: &Path) -> Result<bool, GapReason> {
     };
     match setns(namespace, CloneFlags::CLONE_NEWNET) {
         Ok(()) => Ok(true),
+        // No namespace is mounted on the file.
         Err(nix::Error::EINVAL) => Ok(false),
         Err(errno) => Err(io_gap(
             &errno.into(),
@@ -175,6 +179,9 @@ fn read_sandbox(
         .is_some_and(|backends| !backends.is_empty());
     let ruleset = if has_backends { firewall.all() } else { None };
 
+    // `vs/conntrack` counts as switched on unless it is known to be 0.
+    let has_ipvs_conntrack = || number("ipv4/vs/conntrack") != Some(0);
+
     let mut sandbox = Sandbox {
         name,
         ip_forward: value("ipv4/ip_forward").map(|value| value.trim() != "0"),
@@ -184,9 +191,9 @@ fn read_sandbox(
         conntrack: counters::parse_conntrack(&stats),
         interfaces: netlink::list_interfaces().map_err(|error| netlink::to_gap(&error))?,
         has_default_route: has_default_route(),
-        rules: ruleset.map(|ruleset| Rules::of(&ruleset, number("ipv4/vs/conntrack") != Some(0))),
+        rules: ruleset.map(|ruleset| Rules::of(&ruleset, has_ipvs_conntrack())),
         // The engine adds a virtual server after its address and rules, and removes it before them.
-        // So if the table is unchanged, the rest belongs to it.
+        // So if the IPVS table is unchanged, the addresses and rules that were read in between match it.
         changing: read_ipvs_table()? != backends,
         backends,
         connects: Vec::new(),
@@ -207,7 +214,7 @@ fn has_default_route() -> Option<bool> {
     Some(
         table
             .lines()
-            .any(|route| route.split_whitespace().nth(MASK) == Some("00000000")),
+            .any(|route| route.split_whitespace().nth(MASK_COLUMN) == Some("00000000")),
     )
 }
 
@@ -236,12 +243,13 @@ fn mesh_targets(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
 }
 
 fn is_tcp_port_of_service(port: &MeshPort, sandbox: &Sandbox, ingress: &Network) -> bool {
+    // The firewall marks each published port with its protocol. If the rules are unknown, TCP is assumed.
     let is_tcp = sandbox.rules.as_ref().is_none_or(|rules| {
         rules
             .marked_ports
             .contains(&(port.published, Protocol::Tcp))
     });
-    // The records name no protocol, so if two services share a number, it is unknown which one has it for TCP.
+    // The engine lists the ports without a protocol, so if two services share a number, it is unknown which one has it for TCP.
     is_tcp
         && ingress
             .ports

@@ -56,6 +56,7 @@ impl Unverified {
         })
     }
 
+    /// Returns `None` if no certificate was received, or if it or `host` cannot be parsed.
     fn verify_name(&self, host: &str) -> Option<Result<(), rustls::Error>> {
         let certificate = ParsedCertificate::try_from(self.chain.get()?.first()?).ok()?;
         let name = ServerName::try_from(host).ok()?;
@@ -100,7 +101,7 @@ impl Unverified {
         let has_name =
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok());
         let trusted = rustls_native_certs::load_native_certs().certs;
-        let is_pinned = trusted.contains(certificate);
+        let is_itself_trusted = trusted.contains(certificate);
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(trusted);
         let algorithms = self.provider.signature_verification_algorithms.all;
@@ -117,7 +118,7 @@ impl Unverified {
             not_before,
             not_after,
             has_name,
-            is_trusted: is_pinned || is_signed,
+            is_trusted: is_itself_trusted || is_signed,
             is_alone,
         })
     }

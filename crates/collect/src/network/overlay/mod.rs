@@ -61,19 +61,20 @@ pub(crate) async fn collect_overlays(session: &Session) -> Vec<Artifact> {
     };
     let names = match list_namespaces(session).await {
         Ok(names) => names,
+        // Without an overlay to probe, the namespaces are not needed.
         Err(_) if networks.is_empty() => BTreeMap::new(),
         Err(why) => return vec![place.unavailable(why)],
     };
     let containers = session.fact::<artifact::Containers>().await.items();
 
     // Only a large swarm is sampled, so only then is it worth waiting for the node list.
-    let peers = networks
+    let largest_peer_count = networks
         .iter()
         .filter_map(|network| network.peers.as_ref())
         .map(Vec::len)
         .max();
-    let skipped = match peers {
-        Some(peers) if swarm_facts::is_probed_whole(peers) => BTreeSet::new(),
+    let skipped = match largest_peer_count {
+        Some(count) if swarm_facts::is_probed_whole(count) => BTreeSet::new(),
         _ => session.unprobed_addresses().await,
     };
 
@@ -291,6 +292,7 @@ impl Paths {
         let overlay = open_namespace(&self.overlay)?;
         let inside = self.inside.open()?;
         let send_gap = |error: io::Error| io_gap(&error, "send ICMP echoes");
+        // Open the underlay's socket while this thread is still in the node's namespace.
         let mut underlay = echo::Underlay::here().map_err(send_gap)?;
         enter_namespace(&overlay)?;
 
@@ -332,8 +334,10 @@ impl Paths {
             }
         };
         let mut peers = echo::probe(&nodes, mtu, encapsulation, &mut underlay).map_err(send_gap)?;
-        if !unforwarded.is_empty() || peers.iter().any(|peer| !peer.small.answered()) {
-            // An endpoint that was added or removed meanwhile does not count.
+        let looks_faulty =
+            !unforwarded.is_empty() || peers.iter().any(|peer| !peer.small.answered());
+        if looks_faulty {
+            // An endpoint that is being added or removed looks faulty too, so keep only what a second reading confirms.
             enter_namespace(&overlay)?;
             let now = read_tables()?;
             peers.retain(|peer| {
@@ -393,11 +397,13 @@ fn is_balancer_of(namespace: &str, network: &Network) -> bool {
 }
 
 fn is_short_id_of(short_id: &str, network: &Network) -> bool {
-    short_id.len() >= 8 && network.id.as_str().starts_with(short_id)
+    const MIN_SHORT_ID_LENGTH: usize = 8;
+    short_id.len() >= MIN_SHORT_ID_LENGTH && network.id.as_str().starts_with(short_id)
 }
 
 fn runs_on(container: &Container, network: &Network) -> bool {
-    container.pid != 0
+    let is_running = container.pid != 0;
+    is_running
         && container
             .attachments
             .iter()
@@ -442,6 +448,7 @@ fn read_tables() -> Result<Tables, GapReason> {
 
 /// The MTU of the interface in whose subnet an endpoint is; `None` if it is in none.
 fn mtu_towards(endpoint: &Endpoint, links: &[Interface]) -> Option<u32> {
+    // An address with the prefix /32 has no subnet around it.
     let covers = |address: &Address| address.prefix < 32 && address.covers(endpoint.addr.into());
     Some(
         links

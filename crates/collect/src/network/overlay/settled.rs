@@ -9,7 +9,7 @@ use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::overlay::DataPlane;
 use swarm_facts::{GapReason, SignedDuration, Timestamp};
 
-/// The engine forgets an endpoint within this time after it has removed its entries.
+/// Within this time after it has removed an endpoint's entries from the kernel, the engine stops listing the endpoint.
 const CATCH_UP: Duration = Duration::from_millis(200);
 
 /// The engine lists a new overlay first, and has made its namespaces within this time.
@@ -41,8 +41,15 @@ pub(super) async fn confirm(
     skipped: &BTreeSet<IpAddr>,
 ) -> Result<DataPlane, GapReason> {
     let lacking = records_without_entry(network, &plane, skipped);
+    if lacking.is_empty() {
+        return Ok(plane);
+    }
     // A node stays on the ingress network, whatever its tasks do.
-    if network.ingress || plane.not_probed > 0 || lacking.is_empty() {
+    if network.ingress {
+        return Ok(plane);
+    }
+    // A node that was not probed is absent from `plane.peers` even if it has an entry, so `lacking` proves nothing.
+    if plane.not_probed > 0 {
         return Ok(plane);
     }
 
@@ -65,9 +72,10 @@ fn records_without_entry<'a>(
     skipped: &BTreeSet<IpAddr>,
 ) -> Vec<&'a EndpointRecord> {
     let records = network.records.as_deref().unwrap_or_default();
-    // The load balancers of all nodes have the same name, so only a container shows which node this is.
+    // The load balancers of all nodes have the same name, `NETWORK-endpoint`, so only a container shows which node this is.
     let local = records.iter().find(|record| {
-        !record.name.ends_with("-endpoint") && network.endpoints.contains(&record.name)
+        let is_balancer = record.name.ends_with("-endpoint");
+        !is_balancer && network.endpoints.contains(&record.name)
     });
     let this_node = local.and_then(|record| record.host);
 
@@ -84,7 +92,8 @@ fn records_without_entry<'a>(
 
 fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
     let listed = network.records.as_deref().unwrap_or_default();
-    !network.endpoints.is_empty() && records.iter().all(|record| listed.contains(record))
+    let is_this_node_attached = !network.endpoints.is_empty();
+    is_this_node_attached && records.iter().all(|record| listed.contains(record))
 }
 
 /// `None` if the network is gone, or the answer would come too late for the other overlays.

@@ -44,6 +44,7 @@ pub(super) fn read() -> io::Result<Tables> {
         io::Error::new(io::ErrorKind::NotFound, "the namespace has no VXLAN device")
     })?;
 
+    // A forwarding entry (`bridge fdb`) maps the MAC address of an endpoint to its node.
     let mut node_by_mac: BTreeMap<Vec<u8>, IpAddr> = BTreeMap::new();
     for entry in list_entries(AddressFamily::Bridge)? {
         if devices.contains_key(&entry.header.ifindex)
@@ -54,6 +55,7 @@ pub(super) fn read() -> io::Result<Tables> {
         }
     }
 
+    // A neighbour entry (`ip neigh`) maps the IP address of an endpoint to its MAC address.
     let mut endpoints = Vec::new();
     let mut unforwarded = Vec::new();
     for entry in list_entries(AddressFamily::Inet)? {

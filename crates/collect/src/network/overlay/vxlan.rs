@@ -28,7 +28,7 @@ pub(super) fn read_all(
     add_devices(None, &mut found.vxlans)?;
 
     let mut entered = 0;
-    let mut refusal = None;
+    let mut entry_error = None;
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
         match open_namespace(path).and_then(|namespace| enter_namespace(&namespace)) {
             Ok(()) => add_devices(Some(name), &mut found.vxlans)?,
@@ -36,7 +36,7 @@ pub(super) fn read_all(
             Err(why) => {
                 // A namespace that was removed meanwhile is not a failure.
                 if path.exists() {
-                    refusal = Some(why);
+                    entry_error = Some(why);
                 }
                 continue;
             }
@@ -47,10 +47,11 @@ pub(super) fn read_all(
         }
     }
 
-    // A single dead file may be left over from a crash. If several files are all dead, this process cannot see the engine's mounts.
+    // One file that cannot be entered may be left over from a crash. If none of several can be entered, this process
+    // cannot see the engine's mounts.
     if entered == 0
         && namespaces.len() > 1
-        && let Some(why) = refusal
+        && let Some(why) = entry_error
     {
         return Err(why);
     }
@@ -101,6 +102,7 @@ fn read_overlay(
     found.idle.extend(idle);
     found.narrow.extend(narrow);
 
+    // With this setting, bridged packets pass the firewall rules of the overlay's namespace.
     let filters_bridges = std::fs::read("/proc/sys/net/bridge/bridge-nf-call-iptables")
         .is_ok_and(|value| value == b"1\n");
     if filters_bridges && let Some(firewall) = rules.filters() {
@@ -124,10 +126,12 @@ fn is_overlay(namespace: &str) -> bool {
         .is_some_and(|(number, _)| number.parse::<u32>().is_ok())
 }
 
+/// Whether the interface is of a kind that the engine connects to the bridge of an overlay.
 fn is_port(link: &Interface) -> bool {
     ["veth", "vxlan"].contains(&link.kind.as_str())
 }
 
+/// Finds the interfaces that pass no packets: a bridge that is down, and ports that are down, detached or blocked.
 fn find_idle_interfaces(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
     let mut idle = Vec::new();
     for link in links {
@@ -168,6 +172,7 @@ fn find_narrow_ports(namespace: &str, links: &[Interface]) -> Vec<NarrowInterfac
         .collect()
 }
 
+/// Adds the VXLAN devices of this thread's namespace. `namespace` is its name, or `None` for the host's.
 fn add_devices(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
     let devices =
         tables::devices().map_err(|error| io_gap(&error, "read VXLAN devices over netlink"))?;

@@ -12,11 +12,11 @@ use swarm_facts::link::{Burst, Outcome};
 /// The number of echoes to a silent peer: one packet may be lost.
 const TRIES: u32 = 2;
 
-/// The timeout of an echo of a burst is four times the first round-trip time, within these limits.
+/// The timeout of an echo of a burst is four times the expected round-trip time, within these limits.
 const MIN_ECHO_TIMEOUT: Duration = Duration::from_millis(300);
 const MAX_ECHO_TIMEOUT: Duration = Duration::from_millis(1000);
 
-/// One socket for each address family, opened on first use.
+/// One socket for each address family, opened on first use. If that fails, its errno is kept.
 #[derive(Default)]
 pub(super) struct Echoes {
     v4: OnceLock<Result<Client, i32>>,
@@ -51,42 +51,55 @@ impl Echoes {
                 Err(SurgeError::IOError(error)) => {
                     return classify_send_error(error.raw_os_error().unwrap_or(libc::EIO));
                 }
+                // No reply came in time, so try again.
                 Err(_) => {}
             }
         }
         Outcome::Filtered
     }
 
-    /// Measures loss and round-trip times of a peer whose first echo took `first_us`. The echoes leave `group` at a time.
-    pub(super) async fn burst(&self, addr: IpAddr, first_us: u64, group: u32) -> Option<Burst> {
-        let first = self.one_burst(addr, first_us, group).await?;
+    /// Measures loss and round-trip times of a peer whose first echo took `first_us`. The echoes leave in groups of `group_size`.
+    pub(super) async fn burst(
+        &self,
+        addr: IpAddr,
+        first_us: u64,
+        group_size: u32,
+    ) -> Option<Burst> {
+        let first = self.one_burst(addr, first_us, group_size).await?;
 
         // On a host that is short of CPU time, slow replies look lost, so measure again with a timeout that fits them.
-        if first.lost() > 0 && Duration::from_micros(first.rtt_us) > MIN_ECHO_TIMEOUT / 3 {
-            return self.one_burst(addr, first.rtt_us, group).await;
+        let is_near_timeout = Duration::from_micros(first.rtt_us) > MIN_ECHO_TIMEOUT / 3;
+        if first.lost() > 0 && is_near_timeout {
+            return self.one_burst(addr, first.rtt_us, group_size).await;
         }
+        // A busy host sometimes reads replies late, whereas a slow path delays a second burst too.
         if first.is_slow()
-            && let Some(second) = self.one_burst(addr, first_us, group).await
+            && let Some(second) = self.one_burst(addr, first_us, group_size).await
         {
             return Some(first.or_faster(second));
         }
         Some(first)
     }
 
-    async fn one_burst(&self, addr: IpAddr, first_us: u64, group: u32) -> Option<Burst> {
+    async fn one_burst(
+        &self,
+        addr: IpAddr,
+        expected_rtt_us: u64,
+        group_size: u32,
+    ) -> Option<Burst> {
         let client = match addr {
             IpAddr::V4(_) => self.v4.get(),
             IpAddr::V6(_) => self.v6.get(),
         };
         let client = client?.as_ref().ok()?;
         let timeout = MIN_ECHO_TIMEOUT
-            .max(Duration::from_micros(first_us.saturating_mul(4)))
+            .max(Duration::from_micros(expected_rtt_us.saturating_mul(4)))
             .min(MAX_ECHO_TIMEOUT);
 
         let echoes = (0..BURST_ECHOES).map(|index| async move {
             // The first group skips the sleep, because even a zero sleep lasts until the timer's next tick.
-            if index >= group {
-                tokio::time::sleep(BURST_INTERVAL * (index / group)).await;
+            if index >= group_size {
+                tokio::time::sleep(BURST_INTERVAL * (index / group_size)).await;
             }
             self.measure_echo(client, addr, timeout).await
         });
@@ -109,9 +122,11 @@ impl Echoes {
 
 /// Whether a packet is an echo reply and not an error (RFC 792, RFC 4443).
 fn is_reply(packet: &IcmpPacket) -> bool {
+    const ECHO_REPLY_V4: u8 = 0;
+    const ECHO_REPLY_V6: u8 = 129;
     match packet {
-        IcmpPacket::V4(packet) => packet.get_icmp_type().0 == 0,
-        IcmpPacket::V6(packet) => packet.get_icmpv6_type().0 == 129,
+        IcmpPacket::V4(packet) => packet.get_icmp_type().0 == ECHO_REPLY_V4,
+        IcmpPacket::V6(packet) => packet.get_icmpv6_type().0 == ECHO_REPLY_V6,
     }
 }
 

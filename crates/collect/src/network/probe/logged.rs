@@ -13,6 +13,7 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(3);
 const MAX_ADDRESSES: usize = 8;
 
 pub(crate) async fn collect_gossip_reopened(session: &Session) -> Vec<Artifact> {
+    // The probes must leave from the node, and are not worth reading a log that the run does not need.
     if session.off_node_gap().is_some() || !session.options.needs.contains(&FactGroup::EngineLog) {
         return Vec::new();
     }
@@ -33,9 +34,12 @@ pub(crate) async fn collect_gossip_reopened(session: &Session) -> Vec<Artifact> 
     let lines = log.peek().into_iter().flat_map(|log| &log.lines);
     let recent = lines
         .filter(|line| line.program == Program::Engine && line.age(now) <= MAX_LINE_AGE.as_secs());
-    let mut dialled: BTreeSet<SocketAddr> =
-        recent.filter_map(|line| Some(line.dialled()?.0)).collect();
+    let mut dialled: BTreeSet<SocketAddr> = recent
+        .filter_map(|line| line.dialled())
+        .map(|(addr, _reason)| addr)
+        .collect();
 
+    // The known peers get a probe of their gossip port anyway.
     let probed = session.peer_addresses().await;
     dialled.retain(|addr| addr.port() == GOSSIP_PORT && !probed.contains(&addr.ip()));
     if dialled.is_empty() {

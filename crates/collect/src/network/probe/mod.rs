@@ -27,7 +27,7 @@ pub(crate) const BURST_INTERVAL: Duration = Duration::from_millis(1);
 /// The number of concurrent probes, each with up to two sockets: a process usually may open 1024 files.
 const AT_ONCE: usize = 384;
 
-/// Chooses how many echoes each node gets at a time. All replies must fit into a socket's buffer, which holds about 200 by default.
+/// Chooses how many echoes each node gets at a time. All replies must fit into a socket's buffer, which holds about 200 packets by default.
 pub(crate) fn burst_group_size(nodes: usize) -> u32 {
     const IN_FLIGHT: usize = 96;
     u32::try_from(IN_FLIGHT / nodes.max(1))
@@ -51,7 +51,8 @@ pub(crate) async fn collect_probes(session: &Session) -> Vec<Artifact> {
     );
 
     // A handshake costs time, so identify a manager only if the swarm shows signs of trouble.
-    let has_left_gossip = |addr| !in_gossip.is_empty() && !in_gossip.contains(&addr);
+    let is_gossip_known = !in_gossip.is_empty();
+    let has_left_gossip = |addr| is_gossip_known && !in_gossip.contains(&addr);
     let doubtful = probes
         .iter_mut()
         .filter(|probe| !is_working || has_left_gossip(probe.peer.addr));
@@ -95,7 +96,7 @@ async fn gossip_members(session: &Session) -> BTreeSet<IpAddr> {
     members
 }
 
-/// Notes which node answers at an open manager port.
+/// If the probe found a manager port open, notes the node ID and the swarm ID from the certificate at that port.
 async fn identify_manager(probe: &mut Probe, deadline: Duration) {
     let Some(port) = probe.peer.manager_port else {
         return;
@@ -144,7 +145,7 @@ async fn probe_peers(
 ) -> Vec<Probe> {
     let lossless = lossless.shared();
     let echoes = icmp::Echoes::default();
-    let group = burst_group_size(peers.len());
+    let group_size = burst_group_size(peers.len());
 
     let attempts = peers.iter().flat_map(|peer| {
         attempts_for(peer)
@@ -158,7 +159,7 @@ async fn probe_peers(
                 attempt,
                 &echoes,
                 deadline,
-                group,
+                group_size,
                 lossless.clone(),
             )
         })
@@ -174,7 +175,7 @@ async fn run_attempt(
     attempt: Attempt,
     echoes: &icmp::Echoes,
     deadline: Duration,
-    group: u32,
+    group_size: u32,
     lossless: impl Future<Output = BTreeSet<IpAddr>>,
 ) -> Probe {
     let began = Instant::now();
@@ -188,7 +189,7 @@ async fn run_attempt(
 
     let answers_echo = attempt == Attempt::Echo && outcome == Outcome::Open;
     let burst = if answers_echo && !lossless.await.contains(&peer.addr) {
-        echoes.burst(peer.addr, took_us, group).await
+        echoes.burst(peer.addr, took_us, group_size).await
     } else {
         None
     };

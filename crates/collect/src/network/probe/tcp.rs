@@ -50,6 +50,7 @@ pub(crate) async fn connect_despite_loss(addr: SocketAddr, deadline: Duration) -
     }
 }
 
+/// Divides the deadline into equal slots, and sends a new SYN in each but the first, which belongs to the first connection.
 async fn retry_until_answered(addr: SocketAddr, deadline: Duration) -> Option<Outcome> {
     const SYNS: u32 = 8;
     tokio::time::sleep(deadline / SYNS).await;
@@ -63,6 +64,7 @@ async fn retry_until_answered(addr: SocketAddr, deadline: Duration) -> Option<Ou
     None
 }
 
+/// Connects without quick ACKs, so the last packet of the handshake is held back. With zero linger, dropping the stream sends a reset.
 async fn half_open(socket: TcpSocket, addr: SocketAddr) -> io::Result<TcpStream> {
     SockRef::from(&socket).set_tcp_quickack(false)?;
     socket.set_zero_linger()?;

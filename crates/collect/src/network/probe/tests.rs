@@ -8,7 +8,8 @@ use swarm_facts::swarm::GOSSIP_PORT;
 
 const DEADLINE: Duration = Duration::from_millis(300);
 
-/// The result in a new network namespace after these commands; `None` if none can be created.
+/// Runs `commands` and then `look` in a new network namespace. `None` if the test has to be skipped, because the namespace
+/// cannot be created or a command cannot be started.
 #[expect(
     clippy::disallowed_methods,
     reason = "the test sets its firewall with nft"
@@ -103,6 +104,7 @@ fn what_listens_is_open_and_what_does_not_is_refused() {
 
 #[test]
 fn a_port_behind_a_lossy_path_is_open() {
+    // The last rule drops the first two packets of every hundred.
     let commands = &[
         "nft add table inet t",
         "nft add chain inet t in { type filter hook input priority 0 ; }",
@@ -234,6 +236,7 @@ fn a_thousand_silent_peers_are_probed_together_and_sorted() {
         probes
     });
     let Some(probes) = probes else { return };
+    // Each peer gets an echo and a connection to the gossip port.
     assert_eq!(probes.len(), 2000);
     assert!(probes.is_sorted_by_key(|probe| (probe.peer.addr, probe.attempt)));
     assert!(

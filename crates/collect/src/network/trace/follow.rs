@@ -33,6 +33,7 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     if target.is_ipv6() {
         return Ok(None);
     }
+    // Taps are needed only if the target is silent, so try a plain probe first.
     if is_untried && is_answer(&runtime.block_on(tcp::connect(target, ANSWER_TIMEOUT))) {
         return Ok(None);
     }
@@ -60,6 +61,8 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
         obstacle: None,
         firewall: None,
     };
+    // A misaddressed packet travels on, and without an answer to ARP none is sent at all. In any other case, the fault is
+    // where the packet was last seen.
     if let Ok(Some((end, obstacle))) = misaddressed::find(&loss.sightings, &watched, &enter) {
         loss.end = end;
         loss.obstacle = Some(obstacle);
@@ -74,6 +77,7 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
         }
         enter(&loss.end)?;
         loss.obstacle = find_routing_obstacle(loss.sightings.last(), target.ip());
+        // The node's own firewall is collected separately.
         if loss.end != Namespace::Node {
             loss.firewall = rules.all();
         }

@@ -13,6 +13,7 @@ pub(super) fn find(
     watched: &[Namespace],
     enter: &dyn Fn(&Namespace) -> io::Result<()>,
 ) -> io::Result<Option<(Namespace, Obstacle)>> {
+    // Only a namespace that sends the bare packet chooses its route and MAC address. A bridge or a tunnel just passes it on.
     for sent in sightings
         .iter()
         .filter(|seen| seen.leaves && seen.tunnel.is_none() && !is_bridge(&seen.namespace))
@@ -25,6 +26,7 @@ pub(super) fn find(
             return Ok(Some((sent.namespace.clone(), Obstacle::Route(route))));
         }
 
+        // A static entry gave the packet its MAC address only if it is on the interface through which the packet left.
         let Some(entry) = static_entry(sent.to)?.filter(|entry| entry.interface == sent.interface)
         else {
             continue;

@@ -55,7 +55,7 @@ pub(crate) async fn collect_losses(session: &Session, clients: &[Client]) -> Opt
         }
     }
 
-    // Prefer a request that could not connect.
+    // Take the first request that could not connect, or else the first of all, which still shows the proxy.
     let request = request::outcomes(session)
         .await
         .sent()
@@ -131,10 +131,12 @@ async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
         .ok()?
 }
 
+/// A refusal is an answer too: the SYN has arrived, and the reset has come back.
 fn is_answer(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Open | Outcome::Refused { .. })
 }
 
+/// Whether this is the namespace that has an overlay's bridge and VXLAN device.
 fn is_bridge(namespace: &Namespace) -> bool {
     matches!(
         namespace,
@@ -197,6 +199,7 @@ struct Node<'a> {
 }
 
 impl Node<'_> {
+    /// A way that watches the target's networks, the local container with its address, and the node.
     fn way(&self, origin: Namespace, target: SocketAddr) -> Way {
         let networks = self
             .host
@@ -256,7 +259,8 @@ impl Node<'_> {
         namespaces
     }
 
-    /// The way from the load balancer of a task's first network to a port on which the task listens.
+    /// The way to a port on which a task listens at all addresses. It starts at the load balancer of the task's first network
+    /// other than ingress.
     fn last_hop(&self, container: &Container) -> Option<Way> {
         let port = sockets(&container.netns.get().ok()?.listeners)
             .find(|socket| socket.addr.is_unspecified())?

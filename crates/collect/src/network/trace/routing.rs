@@ -16,6 +16,7 @@ struct Egress {
     is_local_destination: bool,
 }
 
+/// Like `ip route get TO from FROM`. Returns `None` if the kernel has no route, or cannot be asked.
 fn look_up(from: Option<IpAddr>, to: IpAddr) -> Option<Egress> {
     let mut request = RouteMessage::default();
     request.header.address_family = AddressFamily::Inet;
@@ -66,6 +67,7 @@ pub(super) fn find_obstacle(from: Option<IpAddr>, to: IpAddr) -> Option<Obstacle
         return Some(Obstacle::Rule(rule));
     }
     match Route::to(to, &routes) {
+        // The route exists and discards the packet, as `blackhole` and `unreachable` do.
         Some(route) if !route.kind.leads() => Some(Obstacle::Route(route.clone())),
         _ => Some(Obstacle::NoRoute(to)),
     }
@@ -76,7 +78,9 @@ fn rejects(rule: &PolicyRule, from: Option<IpAddr>, to: IpAddr) -> bool {
         .from
         .is_none_or(|sources| from.is_some_and(|from| sources.covers(from)));
     let matches_destination = rule.to.is_none_or(|targets| targets.covers(to));
-    !rule.kind.leads() && !rule.is_by_flow() && matches_source && matches_destination
+    let discards_packets = !rule.kind.leads();
+    // The lookup names no protocol or port, so a rule that is limited to some cannot have made it fail.
+    discards_packets && !rule.is_by_flow() && matches_source && matches_destination
 }
 
 /// Checks the routes between a task with a published port and its outside clients. A request from the node itself does not use them.
@@ -85,12 +89,14 @@ pub(super) fn find_loss_towards_clients(
     addr: IpAddr,
     peers: &[IpAddr],
 ) -> Option<Loss> {
+    // Any address to which the node has a route can stand for a client. Without a default route, another node does.
     let mut clients = [OUTSIDE]
         .into_iter()
         .chain(peers.iter().copied().filter(IpAddr::is_ipv4));
     let (client, uplink) =
         clients.find_map(|client| Some((client, look_up(None, client)?.interface)))?;
 
+    // Check the route to the task, then the route of its replies, and then whether those leave through the uplink.
     let obstacle = find_obstacle(None, addr)
         .or_else(|| find_obstacle(Some(addr), client))
         .or_else(|| find_detour(addr, client, uplink))?;

@@ -16,7 +16,8 @@ const TCP: u8 = 6;
 const UDP: u8 = 17;
 /// The headers of UDP, VXLAN and Ethernet before the inner packet.
 const TUNNEL_HEADERS: usize = 30;
-const SNAP: u16 = 128;
+/// How many bytes of each packet are captured.
+const CAPTURED_BYTES: u16 = 128;
 const MAX_PACKETS: usize = 64;
 
 pub(super) struct Tap {
@@ -29,7 +30,10 @@ pub(super) struct Tap {
 impl Tap {
     /// Opens a tap in this thread's namespace.
     pub(super) fn open(namespace: Namespace, port: u16) -> io::Result<Self> {
-        const INNER_PORTS: u32 = TUNNEL_HEADERS as u32 + 20;
+        const IP_HEADER_BYTES: u32 = 20;
+        const INNER_PORTS: u32 = TUNNEL_HEADERS as u32 + IP_HEADER_BYTES;
+        // The positions of the last two instructions. A jump names its own position, a value, and the positions at which
+        // the filter continues if the value is equal and if it is not.
         const DROP: u8 = 11;
         const ACCEPT: u8 = 12;
 
@@ -37,7 +41,7 @@ impl Tap {
             Type::DGRAM,
             &[
                 bpf::load_header_length(),
-                bpf::load_u8(9),
+                bpf::load_u8(9), // The protocol in the IP header.
                 bpf::jump_if_equal(2, TCP.into(), 3, 7),
                 // 3: the source and destination ports of plain TCP.
                 bpf::load_payload_u16(0),
@@ -50,7 +54,7 @@ impl Tap {
                 bpf::load_payload_u16(INNER_PORTS + 2),
                 bpf::jump_if_equal(10, port.into(), ACCEPT, DROP),
                 bpf::keep_bytes(0),
-                bpf::keep_bytes(SNAP),
+                bpf::keep_bytes(CAPTURED_BYTES),
             ],
         )?;
 
@@ -69,7 +73,7 @@ impl Tap {
     }
 
     fn receive(&self) -> Option<(TimeSpec, Sighting)> {
-        let mut packet = [0; SNAP as usize];
+        let mut packet = [0; CAPTURED_BYTES as usize];
         let mut control = nix::cmsg_space!(TimeSpec);
         let mut buffers = [IoSliceMut::new(&mut packet)];
         let message = recvmsg::<LinkAddr>(
@@ -103,8 +107,10 @@ impl Tap {
         }
 
         let segment = packet.payload;
-        let is_request = u16_at(segment, 0)? == self.port;
-        let is_reply = u16_at(segment, 2)? == self.port;
+        let source_port = u16_at(segment, 0)?;
+        let destination_port = u16_at(segment, 2)?;
+        let is_request = source_port == self.port;
+        let is_reply = destination_port == self.port;
         let has_syn = segment.get(TCP_FLAGS_OFFSET)? & SYN != 0;
         let is_probe = has_syn && (is_request || is_reply);
         // A bridge floods a packet for an unknown address to namespaces that it is not meant for.

@@ -7,6 +7,7 @@ use nix::sys::socket::{LinkAddr, MsgFlags, recv, sendto};
 use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 use swarm_facts::host::Address;
@@ -38,19 +39,20 @@ pub(super) fn find(
     let IpAddr::V4(wanted) = target else {
         return Ok(None);
     };
-    let Some((link, from)) = find_interface(|address| address.covers(target)) else {
+    let Some((link, origin_mac)) = find_interface(|address| address.covers(target)) else {
         return Ok(None);
     };
 
+    // This socket stays in the origin's namespace when the thread enters that of a task.
     let sender = Socket::new(Domain::PACKET, Type::RAW, None)?;
     for task in watched
         .iter()
         .filter(|namespace| matches!(namespace, Namespace::Task { .. }))
     {
         enter(task)?;
-        if let Some((_, owner)) = find_interface(|address| address.addr == target) {
+        if let Some((_, owner_mac)) = find_interface(|address| address.addr == target) {
             let tap = open_arp_tap()?;
-            let request = build_arp_request(from, wanted, owner);
+            let request = build_arp_request(origin_mac, wanted, owner_mac);
             // The kernel repeats its own request only once a second, so send one now.
             sendto(sender.as_raw_fd(), &request, &link, MsgFlags::MSG_DONTWAIT)?;
             std::thread::sleep(ANSWER_TIMEOUT);
@@ -75,7 +77,7 @@ fn find_interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
 }
 
 /// The request must not change any ARP cache, because that could hide a fault of the client. So it has no sender IP (RFC 5227),
-/// and its sender MAC is the owner's own, which makes the bridge drop the reply.
+/// and its sender MAC is that of the task that owns the address, which makes the bridge drop the reply.
 fn build_arp_request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
     let broadcast = [0xff; 6];
     let no_address = [0; 4];
@@ -95,12 +97,13 @@ fn build_arp_request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
 
 /// Captures ARP in both directions, in this thread's namespace.
 fn open_arp_tap() -> io::Result<Socket> {
-    const ETHER_TYPE: u32 = 12;
+    const ETHER_TYPE_OFFSET: u32 = 12;
+    // Instruction 1 jumps to 2, which keeps the frame, or to 3, which drops it.
     let is_arp = bpf::jump_if_equal(1, libc::ETH_P_ARP as u32, 2, 3);
     bpf::open_packet_socket(
         Type::RAW,
         &[
-            bpf::load_u16(ETHER_TYPE),
+            bpf::load_u16(ETHER_TYPE_OFFSET),
             is_arp,
             bpf::keep_bytes(u16::MAX),
             bpf::keep_bytes(0),
@@ -108,15 +111,21 @@ fn open_arp_tap() -> io::Result<Socket> {
     )
 }
 
+/// Whether the tap has captured the request, and no reply from `wanted`.
 fn is_ignored(request: &[u8], wanted: Ipv4Addr, tap: &Socket) -> bool {
+    // The positions in an Ethernet frame with ARP for IPv4.
+    const OPERATION_LOW_BYTE: usize = 21;
+    const SENDER_IP: Range<usize> = 28..32;
+
     let mut has_arrived = false;
     for _ in 0..MAX_FRAMES {
         let mut frame = [0; 64];
-        if recv(tap.as_raw_fd(), &mut frame, MsgFlags::MSG_DONTWAIT).is_err() {
+        let is_drained = recv(tap.as_raw_fd(), &mut frame, MsgFlags::MSG_DONTWAIT).is_err();
+        if is_drained {
             return has_arrived;
         }
-        let operation = frame[21];
-        let sender = &frame[28..32];
+        let operation = frame[OPERATION_LOW_BYTE];
+        let sender = &frame[SENDER_IP];
         if operation == REPLY && sender == wanted.octets() {
             return false;
         }

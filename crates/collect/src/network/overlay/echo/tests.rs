@@ -14,7 +14,7 @@ fn endpoint(last: u8) -> Endpoint {
     }
 }
 
-/// The results in a new namespace.
+/// Probes the nodes from a new namespace in which `commands` have run. `None` if no namespace can be created.
 fn probed(commands: &'static [&'static str], nodes: Vec<Vec<Endpoint>>) -> Option<Vec<Peer>> {
     in_new_namespace(commands, move || {
         let mut underlay = Underlay::here().unwrap();
@@ -40,6 +40,7 @@ fn a_reply_that_is_read_after_the_timeout_is_not_lost() {
             .unwrap();
         requests[0].echo.clone()
     });
+    // `None` means that no namespace could be created, so the test is skipped.
     assert!(
         matches!(echo, None | Some(Some(Echo::Answered { .. }))),
         "{echo:?}"
@@ -125,6 +126,7 @@ fn a_packet_above_the_mtu_of_the_interface_is_too_big() {
 
 /// The answer to a request, as the socket gets it: with an IP header before it.
 fn packet(source: [u8; 4], icmp: &[u8]) -> Vec<u8> {
+    // The IPv4 header up to the addresses, with TTL 64 and protocol 1 (ICMP).
     let mut packet = vec![0x45, 0, 0, 0, 0, 0, 0, 0, 64, 1, 0, 0];
     packet.extend(source);
     packet.extend([10, 0, 0, 2]);
@@ -146,7 +148,7 @@ fn a_request_has_its_size_and_a_sum_that_holds() {
 #[test]
 fn only_answers_to_our_own_echoes_count() {
     let mut reply = build_request(IDENTIFIER, 7, 84);
-    reply[0] = 0;
+    reply[0] = 0; // The ICMP type of an echo reply.
     let destination = Ipv4Addr::new(10, 0, 0, 3);
     let read = |bytes: &[u8]| parse_answer(bytes, IDENTIFIER);
     assert_eq!(
@@ -171,8 +173,10 @@ fn only_answers_to_our_own_echoes_count() {
 
 #[test]
 fn a_router_says_what_would_fit() {
+    // An ICMP error quotes the packet that caused it. Bytes 16 to 19 of that packet are its destination.
     let mut quoted = packet([10, 0, 0, 2], &build_request(IDENTIFIER, 9, 84));
     quoted[16..20].copy_from_slice(&[10, 0, 0, 3]);
+    // Type 3 with code 4 is "fragmentation needed". The last two bytes are the MTU, 1350.
     let mut icmp = vec![3, 4, 0, 0, 0, 0, 0x05, 0x46];
     icmp.extend(quoted);
     let destination = Ipv4Addr::new(10, 0, 0, 3);
@@ -185,7 +189,7 @@ fn a_router_says_what_would_fit() {
             reply: Reply::TooBig { mtu: 1350 }
         })
     );
-    icmp[1] = 1;
+    icmp[1] = 1; // The code for "host unreachable".
     assert_eq!(
         says(&icmp),
         Some(Answer {
@@ -196,10 +200,11 @@ fn a_router_says_what_would_fit() {
     );
 }
 
-/// How many silent nodes a swarm has that is measured.
-const SWARMS: [u8; 3] = [2, 24, 250];
+/// The numbers of nodes for which the cost is measured.
+const SWARM_SIZES: [u8; 3] = [2, 24, 250];
 
-/// What asking costs, whoever keeps silent: `cargo test what_asking_costs -- --nocapture` prints it.
+/// Counts the packets to nodes that answer, drop everything or drop large packets.
+/// `cargo test what_asking_costs -- --nocapture` prints the numbers.
 #[test]
 #[expect(clippy::print_stdout, reason = "a person reads it")]
 fn what_asking_costs_is_a_dozen_packets_a_node() {
@@ -215,12 +220,12 @@ fn what_asking_costs_is_a_dozen_packets_a_node() {
         "nft add rule inet t in meta length > 1300 drop",
     ];
     let load = std::fs::read_to_string("/proc/loadavg").unwrap();
-    for (what, commands, most) in [
+    for (what, commands, max_packets_per_node) in [
         ("answer", sound, 2),
         ("are deaf", deaf, 5),
         ("take 1300 bytes", narrow, 11),
     ] {
-        for nodes in SWARMS {
+        for nodes in SWARM_SIZES {
             let measured = in_new_namespace(commands, move || {
                 let endpoints: Vec<_> = (1..=nodes).map(|last| vec![endpoint(last)]).collect();
                 let mut underlay = Underlay::here().unwrap();
@@ -244,7 +249,7 @@ fn what_asking_costs_is_a_dozen_packets_a_node() {
                 load.trim()
             );
             assert!(
-                packets <= most * u16::from(nodes),
+                packets <= max_packets_per_node * u16::from(nodes),
                 "{packets} packets to {nodes} nodes that {what}"
             );
         }
