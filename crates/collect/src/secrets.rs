@@ -78,6 +78,7 @@ impl KnownSecrets {
         for secrets in self.by_owner().values() {
             combined.extend(secrets);
         }
+        // A plain word could appear in another service's messages by chance.
         combined.forget_plain_words(|_| true);
 
         // The log is useless without the names of nodes and networks.
@@ -98,6 +99,7 @@ impl KnownSecrets {
         }
     }
 
+    /// Stores for `owner` the given `secrets` and whatever redaction removed from `original`, except for values that have to stay readable.
     fn learn(&self, owner: &str, original: &Value, redacted: &Value, mut secrets: Secrets) {
         let mut names = String::new();
         let mut settings = String::new();
@@ -180,6 +182,7 @@ impl Session {
 
     async fn read_mounted_secrets(&self, id: &str, inspected: &Value) -> Option<Secrets> {
         let pid = u32::try_from(inspected["State"]["Pid"].as_u64()?).ok()?;
+        // The files are read through the container's process, so it has to run, and on this machine.
         if pid == 0 || self.off_node_gap().is_some() {
             return None;
         }
@@ -201,10 +204,8 @@ impl Session {
     pub(super) async fn mask_output_of(&self, task: &Task, output: &str) -> Option<String> {
         // Collecting the services teaches the session their secrets.
         let services = self.artifacts(artifact::Services::NEED).await.first()?;
-        services
-            .content
-            .is_some()
-            .then(|| self.secrets.mask(task.service.as_str(), output))
+        let are_secrets_known = services.content.is_some();
+        are_secrets_known.then(|| self.secrets.mask(task.service.as_str(), output))
     }
 }
 

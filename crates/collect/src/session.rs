@@ -35,7 +35,8 @@ const LONGEST_CHAIN: [FactGroup; 8] = [
     FactGroup::Overlays,
 ];
 
-/// The longest chain runs alone for this long. Otherwise its first answers would be read only after all other threads have started.
+/// The other collectors start this much later than those of [`LONGEST_CHAIN`]. Otherwise the engine's first answers would be
+/// read only after all of them have started their threads.
 const HEAD_START: Duration = Duration::from_millis(4);
 
 /// A collection run. It collects each fact group on first use, and caches the result.
@@ -226,6 +227,7 @@ impl Session {
             self.secrets.mask_all(&mut bundle);
 
             bundle.manifest.took_ms = millis(self.began.elapsed());
+            // A run that reads only a stack file has looked at no host.
             if self.vantage != Vantage::File {
                 bundle.set_vantage(self.vantage);
             }
@@ -290,6 +292,7 @@ impl Session {
             .await
             .as_ref()
             .map_err(|why| match why {
+                // In a container without any engine, prefer the gap that says how to examine the host.
                 GapReason::Unreachable { .. } => self
                     .foreign()
                     .no_engine_gap()
@@ -313,7 +316,8 @@ impl Session {
 
     /// The name of the engine's host, if this machine or container has another one.
     async fn name_of_other_host(&self) -> Option<String> {
-        if self.vantage != Vantage::Api && !self.foreign.hides_node_files() {
+        let has_hostname_of_node = self.vantage != Vantage::Api && !self.foreign.hides_node_files();
+        if has_hostname_of_node {
             return None;
         }
 

@@ -67,7 +67,8 @@ pub(crate) async fn establish(options: &Options) -> Established {
 
     if !may_be_forwarded(endpoint) {
         let foreign = ForeignNamespaces::new(endpoint);
-        let vantage = if foreign == ForeignNamespaces::default() {
+        let shares_all_namespaces = foreign == ForeignNamespaces::default();
+        let vantage = if shares_all_namespaces {
             Vantage::Node
         } else {
             Vantage::Container
@@ -111,7 +112,8 @@ fn may_be_forwarded(endpoint: &Endpoint) -> bool {
         SocketOwner::Program(_) => true,
         // systemd holds the sockets of proxies too.
         SocketOwner::ServiceManager => !is_configured_locally(endpoint),
-        // A closed tunnel leaves a dead socket behind, while this host's engine has the default one.
+        // A dead socket may be left over from a closed tunnel. That is assumed if dockerd is not configured for it and the
+        // default socket exists.
         SocketOwner::Nobody => {
             !is_configured_locally(endpoint) && Path::new(DEFAULT_SOCKET).exists()
         }
@@ -176,12 +178,14 @@ impl Identity {
                     let certificate = swarm_facts::parse::certificate_of_pem(&pem);
                     return certificate.is_ok_and(|local| local.common_name == self.swarm.node_id);
                 }
+                // The engine is in a swarm, so its host would have a certificate.
                 Ok(None) => return false,
+                // The certificate cannot be read, so go by the engine ID.
                 Err(_) => {}
             }
         }
 
-        // Engines before 23.0 have no such file, and only root can read it.
+        // Engines before 23.0 have no such file, and only root can read it. Without it, the default socket counts as this host's.
         match self.read_local("engine-id") {
             Ok(Some(id)) => id.trim_ascii() == self.id.as_bytes(),
             Ok(None) | Err(_) => is_at_default_socket,

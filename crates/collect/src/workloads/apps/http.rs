@@ -85,6 +85,7 @@ pub(super) fn probe_nifi(
     names: &[Resolved],
     published: &[Published],
 ) -> Result<Vec<HttpProbe>, GapReason> {
+    // NiFi's first endpoint is its web server.
     let Some(web) = config.endpoints.first() else {
         return Ok(Vec::new());
     };
@@ -163,6 +164,7 @@ fn list_targets(container: &Container, config: &Config, names: &[Resolved]) -> V
     for endpoint in &config.endpoints {
         for setting in endpoint.bind.iter().chain(&endpoint.advertise) {
             let is_address = setting.host.parse::<IpAddr>().is_ok();
+            // The container's addresses and localhost are added separately.
             if !is_address && setting.host != "localhost" {
                 targets.add_name("the host in its settings", &setting.host, names);
             }
@@ -199,24 +201,25 @@ fn build_client(
     name: &str,
     addr: IpAddr,
 ) -> Result<(Client, Arc<tls::Unverified>), Box<dyn Error>> {
-    let (config, chain) = tls::recording_config()?;
+    let (config, verifier) = tls::recording_config()?;
     let builder = tls::probe_client(config)
         .resolve(name, SocketAddr::new(addr, 0))
         .timeout(REQUEST_TIMEOUT);
-    Ok((builder.build()?, chain))
+    Ok((builder.build()?, verifier))
 }
 
+/// Sends one request. `host` replaces its `Host` header.
 async fn probe(url: String, target: &Target, host: Option<String>) -> HttpProbe {
-    let (result, certified_instead) = match target.addr.map(|addr| build_client(&target.name, addr))
-    {
+    let client = target.addr.map(|addr| build_client(&target.name, addr));
+    let (result, certified_instead) = match client {
         None => (Err("the name is not resolved".to_owned()), Vec::new()),
         Some(Err(error)) => (
             Err(format!("set up HTTP: {}", describe_cause(&*error))),
             Vec::new(),
         ),
-        Some(Ok((client, chain))) => (
+        Some(Ok((client, verifier))) => (
             fetch_reply(&client, &url, host.as_deref()).await,
-            chain.names_instead_of(&target.name),
+            verifier.names_instead_of(&target.name),
         ),
     };
 

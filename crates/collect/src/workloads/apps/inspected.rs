@@ -161,13 +161,13 @@ pub(super) async fn inspect_recent_exits(session: &Session) -> Result<Vec<Inspec
         labels: BTreeMap<String, String>,
     }
 
-    let ended = filters(&[
+    let filter = filters(&[
         ("label", &["com.docker.swarm.task.id"]),
         ("status", &["exited", "dead"]),
     ]);
     let engine = session.engine().await?;
     let mut listed: Vec<ExitedContainer> = engine
-        .read(&format!("/containers/json?all=true&{ended}"))
+        .read(&format!("/containers/json?all=true&{filter}"))
         .await?;
 
     // Keep only the newest container of each service.
@@ -196,6 +196,7 @@ pub(super) async fn inspect_recent_exits(session: &Session) -> Result<Vec<Inspec
 impl Health {
     /// Returns the most frequent output among the trailing failed checks. The very last check may have run while the container was stopping.
     fn typical_failure(&self) -> Option<String> {
+        // These are the checks after the last one that passed.
         let failed = self
             .log
             .as_ref()?
@@ -311,6 +312,7 @@ impl Inspected {
     pub(super) fn config_paths(&self, program: &Program) -> Vec<String> {
         let args = self.args.iter().flatten().map(String::as_str);
         let mut paths = Vec::new();
+        // A mount or an argument counts if it has the name of one of the program's usual files.
         for path in self.mount_points().chain(args.clone()) {
             let file_name = path.rsplit('/').next();
             if path.starts_with('/') && program.file_names().any(|name| file_name == Some(name)) {

@@ -31,6 +31,7 @@ pub(super) async fn read_cluster_lines(
     let is_nifi = program.name == "nifi";
     let tail = if is_nifi { TAIL_OF_NIFI } else { TAIL };
     let text = read_log(session, inspected, tail).await?;
+    // Besides the lines about members, keep the last error about an address that could not be reached.
     let last_peer_error = text
         .lines()
         .rfind(|line| is_peer_error(line) && !is_about_member(line));
@@ -88,6 +89,11 @@ fn is_message(line: &str) -> bool {
     !line.is_empty() && !is_stack_frame(line)
 }
 
+/// Recognises the lines of a stack trace:
+///
+/// - Java: `at org.example.Main.run(Main.java:7)` and `... 12 more`
+/// - glibc: `/lib/libc.so.6(abort+0x12b)[0x7f3c5a2e1859]`
+/// - Go: `/src/main.go:7 +0x1d`, `runtime.main()` and `goroutine 1 [running]:`
 fn is_stack_frame(line: &str) -> bool {
     let is_java = (line.starts_with("at ") && line.ends_with(')')) || line.starts_with("... ");
     let is_glibc = line.contains(")[0x") && line.ends_with(']');

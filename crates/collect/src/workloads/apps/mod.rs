@@ -93,12 +93,14 @@ async fn examine(
 ) -> App {
     let mut app = inspected.to_app(program);
     app.running_seconds = inspected.running_seconds(session.taken);
+    // A container without a process has the pid 0, and cannot be entered.
     let container = container.filter(|container| container.pid != 0);
 
     add_file_settings(session, &mut app, program, &inspected, container.clone()).await;
 
     match log::read_cluster_lines(session, &inspected, program).await {
         Ok(lines) => app.log = lines,
+        // Only the missing log of a container that still runs is a gap.
         Err(why) if !app.running || is_removed(&why) => {}
         Err(why) => app.unseen = Some(why.for_log_of(&app.service_name)),
     }
@@ -121,6 +123,7 @@ async fn add_file_settings(
     let mut paths = inspected.config_paths(program);
 
     // NiFi's start script writes its variables into the image's file one by one, so the file may be incomplete.
+    // A mounted file is still read, because the script cannot replace it.
     let is_starting = app
         .running_seconds
         .is_some_and(|seconds| seconds < START_SCRIPT_GRACE.as_secs());
@@ -137,6 +140,7 @@ async fn add_file_settings(
         None => read_files_from_engine(session, inspected, paths).await,
     };
     for (path, mut read) in files {
+        // A config is unmounted when its container exits, which leaves an empty file.
         if !app.running && matches!(&read, Ok(Some(text)) if text.is_empty()) {
             read = configs::read_unmounted_config(session, app, &path).await;
         }
@@ -280,6 +284,7 @@ fn probe_from_inside(
 /// Lists the container's own names, and the host names in its settings.
 fn names_to_resolve(container: &Container, config: &Config) -> Vec<String> {
     let mut names = vec![container.service_name.clone(), container.hostname.clone()];
+    // The engine would forward the query to other DNS servers, and log an error if that times out.
     if !netns::knows_services(container) {
         names.retain(|name| *name != container.service_name);
     }
@@ -288,7 +293,8 @@ fn names_to_resolve(container: &Container, config: &Config) -> Vec<String> {
         names.extend(settings.map(|setting| setting.host.clone()));
     }
 
-    names.retain(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err());
+    let is_address = |name: &str| name.parse::<IpAddr>().is_ok();
+    names.retain(|name| !name.is_empty() && name != "localhost" && !is_address(name));
     names.sort();
     names.dedup();
     names

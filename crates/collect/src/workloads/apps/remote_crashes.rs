@@ -29,6 +29,7 @@ pub(super) async fn read_remote_crashes(session: &Session, local_exits: &[Exited
     let now = swarm_facts::Timestamp::now().as_second();
     let mut crashes_by_service: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
     for task in tasks.iter().filter(|task| crashed_recently(task, now)) {
+        // If the service has exited on this node too, its output has been read already.
         let also_exited_here = local_exits
             .iter()
             .any(|exited| exited.service == task.service);
@@ -50,6 +51,7 @@ pub(super) async fn read_remote_crashes(session: &Session, local_exits: &[Exited
 }
 
 fn crashed_recently(task: &Task, now_seconds: i64) -> bool {
+    // A task that failed before it had a container has no output.
     task.state == TaskState::Failed
         && task.container.is_some()
         && task
