@@ -19,6 +19,7 @@ const SERVICES_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Waits for a slow manager as long as it has a leader, because published ports and labelled routes cannot be probed without the services.
 async fn services(session: &Session) -> Vec<Service> {
+    // The engine's info has an error if the swarm has no leader. If this yields `false`, `select!` keeps waiting for the services.
     let is_hopeless = async {
         tokio::time::sleep(session.detail_timeout(SERVICES_TIMEOUT)).await;
         session
@@ -163,6 +164,7 @@ impl Directory {
         })
     }
 
+    /// Whether `host` stands for an endpoint. Without its service, as on a worker, only the names in the record can be compared.
     fn is_record_of(&self, host: &str, record: &EndpointRecord, network: &Network) -> bool {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         match self.service(&record.service) {
@@ -180,7 +182,8 @@ impl Directory {
             || self.endpoints(host, attachments).next().is_some()
     }
 
-    /// Whether a host may be resolved and probed. An assistant must not reach an outside host that only a container's output or sockets name.
+    /// Whether a host may be resolved and probed. With `swarm_only`, as for an AI assistant, a run must not reach an outside host
+    /// that only a container's output or sockets name.
     pub(super) fn may_contact(&self, dependency: &Dependency, attachments: &[Attachment]) -> bool {
         let is_chosen_by_container = matches!(dependency.origin, Origin::Output | Origin::Socket);
         if self.swarm_only && is_chosen_by_container {
@@ -208,7 +211,7 @@ impl Directory {
         tasks.chain(vips).any(|known| known == addr)
     }
 
-    /// The addresses of the tasks behind a name.
+    /// The addresses of the tasks behind a name. An address stands for itself, if an endpoint on the container's networks has it.
     pub(super) fn tasks(&self, host: &str, attachments: &[Attachment]) -> Vec<IpAddr> {
         let Ok(addr) = host.parse::<IpAddr>() else {
             return self
@@ -279,10 +282,11 @@ impl Directory {
             .filter_map(|container| Some((container.workload(), container.labels.as_ref()?)));
         let labelled = services.chain(containers);
 
-        let mut balancers = Vec::new();
+        // The label has the name of the load balancer, as in `traefik.http.services.shop.loadbalancer.server.port`.
+        let mut port_labels = Vec::new();
         for (name, labels) in labelled.clone() {
             if name == workload {
-                balancers.extend(
+                port_labels.extend(
                     labels
                         .keys()
                         .filter(|label| label.ends_with(".loadbalancer.server.port")),
@@ -292,7 +296,7 @@ impl Directory {
 
         let mut names = BTreeSet::new();
         for (name, labels) in labelled {
-            if balancers.iter().any(|label| labels.contains_key(*label)) {
+            if port_labels.iter().any(|label| labels.contains_key(*label)) {
                 names.insert(name);
             }
         }
@@ -309,7 +313,9 @@ impl Directory {
             .iter()
             .find(|network| network.id.as_str() == id)
         {
+            // Containers cannot reach each other on the ingress network.
             Some(network) if network.ingress => false,
+            // The host has routes to its bridge networks, but not into overlays.
             Some(network) if is_on_host => network.driver == "bridge",
             _ => attachments
                 .iter()

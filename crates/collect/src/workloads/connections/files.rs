@@ -22,6 +22,7 @@ pub(super) fn find_anonymous_volume(
     inspected: &Inspected,
 ) -> Option<AnonymousVolume> {
     let mounts = inspected.mounts();
+    // A named mount is one for which the specification gives a source: a volume name or a path on the node.
     let (named, unnamed): (Vec<&Mount>, Vec<&Mount>) = mounts
         .iter()
         .partition(|mount| find_spec(inspected, mount).is_some_and(|spec| !spec.source.is_empty()));
@@ -29,6 +30,7 @@ pub(super) fn find_anonymous_volume(
 
     for volume in unnamed.iter().filter(|mount| mount.r#type == "volume") {
         let path = Path::new(&volume.destination);
+        // A volume that is not in the specification comes from a `VOLUME` line of the image.
         let is_in_spec = find_spec(inspected, volume).is_some();
         let hidden_mount = if is_in_spec {
             None
@@ -42,7 +44,8 @@ pub(super) fn find_anonymous_volume(
         let has_database = files
             .iter()
             .any(|file| DATABASE_MARKERS.contains(&file.as_str()));
-        let misplaces_database = has_database && (is_in_spec || has_named_volume);
+        let asks_for_volume = is_in_spec || has_named_volume;
+        let misplaces_database = has_database && asks_for_volume;
         let diverts_files = hidden_mount.is_some() && !files.is_empty();
         if misplaces_database || diverts_files {
             return Some(AnonymousVolume {
@@ -106,6 +109,7 @@ pub(super) fn read_settings_files(
     args: &[String],
     working_dir: &str,
 ) -> Vec<(String, String)> {
+    // A path may follow `=`, as in `--config=app.yml`, or be a word in the script of `sh -c`.
     let words = args
         .iter()
         .flat_map(|arg| arg.split([' ', '=']))
@@ -186,6 +190,7 @@ fn path_on_node(
     });
     let (innermost, relative) = enclosing.min_by_key(|(_, relative)| relative.iter().count())?;
 
+    // Other mounts, such as a tmpfs, have no path on the node.
     if !["bind", "volume"].contains(&innermost.r#type.as_str()) {
         return None;
     }

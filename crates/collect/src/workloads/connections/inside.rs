@@ -17,7 +17,7 @@ use swarm_facts::host::Listener;
 
 /// The most dependencies of a container that are probed, those with a failure first.
 const MAX_PROBES: usize = 32;
-/// A proxy has this limit instead.
+/// The most dependencies of a proxy that are probed.
 const MAX_BACKENDS: usize = 512;
 /// The most connections that wait at once. Each takes two sockets, and a process usually may have 1,024.
 const MAX_WAITING: usize = 224;
@@ -40,6 +40,7 @@ fn parse_unanswered_syn(line: &str) -> Option<SocketAddr> {
         return None;
     }
 
+    // The address is hexadecimal and in the host's byte order: on x86, `0201000A:1538` is 10.0.1.2:5432.
     let (addr, port) = remote.split_once(':')?;
     let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
     let port = u16::from_str_radix(port, 16).ok()?;
@@ -61,8 +62,9 @@ pub(super) fn list_listeners(process: &Process) -> Result<Vec<Listener>, GapReas
 /// The address from which the namespace of this thread reaches other hosts. Connecting a UDP socket sends nothing.
 pub(super) fn outer_address() -> Option<IpAddr> {
     const FOR_DOCUMENTATION: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 1);
+    const DISCARD_PORT: u16 = 9;
     let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
-    socket.connect((FOR_DOCUMENTATION, 9)).ok()?;
+    socket.connect((FOR_DOCUMENTATION, DISCARD_PORT)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }
 
@@ -108,6 +110,7 @@ pub(super) fn probe_dependencies(
         routing,
         ..
     } = client;
+    // The number of probes is limited, so those that the user asked about come first, and then the confirmed ones.
     dependencies.sort_by_cached_key(|dependency| {
         (
             dependency.origin != Origin::Asked,
@@ -126,6 +129,7 @@ pub(super) fn probe_dependencies(
         .filter(|dependency| needs_probe(dependency, routing.as_ref(), directory, attachments))
         .filter(|dependency| directory.may_contact(dependency, attachments))
         .collect();
+    // Only a proxy has a route table.
     match routing {
         Some(table) if probed.len() > MAX_BACKENDS => {
             let what = format!(
@@ -197,7 +201,8 @@ fn needs_probe(
     directory: &Directory,
     attachments: &[Attachment],
 ) -> bool {
-    if is_confirmed(dependency) || !directory.tasks(&dependency.host, attachments).is_empty() {
+    let has_tasks = || !directory.tasks(&dependency.host, attachments).is_empty();
+    if is_confirmed(dependency) || has_tasks() {
         return true;
     }
     // Skip a known service without tasks, because the engine would pass its name on to the node's DNS servers.
@@ -212,7 +217,8 @@ pub(super) fn connect_to(
     directory: &Directory,
     attachments: &[Attachment],
 ) -> Result<(), GapReason> {
-    let has_embedded_dns = read_or_empty(process, "etc/resolv.conf").contains("127.0.0.11");
+    const EMBEDDED_DNS: &str = "127.0.0.11";
+    let has_embedded_dns = read_or_empty(process, "etc/resolv.conf").contains(EMBEDDED_DNS);
     process.enter()?;
 
     // Only the embedded DNS server knows services, so no other server is asked.

@@ -176,13 +176,15 @@ pub(super) async fn inspect_container(
 }
 
 pub(super) fn is_image_id(image: &str) -> bool {
+    const SHORT_ID_LENGTH: usize = 12;
     let digits = image.trim_start_matches("sha256:");
-    digits.len() >= 12 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+    digits.len() >= SHORT_ID_LENGTH && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Returns `image` if it is a plain tag that exists on this node.
 pub(super) async fn existing_tag(session: &Session, image: &str) -> Option<String> {
-    if image.contains('@') || is_image_id(image) {
+    let has_digest = image.contains('@');
+    if has_digest || is_image_id(image) {
         return None;
     }
 

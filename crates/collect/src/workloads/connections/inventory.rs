@@ -77,6 +77,7 @@ async fn read_plain(
         .flatten()
         .flat_map(|(_, bindings)| bindings)
         .flatten();
+    // The engine chooses a new port at each start if a binding has no number or 0, and for `--publish-all`.
     let has_chosen_port = bindings.any(|binding| matches!(binding.host_port.as_str(), "" | "0"))
         || (host_config.publish_all_ports && !container.public_ports().is_empty());
 
@@ -106,6 +107,7 @@ async fn data_mounts(session: &Session, container: &RunningContainer) -> Vec<Dat
             "bind" if mount.is_writable => (MountKind::Bind, &mount.source),
             "volume" if is_anonymous(mount) => (MountKind::Anonymous, &mount.name),
             "volume" if mount.driver == "local" => (MountKind::Volume, &mount.name),
+            // Other mounts, such as a read-only bind or a tmpfs, keep no data of the container on this node.
             _ => continue,
         };
         let is_disposable =
@@ -152,6 +154,7 @@ async fn image_state(session: &Session, container: &RunningContainer) -> ImageSt
         .unwrap_or_default()
         .config
         .image;
+    // An empty name means that the inspection failed. A digest or an ID always stands for the same image.
     if name.is_empty() || name.contains('@') || is_image_id(&name) {
         ImageState::Same
     } else if existing_tag(session, &name).await.is_some() {
@@ -203,7 +206,8 @@ async fn is_known_to_be_empty(session: &Session, volume: &Mount) -> bool {
     let Some(info) = session.fact::<artifact::Info>().await.peek() else {
         return false;
     };
-    if session.off_node_gap().is_some() {
+    let is_on_node = session.off_node_gap().is_none();
+    if !is_on_node {
         return false;
     }
 

@@ -108,6 +108,8 @@ impl RunningContainer {
             .collect()
     }
 
+    /// Only a plain container gets `published`, because a task's ports are those of its service. `replaced_image` is
+    /// provisional: it has the image's ID until the container is examined.
     pub(super) fn to_client(&self) -> Client {
         Client {
             container: self.id.clone(),

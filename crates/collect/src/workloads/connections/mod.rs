@@ -93,7 +93,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         running::list_containers(session).await?
     };
     let clients = choose_clients(session, listed, may_have_failed);
-    let labels: BTreeSet<String> = clients
+    let local_names: BTreeSet<String> = clients
         .iter()
         .map(|client| client.label().to_owned())
         .collect();
@@ -106,7 +106,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     let here = join_at_most(PARALLEL, examinations);
     let (mut clients, mut remote_clients) = tokio::join!(
         here,
-        remote::read_clients(session, directory, &labels, may_have_failed)
+        remote::read_clients(session, directory, &local_names, may_have_failed)
     );
     remote::probe_routes(session, &mut remote_clients, &clients, directory).await;
     clients.extend(remote_clients);
@@ -145,7 +145,7 @@ async fn examine_within_limits(
     client
 }
 
-/// How important a container is among those with the same replica number. Earlier fields weigh more.
+/// Orders the first replicas of all workloads among each other, and likewise the second ones. Earlier fields weigh more.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Priority {
     is_asked_about: bool,
@@ -185,7 +185,9 @@ fn choose_clients(
     }
 
     ranked.sort_by_key(|(replica, priority, _)| (*replica, Reverse(*priority)));
-    ranked.truncate(replicas.len().max(MAX_CLIENTS));
+    // Keep the first replica of every workload even beyond the limit, so that it is reported as not examined.
+    let workload_count = replicas.len();
+    ranked.truncate(workload_count.max(MAX_CLIENTS));
     ranked.into_iter().map(|(.., client)| client).collect()
 }
 
@@ -226,7 +228,10 @@ async fn examine(
                 why
             }
         })?;
-    if client.replaced_image.take().is_some() && !client.service.is_empty() {
+    // The engine lists an image by its ID once the tag has moved or was removed. If the tag still exists, it has moved.
+    let is_listed_by_image_id = client.replaced_image.take().is_some();
+    let is_task = !client.service.is_empty();
+    if is_listed_by_image_id && is_task {
         client.replaced_image = existing_tag(session, &inspected.config.image).await;
     }
     note_identity(&mut client, &inspected, session, &directory);
@@ -280,13 +285,12 @@ fn note_identity(
         .any(|attachment| overlays.contains(&attachment.name.as_str()));
     let is_entrance =
         Proxy::in_image(&inspected.config.image).is_some() && !client.published.is_empty();
-    if client.service.is_empty() && (is_on_overlay || is_entrance) {
+    let is_plain = client.service.is_empty();
+    if is_plain && (is_on_overlay || is_entrance) {
         client.image = Some(inspected.config.image.clone());
     }
 
-    if client.service.is_empty()
-        && let Some(written) = inspected.state.failed_health_check()
-    {
+    if is_plain && let Some(written) = inspected.state.failed_health_check() {
         client.health =
             output::last_line(&session.secrets.mask(client.container.as_str(), written));
     }
@@ -311,6 +315,7 @@ fn note_dependencies(
         inspected.args.iter().flatten(),
     ));
 
+    // A panel such as Dokploy has the names of its servers built into its image. A setting with the same port replaces one.
     if session.is_in_focus(client.label())
         && let Some(panel) = Panel::in_image(&inspected.config.image)
     {
@@ -362,7 +367,11 @@ fn examine_inside(
         directory,
     );
     note_proxy(&mut client, &mut proxy, &output.tail, taken);
-    if client.image.is_some() && listeners.is_ok() && has_public_ports(&client, directory) {
+    // `note_identity` sets the image only for a plain container that serves the swarm. `list_listeners` has entered the
+    // container's namespace if it succeeded.
+    let is_plain_serving_swarm = client.image.is_some();
+    let is_in_namespace = listeners.is_ok();
+    if is_plain_serving_swarm && is_in_namespace && has_public_ports(&client, directory) {
         client.outer_address = inside::outer_address();
     }
 
@@ -407,9 +416,10 @@ fn examine_inside(
         }
     })?;
 
-    let local = loopback_ports(&client.listeners);
-    if !local.is_empty() {
-        client.loopback = loopback_line(&read_settings(&process, inspected), &local);
+    // Other containers cannot reach a port on 127.0.0.1, so find the setting that binds it there.
+    let local_ports = loopback_ports(&client.listeners);
+    if !local_ports.is_empty() {
+        client.loopback = loopback_line(&read_settings(&process, inspected), &local_ports);
     }
     files::add_sources(&mut client, inspected.mounts(), |path| {
         process.real_path(path)

@@ -22,6 +22,7 @@ const BEFORE_LOGIN: SignedDuration = SignedDuration::from_mins(1);
 pub(super) struct Output {
     /// The lines from the container's start. They are read only if `tail` repeats an error, which may have begun there.
     pub(super) start: String,
+    /// The last lines of the log.
     pub(super) tail: String,
 }
 
@@ -107,7 +108,7 @@ pub(super) fn recent_failures(output: &str, now: Timestamp) -> impl Iterator<Ite
         .filter(move |line| line.is_within(MAX_FAILURE_AGE, now) && line.is_failure())
 }
 
-/// Notes the requests in the last lines of a running task, and the errors that may be about the doctor's own.
+/// Counts the requests in the last lines of a running task, and notes the errors that the doctor's own requests may have caused.
 pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
     client.requests = access::count_requests(Line::all(output), session.taken);
     if !session.options.has_requests() {

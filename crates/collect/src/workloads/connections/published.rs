@@ -30,6 +30,7 @@ pub(crate) async fn collect_port_probes(session: &Session) -> Vec<Artifact> {
     let proxy_ports = plain_proxy_ports(directory);
     let has_ports =
         !proxy_ports.is_empty() || services.iter().any(|service| !service.ports.is_empty());
+    // A worker lists no services, so it probes nothing.
     if session.off_node_gap().is_some() || services.is_empty() || !has_ports {
         return Vec::new();
     }
@@ -46,6 +47,7 @@ pub(crate) async fn collect_port_probes(session: &Session) -> Vec<Artifact> {
         .any(|sandbox| sandbox.backends.is_some());
 
     let mut targets = Vec::new();
+    // The ports of plain proxies are bound to 0.0.0.0, so they are tried at this node's IPv4 address.
     if let Some(info) = session.fact::<artifact::Info>().await.peek()
         && let Some(addr) = info.swarm.node_addr.filter(IpAddr::is_ipv4)
         && let Some(here) = nodes
@@ -103,6 +105,7 @@ fn service_targets<'a>(
     has_mesh: bool,
 ) -> Vec<Target<'a>> {
     let mut targets = Vec::new();
+    // A port has the number 0 while none is assigned to it.
     let ports = service
         .ports
         .iter()
@@ -141,6 +144,7 @@ pub(super) fn serving_nodes<'a>(
     });
     let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
 
+    // The routing mesh serves a port on every node. In host mode, only a node with a task does.
     nodes
         .iter()
         .filter(|node| node.state == NodeState::Ready)
@@ -148,6 +152,7 @@ pub(super) fn serving_nodes<'a>(
         .filter_map(|node| Some((node, node_address(node)?)))
 }
 
+/// Prefers a manager's Raft address, because the swarm may list the manager itself at 0.0.0.0 or 127.0.0.1.
 fn node_address(node: &Node) -> Option<IpAddr> {
     let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
     raft_addr

@@ -35,7 +35,7 @@ const MAX_SERVICES: usize = 32;
 /// The most configs of a service that are read.
 const MAX_CONFIGS: usize = 8;
 
-/// A program may report that it gives up after it has named the reason.
+/// How many of a failed task's last errors are used. The very last may only say that the program gives up, and not why.
 const MAX_LAST_ERRORS: usize = 3;
 
 /// If a node takes longer, the output of its task is unknown.
@@ -176,20 +176,22 @@ async fn probe_backends(
 ) -> Option<()> {
     let table = proxy.routing.clone()?;
     let service = directory.service(&proxy.service)?;
-    let neighbour = local_clients
+    // Of the containers that could be examined, take the one that shares the most networks with the proxy.
+    let stand_in = local_clients
         .iter()
         .filter(|client| client.unseen.is_none())
         .max_by_key(|client| shared_attachments(client, service).len())?;
-    let attachments = shared_attachments(neighbour, service);
-    let id = neighbour.container.clone();
+    let attachments = shared_attachments(stand_in, service);
+    let id = stand_in.container.clone();
     let pid = inspect_container(session, &id).await.ok()?.state.pid;
 
     let mut dependencies = proxy.dependencies.clone();
     let directory = Arc::clone(directory);
     let probed = spawn_detached(move || {
         let backends = dependencies.iter_mut().filter(|backend| {
-            table.leading_to(backend).next().is_some()
-                && !directory.tasks(&backend.host, &attachments).is_empty()
+            // The stand-in can only try a backend that has tasks on the networks that it shares with the proxy.
+            let is_routed_to = table.leading_to(backend).next().is_some();
+            is_routed_to && !directory.tasks(&backend.host, &attachments).is_empty()
         });
         connect_to(
             backends.collect(),
@@ -269,6 +271,7 @@ fn depends_on(client: &Client, client_service: &Service, server: &Service) -> bo
     })
 }
 
+/// Returns `None` for a task whose output is not worth reading: it is being stopped, failed long ago, or never had a container.
 fn relevance(task: &Task, now: Timestamp) -> Option<Relevance> {
     let is_recent = now.duration_since(task.since?).as_secs() <= MIN_STABLE_UPTIME.as_secs();
     match task.state {
@@ -336,6 +339,7 @@ async fn read_client(
         has_errors || !local_ports.is_empty() || Proxy::in_image(&service.image).is_some();
     let is_wanted = |path: &str| wants_all_files || Proxy::of_path(path).is_some();
     let mut texts = read_configs(session, service, is_wanted).await;
+    // The source of a bind mount can be read only on the task's own node.
     let binds = if is_here {
         bind_mounts(service, is_wanted)
     } else {
@@ -351,10 +355,12 @@ async fn read_client(
 
     let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
+    // The servers of a proxy are known from its routes. For any other program, search all files.
     if proxy.files.is_empty() {
         client.dependencies.extend(dependencies_in_files(&texts));
     }
     client.traefik = proxy.static_file.take();
+    // A task that has failed serves no routes.
     if let Some(mut table) = proxy.table.take()
         && task.state == TaskState::Running
     {
@@ -396,6 +402,7 @@ fn note_errors(client: &mut Client, task: &Task, output: &str, session: &Session
     Vec::new()
 }
 
+/// Finds the setting that an error quotes. Failing that, for a failed task, it finds one that its last lines repeat.
 fn note_quoted_setting(client: &mut Client, last_errors: &[String], output: &str, files: &Files) {
     client.quoted_setting =
         connection::quoted_setting(client.present_errors().chain(last_errors), files);

@@ -9,6 +9,7 @@ use swarm_facts::GapReason;
 use swarm_facts::connection::{Proxy, included_path, includes, matches_include};
 
 const MAX_FILES: usize = 1_024;
+const MAX_NAMES_IN_FOLDER: usize = 4 * MAX_FILES;
 const MAX_TOTAL_BYTES: usize = 4 << 20;
 /// The most folders below that of Traefik's file provider.
 const MAX_FOLDERS: usize = 64;
@@ -23,7 +24,7 @@ pub(super) trait Storage {
 
 impl Storage for Process {
     fn names_in(&self, folder: &str) -> Vec<String> {
-        self.list(Path::new(&format!("{folder}/")), 4 * MAX_FILES)
+        self.list(Path::new(&format!("{folder}/")), MAX_NAMES_IN_FOLDER)
     }
 
     fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
@@ -77,8 +78,9 @@ impl<'s> Reader<'s> {
     /// Reads the main files of a program, followed by the files that they include.
     pub(super) fn read_program_files(&mut self, program: &Program) -> Files {
         let mut files = Vec::new();
-        for paths in program.main_files() {
-            let mut found = paths.iter().map(|path| self.read_matching(path));
+        for candidates in program.main_files() {
+            // Only the first candidate that exists is read.
+            let mut found = candidates.iter().map(|path| self.read_matching(path));
             files.extend(found.find(|main| !main.is_empty()).unwrap_or_default());
         }
         self.with_includes(program.proxy, files)
@@ -131,6 +133,7 @@ impl<'s> Reader<'s> {
                 if wanted.matches(&name) {
                     files.extend(self.read(&path));
                 } else if !name.contains('.') {
+                    // The listing does not say what is a folder, so a name without a dot is taken for one.
                     waiting.push(path);
                 }
             }
@@ -141,6 +144,7 @@ impl<'s> Reader<'s> {
     /// Reads the files that match a path with wildcards.
     fn read_matching(&mut self, pattern: &str) -> Files {
         let mut paths = vec![String::new()];
+        // The pattern is absolute, so the part before its first slash is empty.
         for part in pattern.split('/').skip(1) {
             paths = if part.contains(['*', '?', '[']) {
                 self.expand_wildcard(&paths, part)
@@ -185,6 +189,7 @@ impl<'s> Reader<'s> {
         is_allowed
     }
 
+    /// Returns the path and its text. `None` if it was tried before, is beyond the limits, or is not a readable file.
     fn read(&mut self, path: &str) -> Option<(String, String)> {
         if self.seen.contains(path) || !self.spend_lookup() {
             return None;

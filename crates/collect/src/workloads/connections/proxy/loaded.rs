@@ -67,6 +67,7 @@ pub(super) fn note_loaded_routes(
         Proxy::Haproxy | Proxy::Prometheus => {}
     }
 
+    // This proxy cannot have loaded a route before it started, so no route counts as older than the container.
     for route in &mut table.routes {
         route.changed = route.changed.max(inspected.state.started_at);
     }
@@ -94,6 +95,7 @@ fn compare_traefik(
             });
         }
         Some(Err(why)) => table.unread = Some(why),
+        // The API refuses or is not open, so it stays unknown which routes are loaded.
         Some(Ok(None)) | None => {}
     }
     traefik_obstacles::note_wildcards(table, || traefik_version(api_port, inspected));
@@ -134,7 +136,7 @@ fn compare_nginx(
     }
 }
 
-/// Returns `None` if a time is unknown, or if the file is dated in the future.
+/// Whether a file last changed before nginx read its files. `None` if a time is unknown, or if the file is dated in the future.
 fn is_loaded(changed: Option<Timestamp>, loaded_at: Option<Timestamp>) -> Option<bool> {
     let changed = changed.filter(|changed| *changed <= Timestamp::now())?;
     Some(changed.duration_since(loaded_at?) < CLOCK_TOLERANCE)
@@ -217,6 +219,7 @@ fn traefik_version_in_labels(inspected: &Inspected) -> Option<(u32, u32)> {
     traefik_obstacles::version_in(labels.get("org.opencontainers.image.version")?)
 }
 
+/// Reads the version from a name such as `traefik:v3.1@sha256:…`. The tag of any other image is not Traefik's version.
 pub(super) fn traefik_version_in_tag(image: &str) -> Option<(u32, u32)> {
     let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
     if base_name(image) == "traefik" {

@@ -31,7 +31,7 @@ const MAX_ROUTES: usize = 2_000;
 /// The includes in the main file of the common nginx images.
 const USUAL_INCLUDES: &str =
     "include conf.d/*.conf; include http.d/*.conf; include sites-enabled/*;";
-/// The official image of nginx fills these in at its start, and includes the result.
+/// At its start, the official image of nginx fills in the variables of these templates, and includes the result.
 const TEMPLATES: &str = "include /etc/nginx/templates/*.conf.template;";
 
 /// Paths, each with the text of its file.
@@ -69,6 +69,7 @@ impl Configuration {
             configuration.doubt = Some(GapReason::Undecidable { what });
         }
 
+        // Prometheus has targets, but no routes.
         let Some(program) = programs
             .iter()
             .find(|program| program.proxy != Proxy::Prometheus)
@@ -92,6 +93,7 @@ impl Configuration {
             return configuration;
         };
 
+        // The plugin caddy-docker-proxy takes routes from labels.
         if program.proxy == Proxy::Caddy && program.has_word("docker-proxy") {
             caddy::add_labels(&mut table, &directory.labelled());
         }
@@ -148,6 +150,7 @@ impl Configuration {
                 "{} runs on another node, and neither its image nor its command shows whether a proxy reads its files",
                 service.name
             );
+            // The files may be unused, so their routes must not be reported as the proxy's.
             if let Some(table) = &mut table {
                 table.keep_servers();
                 table.routes.clear();
@@ -208,7 +211,7 @@ impl Configuration {
 
     /// Removes the servers that come from proxy files which no proxy is known to read. A server with a logged failure is in use, so it stays.
     pub(super) fn remove_unused(&self, dependencies: &mut Vec<Dependency>) {
-        let read: BTreeSet<&String> = self
+        let paths_in_use: BTreeSet<&String> = self
             .files
             .iter()
             .flat_map(|(_, files)| files)
@@ -216,11 +219,13 @@ impl Configuration {
             .collect();
         dependencies.retain(|dependency| match &dependency.origin {
             _ if dependency.failure.is_some() => true,
+            // The server comes from the files of a proxy, so it counts if that proxy certainly runs.
             Origin::File { proxy: Some(_), .. } => self.doubt.is_none(),
+            // The server comes from the search of all settings files, which also finds proxy files that nothing includes.
             Origin::File { at, .. } => {
                 let is_proxy_file =
                     Proxy::of_path(&at.path).is_some() || at.path.starts_with("/etc/traefik/");
-                !is_proxy_file || read.contains(&at.path)
+                !is_proxy_file || paths_in_use.contains(&at.path)
             }
             _ => true,
         });
@@ -277,12 +282,17 @@ fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
         ),
         None => ("/etc/nginx", USUAL_INCLUDES.to_owned()),
     };
+    // The made-up file has no name. Its path only gives the folder against which relative includes are resolved.
     let made_up = (format!("{folder}/"), format!("{includes} {TEMPLATES}"));
     files.insert(0, made_up);
 
     let files = reader.with_includes(Proxy::Nginx, files);
-    let found_configs = files.len() > 1;
-    if found_configs { files } else { Vec::new() }
+    let has_more_than_made_up_file = files.len() > 1;
+    if has_more_than_made_up_file {
+        files
+    } else {
+        Vec::new()
+    }
 }
 
 /// A template has variables in place of its names and addresses, so only its fixed servers count.

@@ -36,6 +36,7 @@ pub(super) struct RunningProcess {
 impl Processes {
     /// Reads the process tree of `first`. Only tests pass anything other than `/proc` as `proc`.
     pub(super) fn below(first: u32, proc: &Path) -> Self {
+        // A kernel without `CONFIG_PROC_CHILDREN` has no `children` files, so the parent of every process has to be read.
         let lists_children = proc.join(format!("{first}/task/{first}/children")).exists();
         let mut by_parent = if lists_children {
             BTreeMap::new()
@@ -66,7 +67,8 @@ impl Processes {
             all.extend(RunningProcess::read(folder));
         }
 
-        let is_complete = !all.is_empty() && next == pids.len() && threads < MAX_THREADS;
+        let is_within_limits = next == pids.len() && threads < MAX_THREADS;
+        let is_complete = !all.is_empty() && is_within_limits;
         Self { all, is_complete }
     }
 
@@ -142,6 +144,7 @@ fn children_by_parent(proc: &Path) -> BTreeMap<u32, Vec<u32>> {
     by_parent
 }
 
+/// Splits `13 (nginx) S 11 …` into the name and the fields after it. The name may itself contain spaces and parentheses.
 fn parse_stat(stat: &str) -> Option<(&str, Vec<&str>)> {
     let (name, rest) = stat.split_once('(')?.1.rsplit_once(')')?;
     Some((name, rest.split_whitespace().collect()))

@@ -88,6 +88,7 @@ impl Program {
     pub(super) fn main_files(&self) -> Vec<Vec<String>> {
         let mut named = match self.proxy {
             Proxy::Nginx => return vec![self.nginx_files()],
+            // Traefik's files are found through its static configuration.
             Proxy::Traefik => return Vec::new(),
             Proxy::Caddy => self.option_values(&["config", "c", "conf", "caddyfile-path"]),
             Proxy::Haproxy => self.option_values(&["f"]),
@@ -101,6 +102,7 @@ impl Program {
             {
                 return Vec::new();
             }
+            // `caddy run` reads the Caddyfile in its working directory.
             if self.has_word("run") {
                 named.push("Caddyfile");
             }
@@ -134,6 +136,7 @@ impl Program {
             .pop()
             .map(|prefix| resolve_in(&self.working_dir, prefix));
 
+        // `-c` names the main file. Of a repeated option, the last value counts.
         match (self.option_values(&["c"]).pop(), prefix) {
             (Some(path), Some(prefix)) => vec![resolve_in(&prefix, path)],
             (Some(path), None) => USUAL_PREFIXES
@@ -154,6 +157,7 @@ impl Program {
             .into_iter()
             .filter(|(proxy, _)| *proxy == self.proxy);
         let mut paths: Vec<String> = known_files.map(|(_, path)| path.to_owned()).collect();
+        // The first path that exists counts, so OpenResty's own has to come before that of nginx.
         if self.words.iter().any(|word| word.contains("openresty")) {
             paths.sort_by_key(|path| !path.contains("openresty"));
         }
@@ -201,7 +205,8 @@ fn find_proxy_in_command(words: &[String]) -> Option<(usize, Proxy)> {
     }
 }
 
-/// Whether a proxy's image still starts the proxy if its command begins with `first_word`.
+/// Whether a proxy's image still starts the proxy if its command begins with `first_word`. An option goes to the proxy, and
+/// a script such as `/start.sh` is assumed to start it, whereas a command such as `sleep` replaces it.
 fn image_starts_proxy(proxy: Proxy, first_word: &str) -> bool {
     let is_caddy_command = first_word == "run" || CADDY_WITHOUT_FILE.contains(&first_word);
     first_word.starts_with('-')
@@ -251,6 +256,7 @@ fn command_words(service: &Service) -> Vec<String> {
         } else {
             words.push(word.clone());
         }
+        // The next word is a script if this one is `-c`, or combines it with other flags, as `-ec` does.
         is_script = word.starts_with('-') && !word.starts_with("--") && word.ends_with('c');
     }
     words

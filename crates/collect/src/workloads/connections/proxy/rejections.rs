@@ -15,7 +15,9 @@ const LABEL_ERRORS: [&str; 6] = [
     "defined multiple times",
     "cannot be linked automatically",
 ];
-/// Traefik reads the services every 15 s.
+/// caddy-docker-proxy logs this when it leaves out a site whose labels are invalid.
+const CADDY_LABEL_ERROR: &str = "Removing invalid block";
+/// Traefik reads the services every 15 s, so a label error that still applies is at most this old.
 const MAX_REPEATED_AGE: SignedDuration = SignedDuration::from_secs(17);
 /// The level stands at the start of a line, before anything that a visitor can choose.
 const LEVEL_PREFIX_CHARS: usize = 48;
@@ -44,7 +46,11 @@ pub(in crate::workloads::connections) fn note_rejections(
     let is_table_complete = table.unread.is_none();
     for route in &mut table.routes {
         let needs_reason = route.is_loaded != Some(true) && route.errors.is_empty();
-        if !needs_reason || route.changed.is_none() {
+        if !needs_reason {
+            continue;
+        }
+        // Without the time of the last change, an error may be about an earlier version of the route.
+        if route.changed.is_none() {
             continue;
         }
 
@@ -73,6 +79,7 @@ fn find_file_error(table: &RouteTable, errors: &[LoggedError]) -> Option<String>
     let since = last_change.max(table.loaded_at);
     let markers: &[&str] = match table.proxy {
         Proxy::Traefik => &["providerName=file", "file.Provider"],
+        // nginx logs a configuration that it rejects at this level.
         _ => &["[emerg]"],
     };
 
@@ -82,6 +89,7 @@ fn find_file_error(table: &RouteTable, errors: &[LoggedError]) -> Option<String>
     Some(error.text.clone())
 }
 
+/// Whether the error is of a kind that keeps a route from loading. The route must not be one that is known to be loaded.
 fn is_rejection(
     error: &LoggedError,
     route: &Route,
@@ -89,7 +97,9 @@ fn is_rejection(
     now: Timestamp,
 ) -> bool {
     let text = &error.text;
-    let still_applies = route.is_loaded.is_some()
+    // A label error counts if the proxy says that it lacks the route, or if the error is still being repeated.
+    let is_known_unloaded = route.is_loaded.is_some();
+    let still_applies = is_known_unloaded
         || error
             .at
             .is_some_and(|logged| now.duration_since(logged) <= MAX_REPEATED_AGE);
@@ -100,7 +110,7 @@ fn is_rejection(
     lacks_middleware
         || contains_any(text, &ROUTER_ERRORS)
         || (still_applies && contains_any(text, &LABEL_ERRORS))
-        || text.contains("Removing invalid block")
+        || text.contains(CADDY_LABEL_ERROR)
 }
 
 fn contains_any(text: &str, phrases: &[&str]) -> bool {
@@ -108,15 +118,17 @@ fn contains_any(text: &str, phrases: &[&str]) -> bool {
 }
 
 fn is_error(text: &str) -> bool {
+    // A backslash starts an escape, which may be in text that a visitor has sent.
     let start: String = text
         .chars()
         .take(LEVEL_PREFIX_CHARS)
         .take_while(|char| *char != '\\')
         .collect();
     let levels = [" ERR ", "level=error", "{\"level\":\"error\"", "[emerg]"];
+    // A line of an access log starts like `192.0.2.7 - - [`.
     let is_access_log = start.contains(" - ");
-    !is_access_log
-        && (contains_any(&start, &levels) || text.contains("\"logger\":\"docker-proxy\""))
+    let is_from_caddy_docker_proxy = text.contains("\"logger\":\"docker-proxy\"");
+    !is_access_log && (contains_any(&start, &levels) || is_from_caddy_docker_proxy)
 }
 
 fn mentions_route(route: &Route, text: &str) -> bool {
@@ -126,6 +138,8 @@ fn mentions_route(route: &Route, text: &str) -> bool {
         return route.hosts.iter().any(|host| text.contains(host));
     }
 
+    // Traefik names a router as in `routerName=shop@swarm`, with or without the provider. It names a task of the service
+    // `shop_web` as in `container=shop-web-ID`.
     let owner = route.owner.as_ref().map(|owner| owner.replace('_', "-"));
     let words: Vec<&str> = text
         .split([' ', '=', '"', ',', ':', '}'])

@@ -23,6 +23,7 @@ pub(super) struct Surroundings<'a> {
 /// Where the request enters the swarm.
 pub(super) struct Entrance<'a> {
     pub(super) addr: IpAddr,
+    /// The node at `addr`, unless it is this one.
     pub(super) other_node: Option<NodeName>,
     /// The service or plain container that has the port.
     pub(super) service: Option<String>,
@@ -40,7 +41,8 @@ impl<'a> Entrance<'a> {
         let Some(host) = surroundings.snapshot.hosts.first() else {
             return false;
         };
-        if behind_mesh_port(port, host).is_some() {
+        let is_in_routing_mesh = behind_mesh_port(port, host).is_some();
+        if is_in_routing_mesh {
             return true;
         }
         if self.other_node.is_some() {
@@ -52,6 +54,7 @@ impl<'a> Entrance<'a> {
         let is_web_server = is_public_web_port
             && swarm_facts::connection::sockets(host.listeners.items())
                 .any(|socket| socket.port == port && socket.addr.is_unspecified());
+        // A task's published port is always meant for clients. A plain container's counts only if it is a public web port.
         let is_published = self
             .container
             .is_some_and(|container| container.service().is_some() || is_public_web_port);
@@ -66,6 +69,7 @@ impl<'a> Entrance<'a> {
             .iter()
             .find(|service| Some(&service.name) == self.service.as_ref());
         let Some(service) = service else {
+            // A worker lists no services, so it relies on the node that a manager has named.
             return surroundings.serving == Some(self.addr);
         };
 
@@ -113,7 +117,8 @@ impl<'a> Entrance<'a> {
         let container = containers
             .iter()
             .find(|container| Some(container.workload()) == service);
-        if !membership.control_available && container.is_none() && peers.len() > MAX_SENDING_PEERS {
+        let is_manager = membership.control_available;
+        if !is_manager && container.is_none() && peers.len() > MAX_SENDING_PEERS {
             return Err(not_applicable("this worker runs no task behind that port"));
         }
 
@@ -151,14 +156,17 @@ impl<'a> Entrance<'a> {
         {
             return enter_at(addr, Some(node.name.clone()));
         }
+        // Without a local container on the port, use the node that a manager has named.
         if container_target.is_none()
             && let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == *serving)
         {
             return enter_at(peer.addr, Some(NodeName(peer.label())));
         }
 
+        // A manager knows all published ports, so it sends the request even if nothing has the port. A worker may just not
+        // know who has it.
         match membership.node_addr {
-            Some(addr) if is_taken || membership.control_available => enter_at(addr, None),
+            Some(addr) if is_taken || is_manager => enter_at(addr, None),
             _ => Err(not_applicable(
                 "this node knows of nothing that has that port",
             )),

@@ -127,6 +127,7 @@ impl FrontProxy {
         service
             .labels
             .values()
+            // A rule looks like Host(`shop.example`). Wrong quotes around the name are accepted too.
             .filter(|rule| rule.contains("Host("))
             .flat_map(|rule| rule.split(['`', '\'', '"', '(', ')']))
             .any(|word| url.is_for(word))
@@ -137,6 +138,7 @@ impl FrontProxy {
         let routing = nginx_route(self.configuration.files_of(Proxy::Nginx), url);
         let mut routes = self.matching_routes(url);
         if let Some(Routing { routed, file, line }) = &routing {
+            // nginx answers by itself, or has no server or location for the URL.
             if *routed != Routed::Forwarded {
                 return (Vec::new(), routing);
             }
@@ -146,6 +148,7 @@ impl FrontProxy {
                     .as_ref()
                     .is_some_and(|at| (&at.path, at.line) == (file, *line))
             };
+            // If the match by host and path disagrees with nginx's own rules, the line that those rules choose counts.
             if !routes.iter().any(is_on_that_line) {
                 routes = self.routes().iter().filter(is_on_that_line).collect();
             }
@@ -175,6 +178,7 @@ impl FrontProxy {
 
     /// Whether the proxy only has sites with other names, and no catch-all route that forwards.
     pub(super) fn lacks_site(&self, url: &Url, answered: &HttpAnswer) -> bool {
+        // If a part of the routes could not be read, the site may be among them.
         let Some(table) = self
             .configuration
             .table
@@ -183,7 +187,8 @@ impl FrontProxy {
         else {
             return false;
         };
-        if url.host.parse::<IpAddr>().is_ok() || url.host == "localhost" {
+        let names_no_site = url.host.parse::<IpAddr>().is_ok() || url.host == "localhost";
+        if names_no_site {
             return false;
         }
 
@@ -208,6 +213,7 @@ impl FrontProxy {
         }
     }
 
+    /// Whether the proxy demands the PROXY protocol or a client certificate, as a load balancer in front of it would send.
     pub(super) fn expects_balancer(&self) -> bool {
         let lines = self
             .configuration
@@ -215,8 +221,8 @@ impl FrontProxy {
             .iter()
             .flat_map(|(_, files)| files)
             .flat_map(|(_, text)| text.lines());
-        let mut code = lines.filter_map(|line| line.split('#').next());
-        code.any(|line| {
+        let mut without_comments = lines.filter_map(|line| line.split('#').next());
+        without_comments.any(|line| {
             BALANCER_SETTINGS
                 .iter()
                 .any(|setting| line.contains(setting))
@@ -230,18 +236,19 @@ impl FrontProxy {
             reply: answered.exchange.reply,
             length: answered.length,
         };
-        let mut others = self
+        let mut other_than_traefik = self
             .configuration
             .files
             .iter()
             .filter(|(proxy, _)| *proxy != Proxy::Traefik);
-        if others.any(|(proxy, files)| failed.may_be_refused_by(*proxy, files)) {
+        if other_than_traefik.any(|(proxy, files)| failed.may_be_refused_by(*proxy, files)) {
             return true;
         }
 
         let Some(table) = &self.configuration.table else {
             return false;
         };
+        // A gateway error or a cut response shows that the request got past any login, allowlist or rate limit.
         let is_forwarded = matches!(failed.reply, Reply::Status(502 | 504) | Reply::Cut(_));
         let is_guarded = !is_forwarded
             && self
@@ -293,6 +300,7 @@ impl FrontProxy {
 }
 
 fn may_serve(route: &Route, url: &Url) -> bool {
+    // A regular expression (`~^shop`) or a trailing wildcard (`shop.*`) is not evaluated, so it may match any host.
     let has_pattern = route
         .hosts
         .iter()
