@@ -67,7 +67,8 @@ fn decode_yaml(content: &[u8]) -> Result<String, String> {
     let (text, encoding) = decode(content);
     let text = unix_lines(&text);
     match encoding {
-        // The first zero byte is marked for the check. The others are removed, because they would hide secrets from redaction.
+        // U+FFFD marks the place that a check reports as wrongly encoded, here the first zero byte.
+        // The other zero bytes are removed, because they would hide secrets from redaction.
         _ if text.contains('\0') => Err(text.replacen('\0', "\u{fffd}", 1).replace('\0', "")),
         Encoding::UnmarkedUtf16 => Err(format!("\u{fffd}{text}")),
         Encoding::Other => Err(text),
@@ -109,6 +110,7 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
         .unwrap_or_default();
     surroundings.paths = mounted.existence;
     note_dotenv(&mut surroundings).await;
+    // Whether the source of a bind mount exists matters only on a node, where tasks may run.
     if is_node {
         surroundings.paths.extend(mounted.binds);
     }
@@ -150,6 +152,7 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
 fn base_directory(file: &StackFile) -> String {
     let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
     let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy();
+    // `resolve_path` removes `.` and `..` only from a relative path, so pass the folder as relative to the root.
     resolve_path("", directory.trim_start_matches('/'))
 }
 
@@ -186,7 +189,7 @@ fn decode_stack_files(file: &StackFile) -> StackTexts {
         let stored = if is_text {
             clean.clone().into_bytes()
         } else {
-            // Put invalid bytes back, so that a check can report the first one.
+            // Replace each U+FFFD with 0xff, which is never valid UTF-8, so that a check can report the first one.
             let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
             parts.join(&0xff)
         };
@@ -287,6 +290,7 @@ fn find_changed_configs(
     for config in configs {
         if let Some(name) = config.name_in(stack.as_deref())
             && let Some(stored) = existing.and_then(|existing| existing.get(&name))
+            // If the API lists a config without its content, there is nothing to compare.
             && !stored.is_empty()
             && encode_file(config, directory).is_some_and(|encoded| encoded != *stored)
         {
@@ -352,6 +356,7 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
         }
     }
 
+    // A config whose file is also bind-mounted is read with the bind mounts below.
     let configs = paths
         .configs
         .difference(&paths.binds)
@@ -360,6 +365,7 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
         mounted.files.extend(read_settings_file(path));
     }
 
+    // Only the shell that deploys the stack knows what `~` stands for.
     for path in paths
         .binds
         .into_iter()
@@ -404,6 +410,7 @@ fn read_settings_file(path: &str) -> Option<(String, Vec<u8>)> {
     Some((path.to_owned(), unix_lines(&text).into_bytes()))
 }
 
+/// Returns `None` if the file cannot be read, or is larger than `MAX_FILE_BYTES`.
 fn read_regular_file(path: &str) -> Option<Vec<u8>> {
     // A pipe or a device would never end.
     if !Path::new(path).is_file() {

@@ -15,6 +15,7 @@ const LAST_LINES: u32 = 30;
 pub(crate) async fn collect_stopped(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Stopped>("the containers that have stopped");
     let networks = Directory::of(session).await.attachable_overlays();
+    // A plain container can join the services of the swarm only on an attachable overlay.
     if networks.is_empty() {
         return Vec::new();
     }
@@ -65,6 +66,7 @@ async fn read_container(session: &Session, listed: &RunningContainer) -> Option<
             .collect(),
         ports: published_tcp_ports(&host_config),
         hosts: traefik_hosts(listed),
+        // For a container that never ran, the engine gives the year 1 as the time of its end.
         ended: state
             .finished_at
             .filter(|finished| *finished > Timestamp::UNIX_EPOCH)

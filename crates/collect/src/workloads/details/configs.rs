@@ -15,6 +15,7 @@ const MAX_FILES: usize = 6;
 const MAX_BYTES: usize = 64 << 10;
 const MAX_CHANGED_LINES: usize = 20;
 
+/// Returns the redacted files. `is_asked` says whether the user has asked about this service.
 pub(super) async fn read_files(
     session: &Session,
     service: Option<&Service>,
@@ -27,12 +28,15 @@ pub(super) async fn read_files(
         .iter()
         .flat_map(Service::names)
         .map(str::to_owned);
-    let mut harmless = Harmless::new(names, |_| false);
+    // Redaction keeps the names of services. No setting is exempt from it.
+    let is_plain_setting = |_: &str| false;
+    let mut harmless = Harmless::new(names, is_plain_setting);
 
     let mut files = match service {
         Some(service) => read_configs(session, service, is_asked, &mut harmless).await,
         None => Vec::new(),
     };
+    // Mounted files are read through `/proc`, which works only on the node itself.
     if let Some(container) = container.cloned()
         && session.off_node_gap().is_none()
     {
@@ -58,26 +62,26 @@ async fn read_configs(
     is_asked: bool,
     harmless: &mut Harmless,
 ) -> Vec<File> {
-    let read = async |file| {
-        read_config(session, file)
+    let read = async |config| {
+        read_config(session, config)
             .await
             .filter(|(_, text)| text.len() <= MAX_BYTES)
     };
 
     let mut files = Vec::new();
-    for file in &service.configs {
+    for config in &service.configs {
         if files.len() == MAX_FILES {
             break;
         }
         let replaced = service
             .replaced_configs
             .iter()
-            .find(|old| old.path == file.path);
+            .find(|old| old.path == config.path);
         let is_wanted = is_asked || replaced.is_some();
         if !is_wanted {
             continue;
         }
-        let Some((path, new)) = read(file).await else {
+        let Some((path, new)) = read(config).await else {
             continue;
         };
 

@@ -35,6 +35,7 @@ pub(super) async fn find_unmounted_data(
     let container = running.first()?;
     let present = list_created_files(session, container.id.as_str()).await?;
 
+    // The engine lists the newest container first, so this query finds the service's previous task.
     let label = format!("com.docker.swarm.service.id={}", container.service);
     let query = filters(&[("label", &[&label]), ("status", &["exited"])]);
     let ended: Vec<Value> = session
@@ -48,6 +49,7 @@ pub(super) async fn find_unmounted_data(
     let mut found = Vec::new();
     if let Some(id) = ended.first().and_then(|ended| ended["Id"].as_str()) {
         let mounts = inspect_mounts(session, container.id.as_str()).await;
+        // A file is not lost if the running task has it too, or if a mount now covers its path.
         let mut lost = list_created_files(session, id).await.unwrap_or_default();
         lost.retain(|path| !present.contains(path));
         lost.retain(|path| {
@@ -102,17 +104,17 @@ async fn list_created_files(session: &Session, container: &str) -> Option<BTreeS
     let changes = changes.unwrap_or_default();
     let mounts = inspect_mounts(session, container).await;
 
-    let mut folders: BTreeSet<&Path> = changes
+    let mut parents_and_mount_points: BTreeSet<&Path> = changes
         .iter()
         .filter_map(|change| change.path.parent())
         .collect();
-    folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
+    parents_and_mount_points.extend(mounts.iter().map(|mount| mount.destination.as_path()));
 
     let added = changes
         .iter()
         .filter(|change| change.kind == ADDED)
         .map(|change| change.path.as_path())
-        .filter(|path| !folders.contains(path) && !is_transient(path));
+        .filter(|path| !parents_and_mount_points.contains(path) && !is_transient(path));
     Some(added.map(Path::to_owned).collect())
 }
 
@@ -170,6 +172,7 @@ fn find_covered_files(process: &Process, mounts: &[Mount]) -> Vec<String> {
     mounts
         .iter()
         .filter(|mount| mount.r#type == "volume" && mount.driver == "local")
+        // A volume of the `local` driver can still be on NFS, where a read may block.
         .filter(|volume| {
             local_mounts
                 .iter()
@@ -193,6 +196,7 @@ fn image_layers(mountinfo: &str) -> Vec<PathBuf> {
         .collect()
 }
 
+/// Lists the files of a volume for which the image has a newer version of another size.
 fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let mut newer = Vec::new();
@@ -223,6 +227,7 @@ fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
                 continue;
             };
 
+            // The layers come top first, and the container would see only the topmost copy of a file.
             let is_topmost = seen.insert(path.to_owned());
             let is_updated = in_image.len() != in_volume.len()
                 && in_image.modified().ok() > in_volume.modified().ok();

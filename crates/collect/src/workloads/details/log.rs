@@ -20,6 +20,7 @@ pub(super) async fn read_service_log(
     service: Option<&Service>,
     local_containers: &[&Container],
 ) -> Option<Vec<Folded>> {
+    // Some log drivers keep no log that the engine can read back.
     if let Some(service) = service {
         ensure_readable(service).ok()?;
     }
@@ -86,6 +87,7 @@ fn other_tasks<'a>(
 }
 
 async fn read_task_log(session: &Session, engine: &Engine, task: &Task) -> Option<String> {
+    // Asking for the log of a removed container would leave an error in the engine's log.
     if is_container_gone(session, task).await {
         return None;
     }

@@ -19,6 +19,7 @@ pub(crate) async fn collect_details(session: &Session) -> Vec<Artifact> {
         ArtifactLocation::of::<artifact::Details>("the logs, configs and files of services");
     let services = Directory::of(session).await.services();
     let focus = session.options.focus.as_deref();
+    // The local containers are needed only for a service that the user asks about.
     let containers = match focus {
         Some(_) => session.fact::<artifact::Containers>().await.items(),
         None => &[],
@@ -30,6 +31,7 @@ pub(crate) async fn collect_details(session: &Session) -> Vec<Artifact> {
         .map(|name| read_service(session, name, services, containers));
     let mut details = join_all(reads).await;
 
+    // The user may also have named a plain container, which belongs to no service.
     let mut running = Directory::of(session).await.containers().iter();
     if let Some(plain) =
         running.find(|listed| listed.service().is_none() && Some(listed.name()) == focus)
@@ -63,6 +65,7 @@ fn choose_services<'a>(
             names.push(service.name.as_str());
         }
     }
+    // A worker cannot list services, and knows their names only from its containers.
     for container in containers {
         if session.is_in_focus(&container.service_name) {
             names.push(container.service_name.as_str());
@@ -84,6 +87,7 @@ async fn read_service(
 ) -> Detail {
     let service = services.iter().find(|service| service.name == name);
     let is_asked = session.is_in_focus(name);
+    // A service that the user has not asked about was chosen only for its replaced configs.
     if !is_asked {
         return Detail {
             service: name.to_owned(),

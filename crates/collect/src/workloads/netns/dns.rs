@@ -33,8 +33,8 @@ pub(crate) fn resolve_names(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
     })
 }
 
-/// Connects to the TCP port of the embedded DNS server, from the namespace of this thread. Its NAT rules are set up
-/// together with those for UDP, and no upstream server is involved.
+/// Connects to the TCP port of the embedded DNS server, from the namespace of this thread. This tests UDP as well, because
+/// the engine sets up the NAT rules for both together. Unlike a query, it does not depend on an upstream server.
 pub(super) fn connect_embedded() -> io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -76,6 +76,7 @@ pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
         socket.send(ROOT_NS_QUERY).await?;
         let mut answer = [0; 512];
         socket.recv(&mut answer).await?;
+        // The response code is in the low four bits of the fourth byte of a DNS header.
         io::Result::Ok(ResponseCode::from_low(answer[3]))
     };
 
@@ -86,7 +87,7 @@ pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
     }
 }
 
-/// `. NS`, recursion desired.
+/// The DNS packet that `dig . NS` stands for: an arbitrary ID, the flag "recursion desired", and one question for the root.
 const ROOT_NS_QUERY: &[u8] = &[0x53, 0x44, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
 
 fn build_resolver() -> Result<TokioResolver, NetError> {
@@ -96,6 +97,7 @@ fn build_resolver() -> Result<TokioResolver, NetError> {
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     let options: &mut ResolverOpts = builder.options_mut();
     options.timeout = QUERY_TIMEOUT;
+    // This counts the retries, so each question is still sent once.
     options.attempts = 0;
     options.cache_size = 0;
     options.use_hosts_file = ResolveHosts::Never;

@@ -87,13 +87,16 @@ fn plan_dns_probes(
     if has_embedded_dns {
         names = own_names(container);
         names.extend(names_in_hosts(&hosts.unwrap_or_default(), &names));
+        // The default hostname is the short ID of the container, which is not the name of a service.
         names.retain(|name| !is_own_id(name, container));
     }
 
-    // Since 28.0 the engine asks the node's servers from the node, and marks them as `host(...)` in a comment of resolv.conf.
-    let resolv_conf = resolv_conf.unwrap_or_default();
+    // DNS servers that are configured for the container replace the node's.
     let uses_upstream = has_embedded_dns && container.dns.is_empty();
     let upstream = if uses_upstream { upstream } else { &[] };
+
+    // Since 28.0 the engine asks the node's servers from the node, and marks them as `host(...)` in a comment of resolv.conf.
+    let resolv_conf = resolv_conf.unwrap_or_default();
     let (upstream_from_node, upstream_from_container) = upstream
         .iter()
         .partition(|addr| resolv_conf.contains(&format!("host({addr})")));
@@ -135,6 +138,7 @@ fn read_netns(
         .attachments
         .iter()
         .any(|attachment| attachment.name == "host");
+    // On the host's network, the rules would be those of the node and not the container's own.
     let firewall = if is_on_host { None } else { rules.filters() };
 
     // A query that the engine can only forward is worth sending only to see whether the container's firewall drops it.
@@ -174,7 +178,7 @@ fn read_netns(
     })
 }
 
-/// One timeout is common on a busy node, but two in a row are not.
+/// Asks a second time if every name has failed. One timeout is common on a busy node, but two in a row are not.
 fn resolve_with_retry(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
     let answers = dns::resolve_names(names)?;
     if answers.iter().all(|answer| answer.result.is_err()) {
@@ -210,8 +214,9 @@ fn own_names(container: &Container) -> Vec<String> {
         format!("tasks.{service}"),
         container.hostname.clone(),
     ] {
-        let known = !service.is_empty() || name == container.hostname;
-        if known && !name.is_empty() && !names.contains(&name) {
+        // Without a service name, the second name would be a bare `tasks.`.
+        let is_complete = !service.is_empty() || name == container.hostname;
+        if is_complete && !name.is_empty() && !names.contains(&name) {
             names.push(name);
         }
     }
@@ -229,9 +234,9 @@ fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
     let entries = lines.flat_map(|line| line.split_whitespace().skip(1));
     let mut names: Vec<&str> = Vec::new();
     for name in entries {
-        // A name with a dot is forwarded, and the names of the node itself are in every hosts file.
-        let common = name.contains('.') || name.starts_with("ip6-") || name == "localhost";
-        if !common
+        // The engine forwards a name with a dot, and every hosts file has `localhost` and the `ip6-` names.
+        let is_no_service = name.contains('.') || name.starts_with("ip6-") || name == "localhost";
+        if !is_no_service
             && known.iter().all(|known| known != name)
             && !names.contains(&name)
             && names.len() < MAX_HOSTS_NAMES

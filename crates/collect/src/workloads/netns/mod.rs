@@ -34,19 +34,20 @@ const MAX_VIP_PROBES: usize = PARALLEL;
 const MAX_UPSTREAM_PROBES: usize = 4;
 
 pub(crate) async fn collect_task_namespaces(session: &Session) -> Vec<Artifact> {
-    let whole = ArtifactLocation::new(
+    let all_tasks = ArtifactLocation::new(
         FactGroup::TaskNetns,
         "tasks",
         "/proc/PID/ns/net of each task's container",
     );
     if let Some(why) = session.off_node_gap() {
-        return vec![whole.unavailable(why)];
+        return vec![all_tasks.unavailable(why)];
     }
 
+    // No container is begun in the last quarter of the time, which is left for those under way.
     let deadline = Instant::now() + session.options.deadline * 3 / 4;
     let containers = match session.fact::<artifact::Containers>().await {
         Fact::Seen(containers) => &containers.value,
-        Fact::Unseen(gap) => return vec![whole.unavailable(gap.why.clone())],
+        Fact::Unseen(gap) => return vec![all_tasks.unavailable(gap.why.clone())],
     };
     let running: Vec<_> = containers
         .iter()
@@ -55,7 +56,7 @@ pub(crate) async fn collect_task_namespaces(session: &Session) -> Vec<Artifact> 
         .collect();
     let running = vip_probes_first(running);
     let upstream = Arc::new(upstream_servers(session).await);
-    let reason = format!(
+    let over_limit_reason = format!(
         "{MAX_CONTAINERS} of {} task containers were examined",
         running.len()
     );
@@ -63,7 +64,7 @@ pub(crate) async fn collect_task_namespaces(session: &Session) -> Vec<Artifact> 
     let examinations = stream::iter(running.into_iter().enumerate()).map(
         async |(index, (container, probe_vips))| {
             if index >= MAX_CONTAINERS {
-                let reason = reason.clone();
+                let reason = over_limit_reason.clone();
                 return Places::new(&container).unavailable(&GapReason::NotAsked { reason });
             }
             if Instant::now() > deadline {

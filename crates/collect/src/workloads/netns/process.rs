@@ -95,7 +95,8 @@ impl Process {
 
     /// Whether the process is gone or a zombie, which has no namespaces.
     pub(crate) fn has_ended(&self) -> bool {
-        // An exiting process loses its root first. A denied access does not show that it has ended.
+        // An exiting process loses its `root` link before its namespaces, so try both.
+        // Only a missing link counts, because a denied access does not show that the process has ended.
         ["root", "ns/net"].into_iter().any(|link| {
             let opened = openat(
                 &self.directory,
@@ -156,6 +157,7 @@ impl Process {
             .read("net/netstat", OFlag::O_RDONLY)
             .unwrap_or_default();
         let counters = String::from_utf8_lossy(&counters);
+        // The first line has the names of the TCP counters, and the second their values.
         let mut lines = counters.lines();
         let names = lines.next().unwrap_or_default().split_whitespace();
         let values = lines.next().unwrap_or_default().split_whitespace();
@@ -217,6 +219,7 @@ impl Process {
     /// Files mounted into the container that have the extension of a configuration file.
     pub(crate) fn mounted_settings(&self) -> Vec<String> {
         let table = self.table("mountinfo");
+        // The fifth field of a line is the mount point.
         let points = table.lines().filter_map(|line| line.split(' ').nth(4));
         points
             .filter(|path| swarm_facts::app::is_settings(path))
@@ -231,6 +234,7 @@ impl Process {
         let mut paths = Vec::new();
         for line in table.lines() {
             let mut fields = line.split(' ');
+            // The fourth field is the path within the mounted file system, and the fifth is the mount point.
             let Some((source, point)) = fields.nth(3).zip(fields.next()) else {
                 continue;
             };
@@ -238,6 +242,7 @@ impl Process {
                 line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
             // Compose mounts its secrets from any file system.
             if is_from_swarm || point.starts_with("/run/secrets/") {
+                // The kernel writes a space in a path as `\040`.
                 paths.push(point.replace(r"\040", " "));
             }
         }
@@ -290,6 +295,8 @@ impl Process {
     }
 }
 
+/// Parses a line of `mountinfo`, such as `812 790 8:1 /srv/app.conf /etc/app.conf rw - ext4 /dev/sda1 rw`.
+/// There `/srv/app.conf` is the source, `/etc/app.conf` the mount point, and `ext4` the file system.
 fn parse_local_mount(line: &str) -> Option<LocalMount> {
     const SYSTEM_PATHS: &[&str] = &[
         "/proc",

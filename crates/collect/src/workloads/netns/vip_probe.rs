@@ -21,6 +21,7 @@ const VIP_ATTEMPTS: usize = 3;
 /// Lists the VIPs and the tasks of the service, on each port on which this task listens.
 pub(super) fn list_targets(netns: &Netns, service: &str) -> Vec<SocketAddr> {
     let vips = netns.vips_of(service, service);
+    // A service in dnsrr mode has no VIP to test.
     if service.is_empty() || vips.is_empty() {
         return Vec::new();
     }

@@ -26,9 +26,11 @@ fn parse_counter(table: &str, name: &str) -> Option<u64> {
     lines.next()?.split(' ').nth(column)?.parse().ok()
 }
 
-/// For a listening socket, the receive queue counts connections.
+/// Returns how many connections wait at a listening socket. In its line of `/proc/net/tcp`, that is the second of two
+/// hexadecimal queue lengths: 3 in `0: 00000000:0050 00000000:0000 0A 00000000:00000003`.
 fn parse_queue_length(line: &str) -> Option<u64> {
-    let [_, _, _, "0A", queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+    const LISTEN: &str = "0A";
+    let [_, _, _, LISTEN, queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
         return None;
     };
     u64::from_str_radix(queues.split_once(':')?.1, 16).ok()

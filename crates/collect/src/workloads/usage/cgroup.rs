@@ -29,14 +29,16 @@ pub(super) struct Throttling {
 impl Throttling {
     /// Nearly every task with a limit is throttled a few times while it starts.
     pub(super) fn is_frequent(self) -> bool {
-        self.throttled >= 20
+        const MIN_THROTTLED_PERIODS: u64 = 20;
+        self.throttled >= MIN_THROTTLED_PERIODS
     }
 
     /// Computes the percentage of throttled periods since `before`. If too few periods have passed, it counts from the task's start.
     pub(super) fn since(self, before: Self) -> Gauge {
+        const MIN_PERIODS: u64 = 3;
         let periods = self.periods.saturating_sub(before.periods);
         let hits = self.throttled.saturating_sub(before.throttled);
-        let used = if periods >= 3 {
+        let used = if periods >= MIN_PERIODS {
             hits * 100 / periods
         } else {
             self.throttled * 100 / self.periods.max(1)
@@ -64,6 +66,7 @@ impl Cgroup {
         let hierarchies: Vec<_> = table
             .lines()
             .filter_map(|line| line.split_once(':')?.1.split_once(":/"))
+            // A group without the container's ID in its path is not its own, and counts other processes too.
             .filter(|(_, path)| path.contains(container))
             .collect();
         if hierarchies.is_empty() {
@@ -131,10 +134,12 @@ impl Cgroup {
             &["memory.max", "memory.limit_in_bytes"],
         ))?;
         let counters = read_first(folder, &["memory.stat"]);
+        // This leaves out the page cache, which the kernel can reclaim. The first name is that of v2, the second that of v1.
         let used = parse_field(&counters, "anon").or(parse_field(&counters, "total_rss"))?;
 
         let events = read_first(folder, &["memory.events", "memory.oom_control"]);
-        // `oom_kill` also counts the victims of a node that ran out of memory. Version 1 has only the peak to tell them apart.
+        // `oom_kill` also counts processes that were killed because the whole node ran out of memory. In v2, `oom` says how
+        // often the task reached its own limit. v1 lacks that counter, so there a peak within 5% of the limit is the sign.
         let was_at_limit = match parse_field(&events, "oom") {
             Some(times) => times > 0,
             None => parse_number(&read_first(folder, &["memory.max_usage_in_bytes"]))

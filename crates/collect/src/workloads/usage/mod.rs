@@ -39,7 +39,9 @@ enum Detail {
 struct Watched {
     container: Container,
     cgroup: Cgroup,
+    /// `None` if the task has no CPU limit.
     before: Option<Throttling>,
+    /// How many connections a full accept queue had dropped.
     overflows: u64,
     /// The usage at the start, for a task that may be gone by the second reading.
     early_usage: Option<Usage>,
@@ -76,7 +78,7 @@ impl Watched {
         }))
     }
 
-    /// A throttled thread counts as runnable, so an idle task is not worth waiting for.
+    /// Whether the task is worth watching for a while. A throttled thread counts as runnable, so a task without one is idle.
     fn may_be_throttled(&self) -> bool {
         self.before.is_some_and(Throttling::is_frequent)
             && processes::has_runnable_thread(&self.cgroup.pids())
@@ -102,6 +104,7 @@ impl Watched {
                 .flatten()
                 .chain(processes::measure_tmpfs_mounts(&process))
                 .collect(),
+            // Earlier drops count only if more were dropped since the first reading, or if connections still wait.
             is_overloaded: self.overflows > 0
                 && (backlog::count_overflows(&process) > self.overflows
                     || backlog::is_queued(&process)),
@@ -118,6 +121,7 @@ impl Watched {
             },
             container: self.container.id.clone(),
             service: self.container.service_name.clone(),
+            // Reads fail once a process has ended, which is no gap to report.
             unread: if process.has_ended() {
                 None
             } else {

@@ -12,6 +12,10 @@ use swarm_facts::usage::{Connections, Gauge, Processes, Resource};
 const MAX_KEPT: usize = 12;
 const MAX_THREADS: usize = 512;
 
+/// The state of a process that a signal has stopped, in a `stat` file.
+const STOPPED: char = 'T';
+const RUNNABLE: char = 'R';
+
 fn read_proc_file(pid: u32, file: &str) -> String {
     fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
 }
@@ -24,7 +28,7 @@ fn parse_state(stat: &str) -> Option<char> {
 pub(super) fn stopped_pids(pids: &[u32]) -> Vec<u32> {
     pids.iter()
         .copied()
-        .filter(|pid| parse_state(&read_proc_file(*pid, "stat")) == Some('T'))
+        .filter(|pid| parse_state(&read_proc_file(*pid, "stat")) == Some(STOPPED))
         .collect()
 }
 
@@ -36,7 +40,7 @@ pub(super) fn has_runnable_thread(pids: &[u32]) -> bool {
         .flatten();
     threads.take(MAX_THREADS).any(|thread| {
         fs::read_to_string(thread.path().join("stat"))
-            .is_ok_and(|stat| parse_state(&stat) == Some('R'))
+            .is_ok_and(|stat| parse_state(&stat) == Some(RUNNABLE))
     })
 }
 
@@ -49,7 +53,7 @@ pub(super) fn measure_open_files(pids: &[u32]) -> Option<Gauge> {
         .min_by_key(|gauge| gauge.limit.saturating_sub(gauge.used))
 }
 
-/// Descriptors are counted only if their table has grown to half of the limit.
+/// Returns `None` if the kernel's table of descriptors is smaller than half of the limit, so that the process cannot be near it.
 fn count_open_files(pid: u32) -> Option<Gauge> {
     let limit = parse_field(&read_proc_file(pid, "limits"), "Max open files")?;
     let table_size = parse_field(&read_proc_file(pid, "status"), "FDSize:")?;
@@ -81,6 +85,8 @@ pub(super) fn measure_tmpfs_mounts(process: &Process) -> Vec<Gauge> {
         .collect()
 }
 
+/// Parses a line of `mountinfo`, such as `790 780 0:61 / /dev/shm rw,nosuid - tmpfs shm rw`. The lone `/` says that the whole
+/// file system is mounted, and not a single file of it, as for a secret.
 fn writable_mount_point(line: &str) -> Option<&str> {
     let [_, _, _, "/", point, options, ..] = line.split(' ').collect::<Vec<_>>()[..] else {
         return None;
@@ -92,6 +98,7 @@ fn writable_mount_point(line: &str) -> Option<&str> {
 fn measure_space(process: &Process, point: &str) -> Option<Gauge> {
     let stat = nix::sys::statvfs::fstatvfs(&process.folder(point.as_ref())?)
         .ok()
+        // A tmpfs without a size limit reports zero blocks.
         .filter(|stat| stat.blocks() > 0)?;
     let limit = stat.blocks() * stat.fragment_size();
     let free = stat.blocks_free() * stat.fragment_size();
@@ -118,6 +125,7 @@ pub(super) fn count_by_name(pids: &[u32]) -> Vec<Processes> {
 /// Returns the process's name, or the title of a PostgreSQL session. The title shows its user and whether it waits:
 /// `postgres: ann shop 10.0.1.5(41234) SELECT waiting`.
 fn describe_process(pid: u32) -> String {
+    const MAX_TITLE_WORDS: usize = 8;
     let name = read_proc_file(pid, "comm").trim().to_owned();
     if name != "postgres" {
         return name;
@@ -132,7 +140,7 @@ fn describe_process(pid: u32) -> String {
         .split([' ', '\0'])
         .filter_map(|word| word.split('(').next())
         .filter(|word| !word.is_empty());
-    words.take(8).collect::<Vec<_>>().join(" ")
+    words.take(MAX_TITLE_WORDS).collect::<Vec<_>>().join(" ")
 }
 
 pub(super) fn count_connections(process: &Process) -> Vec<Connections> {
@@ -185,7 +193,7 @@ fn parse_socket(line: &str, wanted_state: &str) -> Option<TcpSocket> {
     })
 }
 
-/// The kernel prints an address as 32-bit words in host byte order.
+/// The kernel prints an address as hexadecimal 32-bit words in host byte order: on x86, `0100007F:0050` is 127.0.0.1:80.
 fn parse_socket_addr(text: &str) -> Option<SocketAddr> {
     let (addr, port) = text.split_once(':')?;
     let words = (0..addr.len())

@@ -38,7 +38,7 @@ pub(super) struct Trail {
 }
 
 impl Trail {
-    /// The URL to request after this answer, if there is one.
+    /// Returns the URL that this answer redirects to. Returns `None` for any other answer, in a loop, and after too many redirects.
     pub(super) fn next(&mut self, url: &Url, answered: &HttpAnswer) -> Option<Url> {
         if !answered.exchange.is_redirect() || self.visited.len() >= MAX_REDIRECTS {
             return None;
@@ -66,6 +66,7 @@ pub(super) async fn http_get(
     let (config, chain) = tls::recording_config().map_err(|error| setup_gap(&error))?;
     let client = tls::probe_client(config)
         .resolve(&url.host, addr)
+        // This expires first, so that a failed connection is not taken for a server that is silent.
         .connect_timeout(limit / 2)
         .timeout(limit)
         .build()
@@ -88,7 +89,7 @@ pub(super) async fn http_get(
 
     let mut head = Vec::new();
     let reply = match response {
-        Ok(response) => read_to_end(response, &mut head).await,
+        Ok(response) => read_body(response, &mut head).await,
         Err(error) => classify_error(&error, tls),
     };
     debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
@@ -151,7 +152,8 @@ fn page_signature(head: &[u8]) -> String {
         .collect()
 }
 
-async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
+/// Reads the body to see whether it arrives completely, and keeps its first bytes in `head`.
+async fn read_body(mut response: Response, head: &mut Vec<u8>) -> Reply {
     let status = response.status().as_u16();
     let has_length = response.content_length().is_some();
 
@@ -186,6 +188,7 @@ fn classify_error(error: &reqwest::Error, tls: bool) -> Reply {
         .find(|cause| cause.raw_os_error().is_some());
     match os_error.map(io::Error::kind) {
         Some(ErrorKind::ConnectionRefused) => Reply::Refused,
+        // An error that does not come from the kernel comes from TLS. A server may also reset a handshake.
         None | Some(ErrorKind::ConnectionReset) if tls && !error.is_timeout() => Reply::NoHandshake,
         _ => Reply::Unreachable,
     }

@@ -28,6 +28,7 @@ const PARALLEL: usize = 32;
 pub(crate) struct Outcomes {
     /// The request for the URL on the command line.
     typed: Option<Result<Request, GapReason>>,
+    /// The requests for the configured URLs and for `--sites`.
     others: SiteRequests,
 }
 
@@ -66,6 +67,7 @@ pub(crate) async fn outcomes(session: &Session) -> &Outcomes {
 pub(crate) async fn may_have_failed(session: &Session) -> bool {
     let outcomes = outcomes(session).await;
     let typed_is_unsent = matches!(outcomes.typed, Some(Err(_)));
+    // `NotAsked` marks a site that was skipped on purpose, which is no failure.
     let other_is_unsent = outcomes
         .others
         .unsent
@@ -83,7 +85,7 @@ pub async fn entrance(session: &Session) -> Option<IpAddr> {
     let url = session.options.request.as_ref()?;
     let surroundings = Sender::new(session).await.ok()?.surroundings;
 
-    // This node enters the routing mesh at another node, so the other nodes should enter it here.
+    // Every node serves a port of the routing mesh, so the other nodes can try this node's own address.
     let host = surroundings.snapshot.hosts.first()?;
     let mut mesh_ports = host
         .networks
@@ -94,13 +96,10 @@ pub async fn entrance(session: &Session) -> Option<IpAddr> {
         return host.info.peek()?.swarm.node_addr;
     }
 
-    let entrance = Entrance::find(
-        url.port,
-        &public::resolve_without_dns(&url.host).unwrap_or_default(),
-        &surroundings,
-    )
-    .ok()?;
-    entrance.is_taken.then_some(entrance.addr)
+    let host_addrs = public::resolve_without_dns(&url.host).unwrap_or_default();
+    let entrance = Entrance::find(url.port, &host_addrs, &surroundings).ok()?;
+    let is_port_served = entrance.is_taken;
+    is_port_served.then_some(entrance.addr)
 }
 
 async fn send_all(session: &Session) -> Outcomes {

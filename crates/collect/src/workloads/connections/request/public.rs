@@ -52,13 +52,13 @@ pub(super) async fn request_at(addr: IpAddr, url: &Url, deadline: Instant) -> Op
             .await
             .ok()?;
 
-        let Some(next) = trail
-            .next(&url, &answered)
-            .filter(|next| [80, 443, url.port].contains(&next.port))
-        else {
+        // A redirect must not steer the doctor to an arbitrary port of the address.
+        let has_allowed_port = |next: &Url| [80, 443, url.port].contains(&next.port);
+        let Some(next) = trail.next(&url, &answered).filter(has_allowed_port) else {
             let public = PublicExchange {
                 exchange: answered.exchange,
                 redirects: trail.redirects,
+                // The caller sets this when it has the swarm's page to compare with.
                 is_same_page: false,
             };
             return Some(PublicAnswer {

@@ -21,8 +21,9 @@ use tokio::sync::OnceCell;
 const FRONT_LIMIT: Duration = Duration::from_secs(10);
 /// How long port 80 may take after that, behind a load balancer.
 const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
-/// How long a repeat may take. Only a request that took less than a quarter of that is repeated.
+/// How long a repeat may take.
 const REPEAT_LIMIT: Duration = Duration::from_secs(4);
+/// A slower request is not repeated, because its repeats could come close to `REPEAT_LIMIT`.
 const MAX_REPEATED_MS: u64 = 1_000;
 /// The most requests for one URL at a published port.
 const MAX_REQUESTS: usize = 8;
@@ -50,6 +51,7 @@ pub(super) struct Sender<'s> {
     publishers: BTreeMap<String, Publisher>,
 }
 
+/// A service or a plain container that publishes ports.
 #[derive(Default)]
 struct Publisher {
     /// Maps each published port to the port inside the container.
@@ -76,10 +78,9 @@ struct Arrival<'s> {
 }
 
 impl Arrival<'_> {
-    /// Whether a public address gave the same answer.
-    fn is_like(&self, outer: &PublicAnswer) -> bool {
-        outer.public.exchange.reply == self.answered.exchange.reply
-            && outer.signature == self.answered.signature
+    fn has_same_answer_as(&self, public_answer: &PublicAnswer) -> bool {
+        public_answer.public.exchange.reply == self.answered.exchange.reply
+            && public_answer.signature == self.answered.signature
     }
 
     fn is_not_found(&self) -> bool {
@@ -88,22 +89,24 @@ impl Arrival<'_> {
 
     /// Whether a load balancer at the public address may have fetched its answer from another port. A 404 looks the same on both
     /// ports, so then only a different certificate reveals the balancer.
-    fn may_be_bypassed_by(&self, outer: &PublicAnswer) -> bool {
-        let outer_certificate = &outer.public.exchange.certificate;
-        let is_ambiguous =
-            self.is_not_found() && *outer_certificate != self.answered.exchange.certificate;
-        outer_certificate.is_some() && (!self.is_like(outer) || is_ambiguous)
+    fn may_be_bypassed_by(&self, public_answer: &PublicAnswer) -> bool {
+        let public_certificate = &public_answer.public.exchange.certificate;
+        let is_404_with_other_certificate =
+            self.is_not_found() && *public_certificate != self.answered.exchange.certificate;
+        let public_address_has_tls = public_certificate.is_some();
+        public_address_has_tls
+            && (!self.has_same_answer_as(public_answer) || is_404_with_other_certificate)
     }
 
     /// Whether the load balancer is more likely to use this request's port than the port of `other`.
-    fn explains_better(&self, other: &Self, outer: &PublicAnswer) -> bool {
-        if self.is_like(outer) {
+    fn explains_better(&self, other: &Self, public_answer: &PublicAnswer) -> bool {
+        if self.has_same_answer_as(public_answer) {
             return true;
         }
-        // An answer that neither port gives is the balancer's own, so the port that has the page counts.
+        // If neither port gives the public answer, the balancer wrote it itself. Then prefer the port that has the page.
         let has_page =
             self.answered.exchange.succeeded() || (other.is_not_found() && !self.is_not_found());
-        !other.is_like(outer) && has_page
+        !other.has_same_answer_as(public_answer) && has_page
     }
 }
 
@@ -197,16 +200,17 @@ impl<'s> Sender<'s> {
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
         let mut discarded = Vec::new();
         if arrival.departure.url.tls
-            && let Some(outer) = public
+            && let Some(public_answer) = public
                 .iter()
-                .find(|outer| arrival.may_be_bypassed_by(outer))
+                .find(|public_answer| arrival.may_be_bypassed_by(public_answer))
             && let Some((plain, entrance)) = self.without_tls(asked, host_addrs)
         {
             let deadline = Instant::now() + SECOND_PORT_LIMIT;
             let mut other = self
                 .follow_redirects(plain, entrance, host_addrs, deadline)
                 .await?;
-            if !other.url.tls && other.explains_better(&arrival, outer) {
+            let is_redirected_to_https = other.url.tls;
+            if !is_redirected_to_https && other.explains_better(&arrival, public_answer) {
                 std::mem::swap(&mut arrival, &mut other);
                 arrival.departure.service = arrival.entrance.service.clone();
             }
@@ -214,9 +218,9 @@ impl<'s> Sender<'s> {
             discarded.push(other.answered.exchange);
         }
 
-        let public = public.into_iter().map(|outer| PublicExchange {
-            is_same_page: outer.signature == arrival.answered.signature,
-            ..outer.public
+        let public = public.into_iter().map(|public_answer| PublicExchange {
+            is_same_page: public_answer.signature == arrival.answered.signature,
+            ..public_answer.public
         });
         let mut request = Request {
             digest: swarm_os::sha256::of(asked.to_string()),
@@ -250,7 +254,8 @@ impl<'s> Sender<'s> {
         Ok(request)
     }
 
-    /// Returns `None` if the host's addresses play no part in the request.
+    /// Returns `None` if the host's addresses play no part in the request: `swarm_only` forbids asking DNS, or a proxy's route
+    /// names `localhost` or an IP address, which the user did not ask to dial.
     async fn resolve(&self, host: &str, occasion: Occasion) -> Option<Vec<IpAddr>> {
         match public::resolve_without_dns(host) {
             Some(_) if occasion == Occasion::Discovered => None,
@@ -267,6 +272,7 @@ impl<'s> Sender<'s> {
         host_addrs: &[IpAddr],
     ) -> Result<(Url, Entrance<'s>), GapReason> {
         let direct = Entrance::find(asked.port, host_addrs, &self.surroundings);
+        // The URL's own port is used if something serves it, or if the host resolves to the node, so that clients dial it too.
         let is_direct = direct
             .as_ref()
             .is_ok_and(|entrance| entrance.is_taken || host_addrs.contains(&entrance.addr));
@@ -300,12 +306,14 @@ impl<'s> Sender<'s> {
         };
         request.url = Some(self.without_secrets(&last, Some(proxy)));
         (request.backends, request.routing) = proxy.backends(&inside);
+
+        // After a redirect to another path of the same proxy, also record the backends of the path that was asked for.
         if last.path != departure.url.path && departure.service == request.service {
             (request.first_backends, _) = proxy.backends(&Url {
                 port: departure.target,
                 ..departure.url.clone()
             });
-            // The first redirect may only have led to https.
+            // The first port may have no backends because it only redirects to https. Then look the path up at the last port.
             if request.first_backends.is_empty() {
                 (request.first_backends, _) = proxy.backends(&Url {
                     path: departure.url.path,
@@ -337,21 +345,22 @@ impl<'s> Sender<'s> {
     /// Repeats a successful request once for each replica on its path, because load balancers take the replicas in turn.
     /// If a repeat fails, it replaces `request.front` and is returned.
     async fn repeat(&self, request: &mut Request, url: &Url) -> Option<HttpAnswer> {
-        if !request.front.succeeded()
-            || request.front.is_redirect()
-            || request.front.took_ms > MAX_REPEATED_MS
-        {
+        let has_page = request.front.succeeded() && !request.front.is_redirect();
+        if !has_page || request.front.took_ms > MAX_REPEATED_MS {
             return None;
         }
 
-        let backends = request
+        let backend_replicas = request
             .backends
             .iter()
             .map(|backend| self.replicas(&backend.host))
             .sum::<usize>()
             .max(1);
-        let ways = (self.replicas(request.service.as_deref()?) * backends).min(MAX_REQUESTS);
-        let repeats = (1..ways).map(|_| http_get(url, request.front.addr, url.tls, REPEAT_LIMIT));
+        let front_replicas = self.replicas(request.service.as_deref()?);
+        let total_requests = (front_replicas * backend_replicas).min(MAX_REQUESTS);
+        // The first of these requests has been sent already.
+        let repeats =
+            (1..total_requests).map(|_| http_get(url, request.front.addr, url.tls, REPEAT_LIMIT));
         let mut answers: Vec<HttpAnswer> = join_all(repeats).await.into_iter().flatten().collect();
 
         let failed = answers
@@ -368,7 +377,7 @@ impl<'s> Sender<'s> {
         Some(failed)
     }
 
-    /// The number of tasks behind a name, by the records of service discovery. At least 1.
+    /// The number of tasks behind a name, by the records of service discovery or the service's spec, whichever has more. At least 1.
     fn replicas(&self, host: &str) -> usize {
         let name = host.trim_start_matches("tasks.");
         let networks = self
@@ -460,6 +469,7 @@ impl<'s> Sender<'s> {
     ) -> Option<Entrance<'s>> {
         let entrance = Entrance::find(to.port, host_addrs, &self.surroundings).ok()?;
         let is_allowed = to.port == from.port || entrance.is_public(to.port, &self.surroundings);
+        // A browser would be redirected to port 443 of this node and find it closed, which the report should show.
         let is_closed_https =
             to.port == 443 && !entrance.is_taken && host_addrs.contains(&entrance.addr);
         let may_follow = is_allowed || (is_closed_https && !self.session.options.swarm_only);

@@ -50,23 +50,27 @@ fn group_by_host(routes: &[Route]) -> BTreeMap<&str, Vec<&Route>> {
     for route in routes {
         for host in route.hosts.iter().filter(|host| is_site_name(host)) {
             by_host
+                // In nginx, `.example.com` stands for the domain and its subdomains.
                 .entry(host.trim_start_matches('.'))
                 .or_default()
                 .push(route);
         }
 
         // A route for any name is a site only if it forwards. Otherwise it is the proxy's default.
-        if route.hosts.is_empty()
-            && !route.backends.is_empty()
-            && route.rule.is_none()
-            && !route.tls
-        {
+        let forwards_any_name = route.hosts.is_empty() && !route.backends.is_empty();
+        // Such a site is requested as `http://localhost`, which need not match a TLS route or the rule of a Traefik router.
+        if forwards_any_name && !route.tls && !is_traefik_router(route) {
             by_host.entry("localhost").or_default().push(route);
         }
     }
     by_host
 }
 
+fn is_traefik_router(route: &Route) -> bool {
+    route.rule.is_some()
+}
+
+/// `--sites` leaves out patterns such as `*.example.com`, and names under `.localhost`.
 fn is_site_name(host: &str) -> bool {
     let is_pattern = host.contains(['*', '~', '{', '$']);
     !is_pattern && !host.ends_with(".localhost")
@@ -101,7 +105,8 @@ fn listens_on(route: &Route, port: u16) -> bool {
 fn uses_tls(route: &Route, port: u16) -> bool {
     match port {
         80 => false,
-        443 => route.tls || route.rule.is_none(),
+        // A Traefik router says whether it uses TLS. For other proxies, port 443 implies it.
+        443 => route.tls || !is_traefik_router(route),
         _ => route.tls,
     }
 }
