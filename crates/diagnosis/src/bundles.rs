@@ -75,8 +75,10 @@ enum Contents {
     Profiles(Vec<Profile>),
 }
 
+/// Makes the first pass over the bundles. One thread reads them while this one parses them.
 fn skim(paths: &[PathBuf]) -> Result<Contents, ExpectedError> {
-    let (sender, bundles) = mpsc::sync_channel(4);
+    const MAX_WAITING_BUNDLES: usize = 4;
+    let (sender, bundles) = mpsc::sync_channel(MAX_WAITING_BUNDLES);
     thread::scope(|scope| {
         let reader = scope.spawn(move || {
             let mut send = |bundle| {
@@ -154,7 +156,8 @@ pub fn members(paths: &[PathBuf]) -> Result<Vec<Member>, ExpectedError> {
 
 /// Judges a bundle. The same bundle always gives the same diagnosis.
 ///
-/// It may quote any value in the bundle. For one from `collect`, use [`together`] with [`Member::collected`].
+/// The diagnosis may quote any value in the bundle. For a bundle that was just collected, and so still has the values that
+/// a written one withholds, use [`together`] with [`Member::collected`].
 pub fn diagnose(bundle: &Bundle) -> Diagnosis {
     diagnose_by(bundle, &Policy::default())
 }

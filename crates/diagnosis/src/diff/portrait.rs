@@ -347,6 +347,7 @@ impl Portrait {
 
     fn add_system(&mut self, host: &Host) {
         if let Some(sysctls) = self.require(Area::Sysctls, &host.sysctls) {
+            // A counter such as `nf_conntrack_count` changes by itself.
             for (key, value) in sysctls.0.iter().filter(|(key, _)| !key.ends_with("_count")) {
                 self.put(Area::Sysctls, key, value.trim());
             }
@@ -417,6 +418,7 @@ impl Portrait {
     }
 
     fn add_services(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
+        // The specs are taken from the raw JSON, so that fields which no check parses are compared too.
         if self.require(Area::Services, &snapshot.services).is_some() {
             for service in read_json_list(bundle, artifact::Services::PATH) {
                 let name = service["Spec"]["Name"]
@@ -431,14 +433,15 @@ impl Portrait {
     }
 
     fn add_networks(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
-        if bundle
+        let has_networks = bundle
             .entries(FactGroup::Networks)
-            .all(|entry| !bundle.artifacts.contains_key(&entry.artifact))
-        {
+            .any(|entry| bundle.artifacts.contains_key(&entry.artifact));
+        if !has_networks {
             self.unseen
                 .insert(Area::Networks, "not in the bundle".into());
         }
 
+        // Only a manager can list the nodes.
         let is_manager = snapshot.nodes.get().is_ok();
         for network in read_json_list(bundle, artifact::Networks::PATH) {
             let name = network["Name"].as_str().unwrap_or_default().to_owned();
@@ -501,7 +504,7 @@ fn flatten(value: &Value, path: String, put: &mut impl FnMut(String, String)) {
         }
         Value::Array(list) => {
             for (index, value) in list.iter().enumerate() {
-                // An environment is a map that is written as a list.
+                // An item such as `TZ=UTC` is keyed by its name, so that a new variable does not shift the keys of the others.
                 match value.as_str().and_then(|text| text.split_once('=')) {
                     Some((name, value)) if !name.contains(char::is_whitespace) => {
                         put(child_path(name), value.to_owned());

@@ -25,6 +25,7 @@ const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
 /// Reads the paste as a log. A line without a timestamp gets that of the line before it.
 fn parse_dated_lines(paste: &Paste) -> Vec<Line> {
     // A syslog timestamp has no year, so the parser picks the latest year that puts it before this time.
+    // The margin leaves room for lines after the engine's last one, and for stamps in another time zone.
     let written = paste
         .end
         .and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok())
@@ -77,7 +78,7 @@ pub(super) fn explain_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedEr
 
 /// The lines of an engine in a text.
 pub(crate) struct PastedLog {
-    /// The text in the form that the reader of logs expects.
+    /// The text in the form that the log parser expects.
     pub(crate) lines: String,
     pub(crate) host: String,
     pub(crate) end: Timestamp,
@@ -89,6 +90,7 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
         return Vec::new();
     };
     let is_from_engine = |line: &Line| line.program == Program::Engine;
+    // A line of `docker service logs` comes from a container, even if it has the engine's format.
     let mut outside_services = paste.entries.iter().filter(|entry| entry.service.is_none());
     if !outside_services.any(|entry| entry.logged.as_ref().is_some_and(is_from_engine)) {
         return Vec::new();
@@ -125,7 +127,8 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
         .collect()
 }
 
-/// The host that wrote a line. One host may log as `localhost` until it gets its name, and later with its domain.
+/// The name of the host that wrote a line, without its domain, or `None` for `localhost`.
+/// The same host may log as `localhost` while it boots, then as `node1`, and later as `node1.example.com`.
 fn writer_of(line: &Line) -> Option<&str> {
     let host = line.host.as_deref()?;
     let is_address = host.parse::<std::net::IpAddr>().is_ok();
@@ -173,6 +176,7 @@ pub(super) fn explain_message(entry: &Entry, errors: KnownErrors) -> Vec<Explain
             } else {
                 format!("{sign}: {gist}")
             };
+            // A check that names no cause only reports a symptom.
             answer.is_vague = check.role.explains.is_empty();
         }
         answers.push(answer);
@@ -207,6 +211,7 @@ fn run_log_checks(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<
 
     let mut ctx = CheckContext::new(&snapshot);
     ctx.errors = errors;
+    // A `remaining` check needs the findings of all other checks, which it would not get here.
     built_in()
         .filter(|check| !check.meta.remaining && check.meta.needs.contains(&FactGroup::EngineLog))
         .flat_map(|check| run_check(check, &ctx))

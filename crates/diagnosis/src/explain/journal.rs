@@ -15,10 +15,10 @@ const FIELDS: [&str; 7] = [
 
 /// Writes each record as `journalctl -o json` does, in the line of its message, and empties its other lines.
 pub(super) fn join_records(lines: &mut [String]) {
-    if !lines
+    let has_records = lines
         .iter()
-        .any(|line| parse_field(line).is_some_and(|(name, _)| name == "MESSAGE"))
-    {
+        .any(|line| parse_field(line).is_some_and(|(name, _)| name == "MESSAGE"));
+    if !has_records {
         return;
     }
 
@@ -34,8 +34,9 @@ pub(super) fn join_records(lines: &mut [String]) {
                 record.insert(name.to_owned(), value);
             }
             lines[index].clear();
-        } else if let Some(index) = message_index.take() {
-            lines[index] = Value::Object(std::mem::take(&mut record)).to_string();
+        } else if let Some(message_line) = message_index.take() {
+            // The first line that is not a field ends the record.
+            lines[message_line] = Value::Object(std::mem::take(&mut record)).to_string();
         }
 
         if let Some(line) = lines.get_mut(index)
@@ -46,7 +47,7 @@ pub(super) fn join_records(lines: &mut [String]) {
     }
 }
 
-/// Matches the braces of json-pretty, and the cursor line of verbose.
+/// Matches the braces of json-pretty, and the first line of a verbose record: `Mon 2024-05-06 10:00:00 UTC [s=…;i=…]`.
 fn is_record_separator(line: &str) -> bool {
     matches!(line.trim(), "{" | "}") || line.contains(" [s=")
 }

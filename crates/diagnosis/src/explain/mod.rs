@@ -153,10 +153,10 @@ impl ExplainedError {
             .unwrap_or_default()
     }
 
-    /// The severity in an engine log in which the checks found no outage.
+    /// The severity in an engine log in which the checks found no outage, or `None` if it is not worth reporting there.
     ///
     /// Healthy engines log warnings and carry on after errors. A fatal line of another program is no outage of the node.
-    pub(crate) fn weight_in_engine_log(&self) -> Option<Severity> {
+    pub(crate) fn severity_in_engine_log(&self) -> Option<Severity> {
         if self.is_vague {
             return None;
         }
@@ -167,8 +167,8 @@ impl ExplainedError {
         }
     }
 
-    /// Whether the program went on after its line.
-    fn is_mild(&self) -> bool {
+    /// Whether the line is logged below the error level, which suggests that the program went on.
+    fn is_below_error_level(&self) -> bool {
         self.level.is_some_and(|level| level < Level::Error)
     }
 
@@ -176,7 +176,7 @@ impl ExplainedError {
     fn is_minor(&self) -> bool {
         self.has_reason_elsewhere
             || self.severity == Severity::Info
-            || (self.is_mild() && self.program_level.is_some())
+            || (self.is_below_error_level() && self.program_level.is_some())
     }
 
     fn claims_engine_is_down(&self) -> bool {
@@ -255,6 +255,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     if explained.answers.iter().all(|answer| answer.is_vague) {
         explained.add_wrapped(&paste, errors);
     }
+    // A single message that is neither explained nor routine may be a few words out of a known one.
     if let [entry] = paste.entries.as_slice()
         && explained.answers.is_empty()
         && explained.routine == 0
@@ -352,12 +353,17 @@ fn best_answers(
         return vec![answer];
     }
 
-    // A conclusion from the whole log is worth more than a symptom.
+    // By now `output_answer` is vague or missing. A specific answer from the whole log always wins over it,
+    // and a vague one is used only if it is missing.
     if log_answers.iter().any(is_specific) || (!log_answers.is_empty() && output_answer.is_none()) {
         return log_answers;
     }
-    if output_answer.is_some() || entry.level() < Level::Info {
-        return Vec::from_iter(output_answer);
+    if let Some(vague_answer) = output_answer {
+        return vec![vague_answer];
+    }
+    let is_debug_line = entry.level() < Level::Info;
+    if is_debug_line {
+        return Vec::new();
     }
 
     let mut check_answers = lookup.keep_plausible(by_checks::explain_message(entry, errors));
@@ -366,10 +372,10 @@ fn best_answers(
         check_answers
             .retain(|answer| !answer.claims_engine_is_down() && answer.id() != STATE_DAMAGED_CHECK);
     }
-    if check_answers
+    let has_specific_advice = check_answers
         .iter()
-        .any(|answer| is_specific(answer) && !answer.advice.is_empty())
-    {
+        .any(|answer| is_specific(answer) && !answer.advice.is_empty());
+    if has_specific_advice {
         return check_answers;
     }
 
@@ -437,7 +443,7 @@ impl Explained {
             .filter(|answer| !answer.is_vague)
             .map(ExplainedError::id)
             .collect();
-        // Several services may have failed, each in its own way.
+        // The vague error of a task is kept, because it may be from another service than the specific one.
         let is_task_error = |answer: &ExplainedError| {
             answer.row.is_some() && answer.role().layer() >= Some(Layer::Task)
         };
@@ -475,6 +481,7 @@ impl Explained {
             .as_ref()
             .map(|line| line.level)
             .or(entry.program_level);
+        // Unlike `Entry::level`, this does not count a line without a level, or any plain text would be an unknown error.
         let is_error = level >= Some(Level::Error) || is_command_error;
         if answers.is_empty() && is_routine {
             self.routine += entry.numbers.len();

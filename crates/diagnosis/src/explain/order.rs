@@ -51,10 +51,10 @@ fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
     let has_fatal_line = answers
         .iter()
         .any(|other| other.level == Some(Level::Fatal) && !only_shows_failure(other));
-    // A program that carries on after a common error, such as a missing file, logs it below the error level.
-    // If the text has a fatal line, any warning counts as survived.
+    // A message below the error level did not end the program if another line is fatal, or if it is a common error that
+    // programs log and carry on after, such as a missing file.
     let is_common_error = answer.is_vague && answer.program_level.is_some();
-    let is_survived = answer.is_mild() && (has_fatal_line || is_common_error);
+    let is_survived = answer.is_below_error_level() && (has_fatal_line || is_common_error);
     let is_weak = is_survived || only_shows_failure(answer) || answer.assumes_engine_wrote_it;
     let severity = if is_weak {
         answer.severity.min(Severity::Warning)
@@ -106,6 +106,7 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
 
 /// Whether the answer is a warning of a command that carried on, such as the one about ignored options.
 fn is_command_warning(answer: &ExplainedError) -> bool {
+    // A row that lists possible causes describes a failure, and not a mere notice.
     let is_of_command = answer
         .row
         .is_some_and(|row| row.place() == Some(ErrorSource::Output) && row.meanings.is_empty());
@@ -132,6 +133,7 @@ fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {
     // A symptom with many causes does not explain a message that names its own.
     let is_specific_enough =
         effect.is_vague || (!cause.is_vague && cause.severity >= effect.severity);
+    // An answer that only guesses who wrote its line can explain nothing but a bare failure, such as an exit code.
     let is_certain_enough = !cause.assumes_engine_wrote_it || only_shows_failure(effect);
     cause.severity > Severity::Info
         && is_certain_enough

@@ -100,10 +100,10 @@ impl Entry {
             .map(Line::error)
             .filter(|error| !error.is_empty());
         let text = field.unwrap_or(&self.text);
-        let answer = text
+        let daemon_error = text
             .split_once(DAEMON_ERROR_PREFIX)
             .map(|(_, error)| error.trim_end_matches('.'));
-        answer.unwrap_or(text).trim_start_matches("Error: ")
+        daemon_error.unwrap_or(text).trim_start_matches("Error: ")
     }
 
     /// The parts that may be a known error inside an unknown message, the longest first: text after a separator, and text in quotes.
@@ -160,7 +160,7 @@ struct Patterns {
     bare_command: Regex,
     /// `journalctl -o short-monotonic`, which looks like `dmesg`.
     monotonic: Regex,
-    /// A line of logrus behind something unknown.
+    /// The start of a line in the format of dockerd, `time="…" level=error msg=`, after any prefix.
     logrus: Regex,
     /// A row of `docker service ps` with an error.
     task: Regex,
@@ -172,11 +172,11 @@ struct Patterns {
     frame: Regex,
     /// An error of the engine as its API, or a client library other than that of Go, passes it on.
     relayed: Regex,
-    /// The own address of a program, which Go writes before the one that it dials.
+    /// The local address in an error of Go, as in `dial tcp 10.0.0.1:0->10.0.0.2:2377`.
     local_address: Regex,
     /// The error of a task in the output of `docker inspect`.
     status: Regex,
-    /// The error of a program that logs as the engine does, but names the field as Prometheus does.
+    /// The field `err="…"`, which programs such as Prometheus write where the engine writes `error="…"`.
     err_field: Regex,
     /// A level in the first words of a line, in a group for each of fatal, error, warning and information.
     level: Regex,
@@ -247,6 +247,7 @@ impl Patterns {
             return rest.to_owned();
         }
 
+        // A row of a Markdown table becomes columns with spaces between them, as docker prints them.
         let cells = line
             .trim_end()
             .strip_prefix("| ")
@@ -348,6 +349,7 @@ impl Patterns {
             self.read_program_output(line, &mut entry);
         }
 
+        // Add the reason in an `err="…"` field to the message, unless the log parser has already done so.
         if entry.logged.is_some()
             && let Some(error) = self.err_field.captures(line)
             && !entry.text.contains(&error[1])
@@ -415,7 +417,8 @@ fn parse_log_line(text: &str) -> Option<Line> {
         since: None,
     };
     let mut line = read(ORIGIN, text, &reading).lines.pop()?;
-    line.at = line.at.filter(|at| at.as_second() > 366 * 86_400);
+    const SECONDS_PER_LEAP_YEAR: i64 = 366 * 86_400;
+    line.at = line.at.filter(|at| at.as_second() > SECONDS_PER_LEAP_YEAR);
     Some(line)
 }
 
@@ -486,17 +489,18 @@ fn parse_entries(
     let mut in_journalctl_note = false;
 
     for (line, number) in lines.iter_mut().zip(first_number..) {
-        if let Some(bare_command) = patterns.parse_command(line) {
-            command = bare_command;
+        if let Some(typed) = patterns.parse_command(line) {
+            command = typed;
             line.clear();
         }
 
-        // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
+        // journalctl adds notes such as `-- Logs begin at …`. A wrapped command may also start a line with `-- `, but not
+        // with a sentence after it.
         in_journalctl_note = line
             .strip_prefix("-- ")
             .is_some_and(|rest| in_journalctl_note || is_sentence(rest));
-        let is_table_header = line.contains("  CURRENT STATE  ");
-        if line.trim().is_empty() || in_journalctl_note || is_table_header {
+        let is_service_ps_header = line.contains("  CURRENT STATE  ");
+        if line.trim().is_empty() || in_journalctl_note || is_service_ps_header {
             continue;
         }
 
@@ -506,6 +510,7 @@ fn parse_entries(
             entry.logged.is_none() && (entry.program_level.is_some() || is_continuation);
         in_foreign_message = entry.is_foreign;
 
+        // Lines that differ only in times, IDs and long numbers share one entry.
         let shape = patterns.varying.replace_all(&entry.text, "").into_owned();
         let index = *index_by_shape.entry(shape).or_insert(entries.len());
         if index == entries.len() {
@@ -535,6 +540,7 @@ fn mark_nodes_listed_twice(entries: &mut [Entry], lines: &[String]) {
 
 /// The name and the status, if the line is a row of `docker node ls`.
 fn parse_node_row(line: &str) -> Option<(&str, &str)> {
+    // The first cell is the node's ID, and a `*` after it marks the local node.
     let mut cells = line.split_whitespace().skip(1).filter(|cell| *cell != "*");
     cells.next().zip(cells.next())
 }
@@ -579,7 +585,8 @@ fn starts_with_field(line: &str) -> bool {
     line.starts_with("error=\"") || line.starts_with("msg=\"")
 }
 
-/// nginx ends each error about a request with its client.
+/// An nginx error about a request has a connection number near its start (`29#29: *5`) and `, client: ` near its end.
+/// It was wrapped if `before` has only the first of these, and `line` only the second.
 fn completes_nginx_error(before: &str, line: &str) -> bool {
     let has_client = |line: &str| line.to_ascii_lowercase().contains(", client: ");
     before.contains(": *") && !has_client(before) && has_client(line) && !line.contains(": *")
@@ -588,6 +595,7 @@ fn completes_nginx_error(before: &str, line: &str) -> bool {
 /// A wrapped line of the engine ends inside quotes, or before its message.
 fn is_unfinished_engine_line(line: &str) -> bool {
     let is_engine_line = line.contains("time=\"") || line.contains("level=");
+    // A pager or an editor marks a line that it has cut off, and the rest of that line never follows.
     let is_cut = line.ends_with(['>', '$', '…']) || line.ends_with("...");
     let quotes = line.matches('"').count() - line.matches("\\\"").count();
     is_engine_line && !is_cut && (quotes % 2 == 1 || !line.contains("msg="))

@@ -12,10 +12,12 @@ use swarm_model::{Command, Condition, Effect, Meta, Severity};
 
 /// If the place is unknown, a row must match this many more characters than the general symptom does.
 const MARGIN: usize = 12;
-/// The margin for a place whose rows depend on it: "cannot unmarshal" means a wrong option only when dockerd exits with it.
+/// The margin for a place whose messages mean something else in other places: "cannot unmarshal" means a wrong option only when dockerd exits with it.
 const WIDE_MARGIN: usize = 26;
 /// How many characters a part of a message needs at least.
 const MIN_FRAGMENT_LEN: usize = 20;
+/// How many words a part of a message needs at least.
+const MIN_FRAGMENT_WORDS: usize = 4;
 /// How many characters of a fragment must also be in the row's pattern.
 const MIN_SHARED_LEN: usize = 12;
 /// A reason that is cut off after this many letters identifies nothing.
@@ -64,7 +66,7 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
         None => return None,
     };
 
-    // The first letters of a reason fit many more messages than the catalogue has.
+    // A text that is cut right after a colon, as in `failed: no…`, could go on in many ways that the catalogue lacks.
     if text
         .rsplit_once(": ")
         .is_some_and(|(_, reason)| (1..=MAX_STUB_LEN).contains(&reason.len()))
@@ -86,7 +88,7 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
         return None;
     }
 
-    // The details at the end of the cause are in the part that is cut off.
+    // A cause may end in placeholders, as in `… ({reason})`. Drop them, because their values were cut off.
     let cause = [" ({", ": {"]
         .iter()
         .fold(&*found.row.cause, |cause, detail| {
@@ -141,7 +143,7 @@ fn has_long_phrase_in(row: &Row, text: &str) -> bool {
 /// Guesses the meaning of a message of which only some words were copied.
 pub(super) fn explain_fragment(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     let text = entry.text.trim_end_matches('.');
-    if text.len() < MIN_FRAGMENT_LEN || text.split_whitespace().count() < 4 {
+    if text.len() < MIN_FRAGMENT_LEN || text.split_whitespace().count() < MIN_FRAGMENT_WORDS {
         return None;
     }
     let found = errors.around(ErrorSource::Output, text)?;
@@ -250,6 +252,7 @@ pub(super) fn name_failed_step(entry: &Entry, errors: KnownErrors) -> Option<Exp
         .find(|context| is_step(context))?;
 
     let error = entry.error();
+    // gRPC wraps a reason as `rpc error: code = Unknown desc = REASON`.
     let reason = error
         .split_once(" desc = ")
         .map_or(error, |(_, reason)| reason);
@@ -348,7 +351,8 @@ fn place_of(context: &Row) -> Option<ErrorSource> {
         .find(|place| place.name() == name)
 }
 
-/// Looks the message up in the place that `context` is named after. Catch-all rows explain nothing, so they are skipped.
+/// Looks the message up in the place that `context` is named after. It skips catch-all rows, which have no weight, and
+/// rows that need facts which only a check has.
 fn find_in_place(context: &Row, entry: &Entry, errors: KnownErrors) -> Option<ErrorMatch> {
     let place = place_of(context)?;
     let found = [entry.error(), &entry.text]
@@ -434,7 +438,7 @@ fn add_advice(
     mut commands: Vec<Command>,
 ) -> ExplainedError {
     let is_partial = row.harmless.is_some() || row.effect.needs_two_facts();
-    // A refused deployment leaves nothing that a run could find.
+    // `is_withheld` sends the user to a run on the node for the rest, but a refused deployment leaves nothing to find there.
     answer.is_withheld = is_partial && row.place() != Some(ErrorSource::Deployment);
 
     // A row that stops the engine relies on its check to start it again. There is no check here, so add the start.
@@ -445,10 +449,11 @@ fn add_advice(
         commands.push(EngineAction::Start.into());
     }
 
-    if let Some((first, rest)) = remedy.split_at_checked(1) {
+    // An empty remedy gives no advice.
+    if let Some((first_letter, rest)) = remedy.split_at_checked(1) {
         let text = match row.on {
             Node::Manager => format!("On a manager: {remedy}."),
-            Node::Node => format!("{}{rest}.", first.to_uppercase()),
+            Node::Node => format!("{}{rest}.", first_letter.to_uppercase()),
         };
         let effect = if is_partial {
             Effect::Varies

@@ -22,6 +22,7 @@ const MIN_PERCENT_OF_SAMPLE: usize = 50;
 type Words = BTreeSet<String>;
 
 static SAMPLES: LazyLock<Vec<(&Row, &str, Words)>> = LazyLock::new(|| {
+    // A row that depends on a circumstance, or on facts that only a check has, cannot be chosen by its words alone.
     let rows = PLACES
         .into_iter()
         .flat_map(ErrorSource::rows)
@@ -32,7 +33,8 @@ static SAMPLES: LazyLock<Vec<(&Row, &str, Words)>> = LazyLock::new(|| {
         .collect()
 });
 
-/// The words of the reason, without values and without the wrappers that all answers have.
+/// The words of the reason, without numbers, IDs and paths. The reason is what follows `Error response from daemon: ` and
+/// `rpc error: code = Unknown desc = `.
 fn significant_words(text: &str) -> Words {
     let reason = ["daemon: ", " desc = "]
         .iter()

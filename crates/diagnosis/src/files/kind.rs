@@ -52,6 +52,7 @@ impl FileKind {
     }
 }
 
+/// False for empty lines, for comments (also `!` in a properties file), and for the directives and separators of YAML.
 fn is_significant(line: &str) -> bool {
     !line.is_empty()
         && !line.starts_with(['#', '!', '%'])
@@ -62,6 +63,7 @@ fn is_significant(line: &str) -> bool {
 fn kind_of_json(text: &str) -> Option<FileKind> {
     let Ok(object) = serde_json::from_str::<serde_json::Map<_, _>>(text) else {
         // A daemon.json with a syntax error is recognised by its first key.
+        // The error may be that the key has single or typographic quotes, or none.
         let mut words = text
             .split_once('{')?
             .1
@@ -78,6 +80,7 @@ fn kind_of_json(text: &str) -> Option<FileKind> {
     {
         return Some(FileKind::Stack);
     }
+    // An object is a daemon.json if at least half of its keys are options, even if they are misspelled with `_` for `-`.
     let options = object
         .keys()
         .filter(|key| is_daemon_option(&key.replace('_', "-")))

@@ -42,7 +42,8 @@ fn judge_log(
     if let Some(diagnosis) = &mut from_checks {
         diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
     }
-    // The checks have the last word if they found an outage, or something that the user ignores.
+    // The checks have the last word if they found an outage, or something that the user ignores and that a single message
+    // would bring up again.
     let is_decided = from_checks.as_ref().is_some_and(|diagnosis| {
         diagnosis.outcome() == Outcome::Unhealthy || !diagnosis.ignored.is_empty()
     });
@@ -82,9 +83,11 @@ fn findings_from_errors(
             .into_iter()
             .flat_map(Diagnosis::all_findings)
             .any(|finding| finding.check == error.id());
-        let severity = match from_checks {
-            Some(_) => error.weight_in_engine_log(),
-            None => Some(error.severity),
+        let is_engine_log = from_checks.is_some();
+        let severity = if is_engine_log {
+            error.severity_in_engine_log()
+        } else {
+            Some(error.severity)
         };
         if !is_reported && let Some(severity) = severity {
             add_finding(error, severity, path, &mut results);

@@ -39,6 +39,7 @@ pub fn examine_daemon_json(path: &str, content: Vec<u8>, policy: &Policy) -> Dia
             .retain(|step| !matches!(step, Step::StartEngine { .. }));
         remedy.losses.clear();
         remedy.impact = "Nothing changes until dockerd reads the file.".into();
+        // Recompute the stored risk from the steps that are left.
         remedy.risk = remedy.risk();
     }
     diagnosis

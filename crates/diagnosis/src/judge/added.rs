@@ -14,11 +14,12 @@ impl Diagnosis {
         }
         override_severity(&mut out, policy);
 
-        let (excuses, _) = policy.excuses(&out.found, self.header.taken, |_| false);
-        let counting: Vec<bool> = excuses.iter().map(Option::is_none).collect();
+        // No check is called complete here, because that only matters for the notes, which are dropped.
+        let (excuses, _notes) = policy.excuses(&out.found, self.header.taken, |_| false);
+        let is_counted: Vec<bool> = excuses.iter().map(Option::is_none).collect();
         self.verdicts.push(verdict(
             &out,
-            out.found.iter().zip(&counting),
+            out.found.iter().zip(&is_counted),
             Duration::ZERO,
         ));
 

@@ -40,6 +40,7 @@ pub(super) fn follow_vitals(
 
     let is_partial_run = selection.note().is_some();
     if is_partial_run {
+        // Keep only the checks that the user has selected directly, and not through topics alone.
         shown.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
         leave_starting_services_undecided(&mut shown, vitals);
     }
@@ -90,6 +91,7 @@ fn reconcile_finding(
         return true;
     }
 
+    // There is one group of measurements for each failure that the finding claims.
     let measurements = vitals.trials_of(finding);
     let is_seen_broken = measurements
         .iter()
@@ -112,6 +114,7 @@ fn reconcile_finding(
         return finding.last_logged().is_none();
     }
 
+    // On an untested engine version an inferred failure is only a warning, unless a broken vital confirms it.
     let is_confirmed = || {
         vitals
             .iter()
@@ -132,6 +135,7 @@ fn is_seen_working(measurements: &[(&Vital, Health)]) -> bool {
 
 /// Whether a finding assumes how an engine sets up its node, for a version that the checks were not tested with.
 fn rests_on_untested_engine(finding: &Finding, ctx: &CheckContext<'_>) -> bool {
+    // Findings about the layers above the data plane, such as tasks, do not depend on how the engine sets up the node.
     let is_above_data_plane = finding.role.layer() > Some(Layer::Data);
     if is_above_data_plane {
         return false;
@@ -154,8 +158,8 @@ fn rests_on_untested_engine(finding: &Finding, ctx: &CheckContext<'_>) -> bool {
     })
 }
 
-/// A probe that fails is only a warning while the setting behind it may be unused. With an error as its cause, it is part
-/// of that outage.
+/// Raises a warning about a failed connection to an error if its cause is an error. By itself it is only a warning, because
+/// the service may never use the setting that names the connection. A severity that the user has configured stays.
 pub(super) fn confirm_failed_probes(
     causes: &mut [Cause],
     vitals: &mut Vitals,
@@ -177,7 +181,8 @@ pub(super) fn confirm_failed_probes(
 
 /// A problem in a worker's log may be over. The worker cannot know that, but a manager's list of services shows it.
 fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
-    if ctx.snapshot.services.peek().is_none() {
+    let has_service_list = ctx.snapshot.services.peek().is_some();
+    if !has_service_list {
         return false;
     }
     let Some(id) = finding.logged_service.as_ref() else {
@@ -199,7 +204,8 @@ fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
     finding
         .remedy
         .take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
-    if finding.last_logged().is_none() {
+    let rests_on_log = finding.last_logged().is_some();
+    if !rests_on_log {
         finding.with(working.as_evidence());
     }
 }

@@ -41,6 +41,7 @@ pub(super) fn conclude(
     policy: &Policy,
 ) -> Diagnosis {
     let snapshot = ctx.snapshot;
+    // The observations from the managers' list of nodes come before those of single hosts.
     observed.splice(0..0, observe::node_list(snapshot));
     let mut vitals = Vitals::new(ctx, links);
     let mut outs: Vec<&mut Findings<'_>> = results.iter_mut().map(|(out, _)| out).collect();
@@ -107,6 +108,7 @@ pub(super) fn conclude(
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
 
     // Each selected check gets a verdict. If the user has named a topic, so does any other check with a reported finding.
+    // `verdict` takes each finding together with whether it counts.
     let ignored = found
         .iter()
         .zip(&is_counted)
@@ -124,7 +126,8 @@ pub(super) fn conclude(
         }
     }
 
-    let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
+    let is_root = !manifest.unprivileged;
+    let secrets = MountedSecrets::new(ctx, is_root);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(outside_selection);
     if header.vantage == Vantage::Api {
@@ -173,7 +176,8 @@ fn adapt_to_swarm(found: &mut Vec<Finding>, vitals: &Vitals, ctx: &CheckContext<
     swarm_checks::forecast::printed::review_remedies(found, ctx);
 }
 
-/// Through the API alone, even a skipped subject may still have the problem.
+/// Whether a check saw enough to say that an earlier finding is resolved. Through the API alone, a subject that was merely
+/// skipped may still have the problem, so there any gap counts.
 fn has_seen_everything(out: &Findings<'_>, vantage: Vantage) -> bool {
     if vantage == Vantage::Api {
         out.unknown.is_empty()
@@ -206,7 +210,8 @@ fn accept_ignored_doubts<'f>(
 
 /// False for a check whose facts this run did not collect at all, such as a preflight check in a normal run.
 fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
-    if !out.found.is_empty() || out.unknown.is_empty() {
+    let has_judged = !out.found.is_empty() || out.unknown.is_empty();
+    if has_judged {
         return true;
     }
     for (_, gap) in &out.unknown {

@@ -75,6 +75,7 @@ fn latest_per_machine(inputs: Vec<Profile>, notes: &mut Vec<String>) -> Vec<(usi
 
     let mut kept: Vec<(usize, Profile)> = Vec::new();
     for (index, profile) in inputs {
+        // The profiles are sorted by name, so those with the same name are at the end of `kept`.
         let same_machine = kept
             .iter_mut()
             .rev()
@@ -104,7 +105,7 @@ fn make_names_unique(profiles: &mut [Profile]) {
     }
 }
 
-/// How likely the user means a swarm. The first field that differs decides.
+/// If the hosts are in several swarms, how likely it is that the user means this one. The first field that differs decides.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SwarmRank {
     has_manager: bool,
@@ -121,7 +122,7 @@ fn choose_swarm(profiles: &[Profile]) -> Option<String> {
 }
 
 fn rank_swarm(id: &str, members: &[&Profile], profiles: &[Profile]) -> SwarmRank {
-    let outsiders: BTreeSet<IpAddr> = profiles
+    let outsider_addrs: BTreeSet<IpAddr> = profiles
         .iter()
         .filter_map(|profile| profile.identity.as_ref())
         .filter(|host| host.is_outside(Some(id)))
@@ -134,7 +135,9 @@ fn rank_swarm(id: &str, members: &[&Profile], profiles: &[Profile]) -> SwarmRank
         has_manager |= member.is_manager();
         // A manager that a member remembers counts too, unless the host at its address is outside this swarm.
         for manager in member.known.iter().filter(|node| node.is_manager) {
-            has_manager |= manager.joined.is_none_or(|addr| !outsiders.contains(&addr));
+            has_manager |= manager
+                .joined
+                .is_none_or(|addr| !outsider_addrs.contains(&addr));
         }
 
         let ids: BTreeSet<_> = member.known.iter().map(|node| &node.id).collect();

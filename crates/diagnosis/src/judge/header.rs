@@ -98,6 +98,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         peers: Vec::new(),
         vantage,
         unprivileged: manifest.unprivileged,
+        // Through the API no node is examined from inside, which a note of the report already says.
         other_task_nodes: if vantage == swarm_facts::Vantage::Api {
             0
         } else {
@@ -132,10 +133,12 @@ fn describe_role(snapshot: &Snapshot) -> String {
     let info = match host.info.get() {
         Ok(info) => info,
         Err(gap) => {
-            // A copied log comes without state files, and may be that of a member.
+            // The engine has not answered. Missing state files then show that the node is in no swarm, except in a copy of
+            // a log, which never has them.
             let is_copy = matches!(gap.why, GapReason::NotApplicable { .. });
-            let stateless = !is_copy && host.swarm_state.get().is_ok_and(|state| state.is_none());
-            let fallback = if stateless {
+            let lacks_swarm_state =
+                !is_copy && host.swarm_state.get().is_ok_and(|state| state.is_none());
+            let fallback = if lacks_swarm_state {
                 "not in a swarm"
             } else {
                 "unknown"
@@ -161,6 +164,7 @@ fn describe_role(snapshot: &Snapshot) -> String {
     }
 }
 
+/// The organisational unit of a node's certificate is `swarm-manager` or `swarm-worker`.
 fn role_in_certificate(host: &Host) -> Option<String> {
     let certificate = host.certificate.get().ok()?.value.as_ref()?;
     Some(certificate.unit.trim_start_matches("swarm-").to_owned())

@@ -161,6 +161,7 @@ fn shared_values(property: &Property, profiles: &[Profile]) -> Vec<String> {
         .collect()
 }
 
+/// Whether the hosts are really several nodes. Two with the same node ID or the same address may be one node that was seen twice.
 fn has_distinct_nodes(hosts: &[&Profile]) -> bool {
     hosts
         .windows(2)
@@ -194,9 +195,12 @@ fn format_time(time: Timestamp) -> String {
 }
 
 fn format_duration(seconds: i64) -> String {
+    const HOUR: i64 = 3_600;
+    const DAY: i64 = 24 * HOUR;
+    const TWO_DAYS: i64 = 2 * DAY;
     match seconds {
-        ..3_600 => format!("{} min", seconds / 60),
-        3_600..172_800 => format!("{} h {} min", seconds / 3_600, seconds % 3_600 / 60),
-        _ => format!("{} days", seconds / 86_400),
+        ..HOUR => format!("{} min", seconds / 60),
+        HOUR..TWO_DAYS => format!("{} h {} min", seconds / HOUR, seconds % HOUR / 60),
+        _ => format!("{} days", seconds / DAY),
     }
 }

@@ -144,7 +144,7 @@ struct MapBuilder {
 
 impl Map {
     /// The swarm in a snapshot, with the paths from each of its hosts.
-    pub(super) fn of(snapshot: &Snapshot, paths: Vec<Vec<PathsTo>>) -> Self {
+    pub(super) fn of(snapshot: &Snapshot, paths_by_host: Vec<Vec<PathsTo>>) -> Self {
         let mut builder = MapBuilder::default();
         for node in snapshot.nodes.items() {
             builder.add_listed_node(node);
@@ -157,12 +157,12 @@ impl Map {
             .collect();
 
         let mut links = Vec::new();
-        for (from, paths) in hosts.into_iter().zip(paths) {
+        for (from, to_peers) in hosts.into_iter().zip(paths_by_host) {
             for PathsTo {
                 peer,
                 paths,
                 echo_us,
-            } in paths
+            } in to_peers
             {
                 links.push(Link {
                     from,
@@ -297,6 +297,7 @@ impl MapBuilder {
     fn finish(self, mut links: Vec<Link>) -> Map {
         let mut nodes: Vec<_> = self.nodes.into_iter().enumerate().collect();
         nodes.sort_by_cached_key(|(_, (node, id))| {
+            // The leader is sorted among the other managers, by its name.
             let group = match node.role {
                 Role::Leader => Role::Manager,
                 role => role,

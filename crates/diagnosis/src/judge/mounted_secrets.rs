@@ -69,6 +69,7 @@ impl MountedSecrets {
     /// This does not assume that the secrets were read and removed, so it suits text that leaves the host without review.
     pub fn may_be_quoted_in(&self, finding: &Finding) -> bool {
         let check = swarm_checks::built_in().find(|check| check.meta.id == finding.check);
+        // A check that is not built in may read anything.
         let reads_output = check.is_none_or(|check| {
             check
                 .meta
@@ -76,10 +77,11 @@ impl MountedSecrets {
                 .iter()
                 .any(|need| WITH_OUTPUT.contains(need))
         });
+        let is_known_to_have_no_secrets = |name: &str| self.0.get(name) == Some(&Mounted::Nothing);
         (reads_output || has_output(finding))
-            && self
+            && !self
                 .involved_services(finding)
-                .any(|name| self.0.get(name) != Some(&Mounted::Nothing))
+                .all(is_known_to_have_no_secrets)
     }
 
     /// A warning for the reader, if these findings rest on output that could not be cleaned.

@@ -26,6 +26,7 @@ pub(super) fn note_open_questions(
     snapshot: &Snapshot,
     manifest: &Manifest,
 ) {
+    // A run that has found an error does not pass anyway.
     if diagnosis.outcome() == Outcome::Unhealthy {
         return;
     }
@@ -71,6 +72,8 @@ fn find_wrong_engine(
     let wants_manager =
         coverage.api_only || (coverage.require_swarm && diagnosis.header.vantage == Vantage::Api);
 
+    let is_membership_unknown = || host.own_id().is_none() && host.info.peek().is_none();
+
     let reason = if diagnosis.header.is_outside_swarm {
         if !coverage.require_swarm {
             return None;
@@ -78,7 +81,7 @@ fn find_wrong_engine(
         format!("{name} is in no swarm; run this on a node, or name a manager with -H")
     } else if wants_manager && is_worker(snapshot) {
         format!("{name} is a worker, whose API lists no nodes or services; name a manager with -H")
-    } else if coverage.require_swarm && host.own_id().is_none() && host.info.peek().is_none() {
+    } else if coverage.require_swarm && is_membership_unknown() {
         format!(
             "nothing shows that {name} is in a swarm; run this on a node, or name a manager with -H"
         )
@@ -169,6 +172,7 @@ fn find_all_checks_skipped(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option
         return None;
     }
 
+    // A skipped check always has a gap. Without any gap there are no verdicts at all: no selected check was part of the run.
     let Some((_, gap)) = diagnosis
         .verdicts
         .iter()

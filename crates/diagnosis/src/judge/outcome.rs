@@ -48,7 +48,7 @@ impl Diagnosis {
         let has_incomplete_check = self.open().next().is_some();
         let has_remarks =
             worst.is_some() || !self.ignored.is_empty() || !self.open_steps.is_empty();
-        // A preflight that has a next step expects a host outside the swarm.
+        // Being outside a swarm is not the outcome while steps remain, such as the join after a preflight.
         let is_outside =
             self.header.is_outside_swarm && self.next.is_empty() && self.open_steps.is_empty();
 
@@ -95,6 +95,7 @@ impl Diagnosis {
         match (self.outcome().exit_code(), fail_on) {
             (_, FailOn::Never) => ExitCode::Healthy,
             (_, FailOn::Warning) if has_warning => ExitCode::Warnings,
+            // `--allow-unknown` does not excuse a missing swarm that the user has required.
             (ExitCode::Unknown, _) if allow_unknown && !lacks_required_swarm => ExitCode::Healthy,
             (code, _) => code,
         }

@@ -26,6 +26,7 @@ pub(super) fn advertise_addr(host: &Host) -> Option<IpAddr> {
     if let Ok(info) = host.info.get() {
         return info.swarm.node_addr;
     }
+    // The engine is down. Its state file has an advertise address only if one was given, and else the local one counts.
     let state = host.swarm_state.get().ok()?.value.as_ref()?;
     saved_ip(&state.advertise_addr).or_else(|| state.local_addr.parse().ok())
 }
@@ -47,7 +48,7 @@ pub(super) fn underlay_mtu(host: &Host) -> Option<String> {
     Some(underlay.mtu.to_string())
 }
 
-/// The MAC addresses of its plain interfaces, sorted.
+/// The sorted MAC addresses of its plain interfaces: those without a kind such as `bridge`, `veth` or `vxlan`.
 pub(super) fn macs(host: &Host) -> Vec<String> {
     let plain = host
         .interfaces

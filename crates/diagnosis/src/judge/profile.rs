@@ -174,6 +174,7 @@ pub(super) fn group_by(
 fn names_by_address(nodes: &[Node]) -> Vec<(IpAddr, NodeName)> {
     let mut names = Vec::new();
     for node in nodes {
+        // The list of nodes may show `0.0.0.0` for a manager, which is no address of that node.
         for addr in node.addresses().filter(|addr| !addr.is_unspecified()) {
             names.push((addr, node.name.clone()));
         }
