@@ -163,12 +163,13 @@ impl RouteTable {
         let named = dependencies
             .iter()
             .filter(|known| known.origin != Origin::Asked);
-        let mut known: BTreeSet<_> = named
+        let mut listed_addresses: BTreeSet<_> = named
             .map(|known| (known.host.clone(), known.port))
             .collect();
         for route in &self.routes {
             for backend in &route.backends {
-                if known.insert((backend.host.clone(), Some(backend.port))) {
+                let is_new = listed_addresses.insert((backend.host.clone(), Some(backend.port)));
+                if is_new {
                     let is_from_own_labels = route.owner.as_ref() == Some(&backend.host);
                     let origin = if is_from_own_labels {
                         Origin::Label
@@ -193,11 +194,12 @@ impl RouteTable {
 
     /// The servers that may be meant for a URL that no route takes: those declared for its host, or else those for any host.
     pub fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
-        // Each server is paired with the host names that it serves. No names means any host.
+        // A route with neither a file nor an owner is known only from what the proxy has loaded.
         let declared = self
             .routes
             .iter()
             .filter(|route| route.file.is_some() || route.owner.is_some());
+        // Each server is paired with the host names that it serves. No names means any host.
         let route_servers = declared.flat_map(|route| {
             route
                 .backends

@@ -17,6 +17,7 @@ pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
         let mut hosts: Vec<String> = Vec::new();
         for (line, words) in statements(Proxy::Caddy, text) {
             match &words[..] {
+                // `to` lists the servers inside the block of a `reverse_proxy`.
                 ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..] => {
                     // A word with `@` is a named matcher.
                     let servers = servers.iter().filter(|word| !word.starts_with('@'));
@@ -83,6 +84,7 @@ pub fn add_labels(table: &mut RouteTable, labelled: &[Labelled<'_>]) {
 /// Replaces the declared routes by those that Caddy has loaded. A declared route whose site Caddy lacks stays, marked as not loaded.
 pub fn compare(table: &mut RouteTable, loaded: &Value) {
     let mut routes = loaded_routes(loaded);
+    // The declared routes are replaced below, but their servers remain dependencies of the proxy.
     table.keep_servers();
 
     let mut missing = Vec::new();
@@ -113,6 +115,7 @@ fn is_same_site(loaded: &Route, declared: &Route) -> bool {
             .iter()
             .any(|other| other.eq_ignore_ascii_case(host))
     };
+    // The first test also covers two routes without any host.
     loaded.hosts == declared.hosts || loaded.hosts.iter().any(is_declared)
 }
 
@@ -155,6 +158,7 @@ fn loaded_routes(loaded: &Value) -> Vec<Route> {
 fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
     for entry in array_items(entries) {
         let mut route = outer.clone();
+        // `match` lists alternative sets of matchers, of which only the first is read.
         apply_matchers(&mut route, &entry["match"][0]);
 
         let count_before = routes.len();
@@ -199,6 +203,7 @@ fn apply_matchers(route: &mut Route, matchers: &Value) {
     }
 }
 
+/// The servers of a handler, without sockets such as `unix//run/app.sock`.
 fn tcp_upstreams(handler: &Value) -> Vec<Upstream> {
     array_items(&handler["upstreams"])
         .iter()

@@ -26,14 +26,14 @@ pub(super) fn parse_routes(files: &[(String, String)]) -> RouteTable {
                     });
                 }
                 ["use_backend" | "default_backend", name, ..] => used_backends.push(name),
+                // As in `server one api:81` and `server-template web 3 tasks.web:80`.
                 ["server", _, server, ..] | ["server-template", _, _, server, ..] => {
                     let Some(backend) = Upstream::parse_in_file(server, path, line) else {
                         continue;
                     };
-                    if server.contains(':')
-                        && let Some(route) = routes.last_mut()
-                    {
-                        route.backends.push(backend);
+                    let has_port = server.contains(':');
+                    if has_port && let Some(current_section) = routes.last_mut() {
+                        current_section.backends.push(backend);
                     } else if let Some(mut dependency) = backend.to_dependency(Proxy::Haproxy, &[])
                     {
                         // A server without a port gets the one that the client used.

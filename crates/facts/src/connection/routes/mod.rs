@@ -187,9 +187,12 @@ impl Route {
     /// A sort key for matching routes. Traefik prefers a loaded router and then the highest rank. Other proxies prefer a named host
     /// and then the longest path.
     fn precedence(&self) -> (bool, i64, usize) {
-        match &self.rule {
-            Some(_) => (self.is_loaded != Some(false), self.rank, 0),
-            None => (!self.hosts.is_empty(), 0, self.path.len()),
+        let is_of_traefik = self.rule.is_some();
+        if is_of_traefik {
+            let may_be_loaded = self.is_loaded != Some(false);
+            (may_be_loaded, self.rank, 0)
+        } else {
+            (!self.hosts.is_empty(), 0, self.path.len())
         }
     }
 
@@ -198,6 +201,7 @@ impl Route {
             return false;
         }
         match &self.rule {
+            // Only Traefik has rules. Each of its routers serves either http or https.
             Some(rule) => self.tls == url.tls && traefik_rule::matches(rule, url) == Some(true),
             None => {
                 (self.hosts.is_empty() || self.names_host(url)) && url.path.starts_with(&self.path)

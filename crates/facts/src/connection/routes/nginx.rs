@@ -46,6 +46,7 @@ pub(super) fn parse_routes(files: &[(String, String)]) -> RouteTable {
 fn local_route(server: usize, configuration: &Configuration<'_>) -> Option<Route> {
     let mut route = route_around(server, configuration)?;
     route.path = "/".into();
+    // The route stands for the path `/`, so a guard in `location /` counts too.
     route.is_guarded |= configuration
         .inside(server, "location")
         .any(|(location, words)| words.last() == Some(&"/") && has_guard(location, configuration));
@@ -83,6 +84,8 @@ fn parse_upstream_server(index: usize, configuration: &Configuration<'_>) -> Opt
 }
 
 /// The servers of the `upstream` blocks that no route names. nginx resolves them too, and a `map` may choose them.
+///
+/// A server that is marked `down` or `backup` normally gets no requests, and is left out.
 fn unused_upstream_servers(routes: &[Route], configuration: &Configuration<'_>) -> Vec<Dependency> {
     let used: BTreeSet<&Upstream> = routes.iter().flat_map(|route| &route.backends).collect();
     let is_upstream_block =
@@ -111,7 +114,8 @@ fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<R
     let Some(upstream_block) = target.upstream_block(configuration) else {
         // The address names one server. nginx resolves it only at startup, unless it contains a variable.
         route.backends.extend(target.backend(configuration));
-        route.resolves_once = !configuration.directives[index].words[1].contains('$');
+        let written_address = configuration.directives[index].words[1];
+        route.resolves_once = !written_address.contains('$');
         return Some(route);
     };
 
@@ -122,6 +126,7 @@ fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<R
         route
             .backends
             .extend(parse_upstream_server(server, configuration));
+        // With `resolve`, nginx looks the name up again while it runs.
         route.resolves_once = !words.contains(&"resolve");
         note_file(&mut route, server, configuration);
     }
@@ -165,6 +170,7 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
                     return None;
                 }
                 apply_server(&mut route, block, configuration);
+                // A server with a certificate and no TLS may have `listen 443` in place of `listen 443 ssl`.
                 if !route.tls && configuration.has(block, "ssl_certificate") {
                     route.plain_listen_line = line_of_listen_443(block, &place.path, configuration);
                 }
@@ -174,6 +180,7 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
         }
 
         note_file(&mut route, block, configuration);
+        // Sablier, which wakes a sleeping service on a request, is configured with variables.
         route.is_on_demand |= arguments("set")
             .flatten()
             .any(|word| word.starts_with("$sablier"));
@@ -190,6 +197,7 @@ fn apply_server(route: &mut Route, server: usize, configuration: &Configuration<
         route.tls |= words.contains(&"ssl");
     }
     route.ports.dedup();
+    // Older configurations have `ssl on` in place of the flag of `listen`.
     route.tls |= configuration
         .inside(server, "ssl")
         .any(|(_, words)| words == ["on"]);

@@ -16,6 +16,7 @@ use std::net::IpAddr;
 
 /// The port of the API, unless the entry point `traefik` has another.
 const API_PORT: u16 = 8080;
+/// The option of a service that holds the URL of one of its servers.
 const SERVER_URL: &str = "loadbalancer.servers.url";
 
 /// A router, a service or a middleware.
@@ -87,14 +88,15 @@ impl<'a> Objects<'a> {
         let object = of_kind.entry(qualified_name(name, provider)).or_default();
         let setting = (option.join(".").to_ascii_lowercase(), value.to_owned());
         // The replicas of a container repeat its labels, so each label is recorded only once.
-        let is_repeated_label = object.owner.is_some() && object.options.contains(&setting);
+        let is_from_labels = object.owner.is_some();
+        let is_repeated_label = is_from_labels && object.options.contains(&setting);
         if !is_repeated_label {
             object.options.push(setting);
         }
         Some(object)
     }
 
-    /// Adds the objects in a response of the API.
+    /// Adds the objects in a response of the API. Their names already end with `@PROVIDER`, so `file` is only a fallback.
     fn add_json(&mut self, key: &mut Vec<String>, value: &Value) {
         match value {
             Value::Array(items) => {
@@ -128,11 +130,12 @@ impl<'a> Objects<'a> {
             if object.file.is_none() || leaf.key.last().is_some_and(|option| option == "rule") {
                 object.file = Some(FileLine::new(path, leaf.line, ""));
             }
-            if object
+            // `set` has just added this leaf as the last option, with its name in lower case.
+            let is_server_url = object
                 .options
                 .last()
-                .is_some_and(|(name, _)| name == SERVER_URL)
-            {
+                .is_some_and(|(name, _)| name == SERVER_URL);
+            if is_server_url {
                 object.servers.extend(server_in(leaf, path));
             }
         }
@@ -150,6 +153,7 @@ impl<'a> Objects<'a> {
         }
     }
 
+    /// One route for each router, or two if it serves both http and https. Traefik's own routers, such as `api@internal`, are left out.
     fn routes(&self, options: &[String]) -> Vec<Route> {
         let mut routes = Vec::new();
         for (name, router) in self
@@ -280,6 +284,7 @@ impl<'a> Objects<'a> {
     }
 }
 
+/// The name of the Traefik service in the labels, if they define exactly one.
 fn only_service<'a>(workload: &Labelled<'a>) -> Option<&'a str> {
     let names: BTreeSet<&str> = workload
         .labels
@@ -369,7 +374,7 @@ fn servers_in(settings: &[YamlLeaf], path: &str) -> impl Iterator<Item = Upstrea
         .filter_map(move |setting| server_in(setting, path))
 }
 
-/// The TCP server in a setting of a service or of a middleware.
+/// The TCP server in a setting of a service or of a middleware, such as `http.services.shop.loadBalancer.servers.url`.
 fn server_in(setting: &YamlLeaf, path: &str) -> Option<Upstream> {
     let is_address =
         ["url", "address"].contains(&setting.key.last()?.as_str()) && setting.key[0] != "udp";
@@ -389,8 +394,8 @@ fn line_of(server: &Upstream) -> Option<(&str, u32, &str)> {
 
 /// Notes which routes are in the answer to `GET /api/rawdata`, and adds those that come from elsewhere.
 ///
-/// `reached_at` gives the addresses at which the proxy reaches a workload. Its name stands for those, and any other address
-/// that Traefik has loaded for it becomes a backend of its own.
+/// `reached_at` gives the addresses at which the proxy reaches a service or container. A loaded backend with one of these addresses
+/// is listed under the name of that service or container. Any other loaded address stays a backend of its own.
 pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str) -> Vec<IpAddr>) {
     let mut objects = Objects::default();
     objects.add_json(&mut vec!["http".to_owned()], answer);
@@ -403,6 +408,7 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
         .options
         .iter()
         .any(|option| option.ends_with(".constraints"));
+    // Routes and backends may be dropped below, but the servers in the files remain dependencies of the proxy.
     table.keep_servers();
     table.routes.retain_mut(|route| {
         if let Some(same_rule) = loaded.get(&route.rule)
@@ -415,7 +421,8 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
         let is_redacted = route.rule.as_ref().is_some_and(|rule| rule.contains("***"));
         route.is_loaded = if is_redacted { None } else { Some(false) };
         // Labels that a constraint rules out are meant for another Traefik, so their routes are dropped.
-        let may_be_for_other_traefik = has_constraints && route.file.is_none();
+        let is_from_labels = route.file.is_none();
+        let may_be_for_other_traefik = has_constraints && is_from_labels;
         !may_be_for_other_traefik
     });
 
@@ -429,7 +436,7 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
 }
 
 fn find_loaded_counterpart<'a>(declared: &Route, same_rule: &'a [Route]) -> Option<&'a Route> {
-    // If Traefik splits a router, it puts the entry point's name before the router's.
+    // If Traefik splits a router, it puts the entry point's name before the router's, as in `websecure-shop@swarm`.
     same_rule
         .iter()
         .filter(|loaded| loaded.name.ends_with(&declared.name))
@@ -444,7 +451,8 @@ fn update_from_loaded(route: &mut Route, loaded: &Route, reached_at: impl Fn(&st
     route.errors.clone_from(&loaded.errors);
 
     // Labels name a workload while Traefik lists its addresses, so those are merged. Otherwise the loaded backends win.
-    if route.file.is_some() || route.backends.is_empty() {
+    let has_backends_from_labels = route.file.is_none() && !route.backends.is_empty();
+    if !has_backends_from_labels {
         let declared = std::mem::replace(&mut route.backends, loaded.backends.clone());
         route.take_lines_from(&declared);
     } else if !loaded.backends.is_empty() {
@@ -484,8 +492,8 @@ fn provider_of(workload: &Labelled<'_>, options: &[String]) -> Option<&'static s
     // In swarm mode, the `docker` provider reads the labels of services instead of containers.
     let provider = match (workload.is_container, is_swarm_mode) {
         (true, true) => return None,
+        (true, false) | (false, true) => "docker",
         (false, false) => "swarm",
-        _ => "docker",
     };
 
     let has_provider = option_value(options, &format!("providers.{provider}")).is_some();
@@ -530,6 +538,7 @@ fn ports_by_tls(router: &Object<'_>, options: &[String]) -> BTreeMap<bool, Vec<u
             option_value(options, &format!("entrypoints.{name}.address")).and_then(listening_port);
         ports_by_tls.entry(tls).or_default().extend(port);
     }
+    // No entry point is known, so the router gets one route with unknown ports.
     if ports_by_tls.is_empty() {
         ports_by_tls.insert(has_tls, Vec::new());
     }
@@ -539,7 +548,9 @@ fn ports_by_tls(router: &Object<'_>, options: &[String]) -> BTreeMap<bool, Vec<u
 /// The path prefix that describes a rule. Empty if no prefix does.
 fn path_in(rule: &str) -> String {
     match traefik_rule::values(rule, "PathPrefix")[..] {
+        // The rule has no other matcher for paths, such as `PathRegexp`, and no second condition.
         [] if !rule.contains("Path") && !rule.contains("&&") => "/".to_owned(),
+        // The prefix is neither negated nor one of several alternatives.
         [prefix] if !rule.contains(['!', '|']) => masked_path(prefix),
         _ => String::new(),
     }

@@ -14,6 +14,7 @@ pub(super) fn parse_route_file(path: &str, text: &str) -> Result<Vec<YamlLeaf>, 
         .lines()
         .map(str::trim)
         .all(|line| line.is_empty() || line.starts_with('#'));
+    // A file with only comments is valid, and has no settings.
     if is_blank {
         return Ok(Vec::new());
     }
@@ -34,7 +35,7 @@ fn toml_leaves(text: &str) -> Result<Vec<YamlLeaf>, u32> {
     Ok(leaves)
 }
 
-/// The parser of TOML limits the depth of this recursion.
+/// Adds the leaves of a value, which is found under `key`. The parser of TOML limits the depth of this recursion.
 fn add_toml(
     key: &mut Vec<String>,
     value: &Spanned<DeValue<'_>>,
@@ -81,10 +82,11 @@ fn line_without_actions(line: &str) -> String {
     else {
         return line.to_owned();
     };
-    if before.trim().is_empty() && after.trim().is_empty() {
+    let has_only_actions = before.trim().is_empty() && after.trim().is_empty();
+    if has_only_actions {
         return String::new();
     }
 
-    // No address contains `~`, so a templated address is not mistaken for a literal one.
+    // The actions become a placeholder. No address contains `~`, so `http://app{{ env "N" }}:81` is not mistaken for `app:81`.
     format!("{before}_~{after}")
 }

@@ -18,7 +18,9 @@ pub fn note_unhealthy(table: &mut RouteTable, containers: &[&str]) {
             .owner
             .as_deref()
             .is_some_and(|owner| containers.contains(&owner));
-        if is_unhealthy && (route.is_loaded != Some(true) || keeps_routers) {
+        // Without that option, a router that Traefik reports as loaded does get requests.
+        let is_known_to_be_served = route.is_loaded == Some(true) && !keeps_routers;
+        if is_unhealthy && !is_known_to_be_served {
             route.is_loaded = Some(false);
             route.obstacle = Some(Obstacle::Unhealthy);
         }
@@ -40,7 +42,9 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
         .iter_mut()
         .filter(|route| relies_on_wildcard(route))
     {
-        if route.has_old_syntax || version.is_some_and(|version| version < WILDCARDS_SINCE) {
+        let takes_wildcards_literally =
+            route.has_old_syntax || version.is_some_and(|version| version < WILDCARDS_SINCE);
+        if takes_wildcards_literally {
             working_parts.extend(disable_wildcards(route));
         } else if version.is_none() {
             let what = format!(
@@ -78,15 +82,14 @@ fn disable_wildcards(route: &mut Route) -> Option<Route> {
 ///
 /// A wildcard beside a regular expression, or in a router without a backend, is only there to order a certificate.
 fn relies_on_wildcard(route: &Route) -> bool {
+    // In a rule with `!`, the wildcard may name the hosts to exclude.
     let is_plain = route
         .rule
         .as_ref()
         .is_some_and(|rule| !rule.contains("HostRegexp") && !rule.contains('!'));
     let has_backend = !route.backends.is_empty();
-    is_plain
-        && has_backend
-        && route.is_loaded != Some(false)
-        && route.hosts.iter().any(|host| is_wildcard(host))
+    let may_be_loaded = route.is_loaded != Some(false);
+    is_plain && has_backend && may_be_loaded && route.hosts.iter().any(|host| is_wildcard(host))
 }
 
 /// The major and minor version in a text such as `v3.6.1`. Returns `None` for `v3`, whose minor version is unknown.
@@ -101,6 +104,7 @@ pub fn version_in(text: &str) -> Option<(u32, u32)> {
     match major {
         // Traefik 1 has no such rules, so this is the version of something else.
         0 | 1 => None,
+        // No release of version 2 has wildcards, so its minor version does not matter.
         2 => Some((2, minor.unwrap_or(0))),
         _ => Some((major, minor?)),
     }
