@@ -20,6 +20,8 @@ const SLOW_SECONDS: f64 = 2.0;
 const MAX_LAPSE_DELAY: SignedDuration = SignedDuration::from_secs(3);
 /// The status that nginx and Traefik log if the client has stopped waiting.
 const ABANDONED: u16 = 499;
+/// The part of the `User-Agent` that marks the doctor's own requests.
+const OWN_USER_AGENT: &str = "swarm-doctor/";
 /// The most routes that are kept.
 const MAX_ROUTES: usize = 12;
 
@@ -89,8 +91,9 @@ impl Tally {
         let status = entry.status;
         let has_failed = matches!(status, 500 | 502..=504);
         // A WebSocket is logged with 101 or 0 when it ends, so its long duration does not count.
+        let is_websocket = status < 200;
         let is_slow = !has_failed
-            && status >= 200
+            && !is_websocket
             && (status == ABANDONED || entry.seconds >= Some(SLOW_SECONDS));
 
         if has_failed {
@@ -145,7 +148,8 @@ pub fn count_requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp)
 
         // Traefik logs no user agent by default, so any of its requests during this run may be ours.
         let is_traefik = entry.traefik_number.is_some();
-        if line.text.contains("swarm-doctor/") || (is_traefik && is_during_run) {
+        let may_be_ours = line.text.contains(OWN_USER_AGENT) || (is_traefik && is_during_run);
+        if may_be_ours {
             // Our own success still shows that an outage is over.
             let is_quick_success =
                 (200..300).contains(&entry.status) && entry.seconds < Some(SLOW_SECONDS);
@@ -154,8 +158,10 @@ pub fn count_requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp)
             }
             continue;
         }
-        // A demand to log in says nothing about the page, and this request may be ours too.
-        if is_during_run && matches!(entry.status, 300..=403) {
+        // A redirect or a refusal may be a demand to log in, which says nothing about the page. During this run, it may also
+        // be the answer to our own request.
+        let is_redirect_or_refusal = matches!(entry.status, 300..=403);
+        if is_during_run && is_redirect_or_refusal {
             continue;
         }
 
@@ -179,9 +185,11 @@ fn keep_worst_routes(mut routes: Vec<Requests>) -> Vec<Requests> {
 
     // Keep a sender only if it sent most requests of a route that is still failing or slow.
     for route in &mut routes {
+        let is_failing_or_slow = route.streak > 0;
+        let half = route.total / 2;
         route
             .senders
-            .retain(|_, count| route.streak > 0 && *count * 2 > route.total);
+            .retain(|_, count| is_failing_or_slow && *count > half);
     }
     routes
 }
@@ -196,7 +204,7 @@ fn private_sender(line: &str) -> Option<IpAddr> {
         .map(IpAddr::V4)
 }
 
-/// Whether a log has only failures, although its numbers show many more requests.
+/// Whether a log of Traefik has only failures, although its request numbers span at least twice as many requests as it has lines.
 fn skips_successes(entries: &[(Line<'_>, AccessEntry)]) -> bool {
     let numbers = entries.iter().filter_map(|(_, entry)| entry.traefik_number);
     let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else {
@@ -252,10 +260,11 @@ fn parse_entry(line: &str) -> Option<AccessEntry> {
     }
 
     // Servers escape the quotes that a client sends, so the first pair holds the request, or the host before it.
-    let (before, first, after) = split_at_quotes(line)?;
-    let (host, request, after) = match split_at_quotes(after) {
-        Some((" ", request, after)) if !first.contains(' ') => (first, request, after),
-        _ => ("", first, after),
+    let (before, first, after_first) = split_at_quotes(line)?;
+    let (host, request, after) = match split_at_quotes(after_first) {
+        // As in `"shop.example" "GET / HTTP/1.1" 200`.
+        Some((" ", second, after_second)) if !first.contains(' ') => (first, second, after_second),
+        _ => ("", first, after_first),
     };
     let route = route(path_in(request)?);
 
@@ -283,9 +292,8 @@ fn parse_entry(line: &str) -> Option<AccessEntry> {
 /// Finds `backend/server 0/0/1/2/3 200`. The last timer is the total time in milliseconds.
 fn parse_haproxy_fields(text: &str, route: String) -> Option<AccessEntry> {
     let words: Vec<&str> = text.split(' ').collect();
-    let [server, timers, status] = words
-        .windows(3)
-        .find(|fields| fields[1].matches('/').count() == 4)?
+    let has_five_timers = |word: &str| word.split('/').count() == 5;
+    let [server, timers, status] = words.windows(3).find(|fields| has_five_timers(fields[1]))?
     else {
         return None;
     };
@@ -316,6 +324,7 @@ fn parse_traefik_fields(text: &str) -> Option<AccessEntry> {
     if router.contains('@') {
         entry.site = router.to_owned();
     }
+    // Another program may also end its lines with a duration, so only the two quoted fields show that this is Traefik.
     if router.starts_with('"') && server.starts_with('"') {
         entry.traefik_number = number.parse().ok();
     }
@@ -332,7 +341,7 @@ fn nginx_request_time(text: &str) -> Option<f64> {
     seconds.parse().ok()
 }
 
-/// The text before, inside and after the first pair of quotes.
+/// The text before, inside and after the first pair of quotes. `None` if the second quote is escaped, because a client sent it.
 fn split_at_quotes(text: &str) -> Option<(&str, &str, &str)> {
     let (before, rest) = text.split_once('"')?;
     let (inside, after) = rest
@@ -392,7 +401,8 @@ fn upstream_address(server: &str) -> Option<IpAddr> {
         .ok()
 }
 
-/// The route that a path counts for. Its other parts may be IDs or secrets.
+/// The route that a path counts for: at most its first two parts, as far as they are short words in lower case.
+/// Its other parts may be IDs or secrets.
 pub fn route(path: &str) -> String {
     let path = path.split('?').next().unwrap_or_default();
     // HAProxy logs the whole URL of a request over HTTP/2.

@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+/// The longest name that DNS allows.
+const MAX_HOSTNAME_LENGTH: usize = 253;
+
 /// The TCP ports of URL schemes.
 const SCHEMES: &[(&[&str], u16)] = &[
     (&["http", "ws", "h2c"], 80),
@@ -54,6 +57,7 @@ impl<'a> Address<'a> {
         }
 
         let authority = rest.split(['/', '?', '#']).next()?;
+        // The host follows a user, as in `app@db`, or the name of a setting, as in `--server=db`.
         let written = authority.rsplit(['@', '=']).next()?;
         let (host, port) = split_host_and_port(written)?;
         let port = match port {
@@ -118,6 +122,7 @@ pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
     };
 
     let host = url.host_str()?.trim_matches(['[', ']']);
+    // Unlike `is_host`, this accepts a name that begins with a digit, such as `3scale`.
     let is_name = host.parse::<IpAddr>().is_err()
         && host.contains(|char: char| char.is_ascii_alphabetic())
         && host.chars().all(is_hostname_char);
@@ -131,7 +136,7 @@ pub(super) fn is_host(text: &str) -> bool {
     match text.parse::<IpAddr>() {
         Ok(addr) => !addr.is_unspecified() && !addr.is_multicast(),
         Err(_) => {
-            text.len() <= 253
+            text.len() <= MAX_HOSTNAME_LENGTH
                 && text.starts_with(|char: char| char.is_ascii_alphabetic())
                 && text.chars().all(is_hostname_char)
         }

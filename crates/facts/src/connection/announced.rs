@@ -11,6 +11,7 @@ const MAX_SOCKETS: usize = 8;
 /// The sockets that these lines name. A port alone, or with a name, stands for all addresses.
 pub fn find_announced_listeners<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     let mut found: Vec<Listener> = Vec::new();
+    // An address in a failed connection is that of another server.
     for line in lines.filter(|line| !line.is_failure()) {
         let Some((addr, port)) = announced_socket(line.text) else {
             continue;
@@ -30,6 +31,7 @@ pub fn find_announced_listeners<'a>(lines: impl Iterator<Item = Line<'a>>) -> Ve
     found
 }
 
+/// The socket after a phrase such as `listening`. Any address other than a loopback one is returned as 0.0.0.0.
 fn announced_socket(line: &str) -> Option<(IpAddr, u16)> {
     let line = line.to_ascii_lowercase();
     let start = WORDS
@@ -44,7 +46,7 @@ fn announced_socket(line: &str) -> Option<(IpAddr, u16)> {
     Some((loopback.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port))
 }
 
-/// Finds the port in `host:80`, `port 80` or `on 80`.
+/// Finds the port in `host:80`, `port 80` or `on 80`. A socket such as `unix:/run/app.sock` has none.
 fn find_port(words: &[&str]) -> Option<u16> {
     let mut previous = "";
     for word in words {

@@ -37,9 +37,9 @@ pub fn group_errors<'a>(
             continue;
         }
 
-        // Move the group to the end, so that the groups stay ordered by their last lines.
         let shape = error_shape(line.text);
         let mut recent_count = usize::from(line.is_within(COUNTING_WINDOW, now));
+        // A known group is removed and added again, so that the groups stay ordered by their last lines.
         if let Some(index) = groups.iter().position(|group| group.shape == shape) {
             recent_count += groups.remove(index).recent_count;
         }
@@ -86,7 +86,7 @@ pub fn continuation_lines<'a>(
     following: impl Iterator<Item = &'a str>,
 ) -> Vec<&'a str> {
     const MAX_LINES: usize = 6;
-    const LABELS: [&str; 7] = [
+    const DETAIL_PREFIXES: [&str; 7] = [
         "DETAIL:",
         "HINT:",
         "LINE ",
@@ -95,18 +95,19 @@ pub fn continuation_lines<'a>(
         "- ",
         "* ",
     ];
-    const FRAMES: [&str; 5] = ["at ", "File \"", "from ", "Traceback", "... "];
+    const STACK_TRACE_PREFIXES: [&str; 5] = ["at ", "File \"", "from ", "Traceback", "... "];
 
     let mut lines = Vec::new();
     let mut previous = error.trim_end();
+    // Lines of punctuation alone, such as a `^` that points at a column, are skipped.
     for line in following
         .filter(|line| line.contains(char::is_alphanumeric))
         .take(MAX_LINES)
     {
         let is_continuation = previous.ends_with([':', ',', '{', '['])
             || line.starts_with([' ', '\t'])
-            || starts_with_any(line, &LABELS);
-        if !is_continuation || starts_with_any(line, &FRAMES) {
+            || starts_with_any(line, &DETAIL_PREFIXES);
+        if !is_continuation || starts_with_any(line, &STACK_TRACE_PREFIXES) {
             break;
         }
         previous = line.trim();

@@ -88,9 +88,10 @@ impl CodeLine<'_> {
 }
 
 fn code_lines(text: &str) -> impl Iterator<Item = CodeLine<'_>> {
+    let is_comment = |line: &str| line.starts_with(['#', ';', '*']) || line.starts_with("//");
     (1..)
         .zip(text.lines().map(str::trim_start))
-        .filter(|(_, line)| !line.starts_with(['#', ';', '*']) && !line.starts_with("//"))
+        .filter(move |(_, line)| !is_comment(line))
         .map(|(number, line)| CodeLine {
             number,
             words: split_words(line),
@@ -142,6 +143,7 @@ impl File<'_> {
     fn dependency_at(&self, line: &CodeLine<'_>, index: usize) -> Option<Dependency> {
         let word = line.words[index];
         let address = Address::parse(word)?;
+        // The word before it, if that is a key such as `db_host`.
         let host_key = line.words[..index].last().filter(|key| names_host(key));
         // A capitalised word is part of a message, as in "Server Error".
         let is_host_value =
@@ -194,6 +196,8 @@ struct BindScore {
 }
 
 /// The line that makes a server listen on a loopback address, if one line fits better than all others.
+///
+/// `ports` are those on which it listens. An address with any other port is one that the program connects to.
 pub fn loopback_line(files: &[(String, String)], ports: &[u16]) -> Option<FileLine> {
     let mut candidates = Vec::new();
     for (path, text) in files {

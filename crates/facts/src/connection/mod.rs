@@ -58,7 +58,7 @@ const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 /// A failed connection in the output of a running program is ignored if it is older than this.
 pub const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(10);
 
-/// The TCP sockets of the program in a container.
+/// The TCP sockets of the program in a container, without those of the engine's DNS server.
 pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clone {
     listeners
         .iter()
@@ -278,7 +278,9 @@ impl Dependency {
         let has_database_port = self
             .port
             .is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port));
-        let is_in_swarm = self.is_loopback() || !self.host.contains(['.', ':']);
+        // The name of a service has no dot, and a colon would be part of an IPv6 address.
+        let is_short_name = !self.host.contains(['.', ':']);
+        let is_in_swarm = self.is_loopback() || is_short_name;
         matches!(self.origin, Origin::Variable { .. }) && has_database_port && is_in_swarm
     }
 

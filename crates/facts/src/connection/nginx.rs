@@ -23,6 +23,7 @@ impl Configuration<'_> {
     ///
     /// Like nginx, this narrows the `server` blocks by port, then by host name, and then looks for a `location` in the one that is left.
     fn route(&self, url: &Url) -> Option<(Routed, usize)> {
+        // A directive that was not read might take the request.
         if self.is_cut_off {
             return None;
         }
@@ -33,6 +34,7 @@ impl Configuration<'_> {
             self.name_directives(server)
                 .any(|(_, name)| url.is_for(name))
         });
+        // A site often has two blocks, one for http and one for https.
         if servers_for_host.len() > 1 {
             servers_for_host.retain(|&server| self.listens_with(server, "ssl") == url.tls);
         }
@@ -41,6 +43,7 @@ impl Configuration<'_> {
             // A sole server on the port gets the request even if it has another name.
             ([server], _) | ([], [server]) => self.route_in_server(*server, url.path_alone()),
             ([], _) => self.route_unknown_host(&servers, &url.host),
+            // Several servers name the host.
             _ => None,
         }
     }
@@ -124,7 +127,10 @@ impl Configuration<'_> {
             return None;
         }
 
-        let Some(location) = self.find_location(server, path).ok()? else {
+        // A regular expression that cannot be compiled here leaves the outcome unknown.
+        let matching = self.find_location(server, path).ok()?;
+        let Some(location) = matching else {
+            // No location matches, so this points to the most similar one.
             let (nearest, _) = self
                 .inside(server, "location")
                 .min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path))?;
@@ -135,11 +141,12 @@ impl Configuration<'_> {
             return None;
         }
 
-        let mut passes = FORWARDING
+        let mut pass_directives = FORWARDING
             .into_iter()
             .chain(["scgi_pass", "memcached_pass"]);
-        match passes.find_map(|name| self.inside(location, name).next()) {
+        match pass_directives.find_map(|name| self.inside(location, name).next()) {
             Some((pass, _)) => Some((Routed::Forwarded, pass)),
+            // An included file that was not read may forward the request.
             None if self.has(location, "include") => None,
             None => Some((Routed::Local, location)),
         }

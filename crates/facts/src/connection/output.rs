@@ -29,6 +29,7 @@ pub(super) static WORDS: LazyLock<OutputWords> =
 const MAX_CHARS: usize = 600;
 /// The most dependencies that only the output names.
 const MAX_NEW_DEPENDENCIES: usize = 4;
+const DNS_PORT: u16 = 53;
 /// The first port that the kernel gives to clients.
 const FIRST_EPHEMERAL_PORT: u16 = 32768;
 
@@ -83,7 +84,9 @@ impl<'a> Line<'a> {
         }
 
         let is_access_log_line = super::access::status(self.text).is_some();
-        is_access_log_line && !self.text.starts_with('{')
+        // A JSON entry may report an error in another field, beside the request.
+        let is_json = self.text.starts_with('{');
+        is_access_log_line && !is_json
     }
 
     /// Whether the line names a specific network failure. An unspecific one may also be a refused login.
@@ -143,6 +146,7 @@ pub fn add_failures<'a>(
         }
 
         if let Some(target) = targets.first() {
+            // A connection needs a port, but a lookup does not.
             let can_be_probed = target.port.is_some() || error == Error::Unresolved;
             if can_be_probed && dependencies.len() < max_dependencies {
                 dependencies.push(Dependency {
@@ -151,6 +155,7 @@ pub fn add_failures<'a>(
                 });
             }
         } else if error != Error::Unspecified {
+            // A line with neither a host nor a specific error, such as "unable to connect to the printer", is ignored.
             record_failure(&mut without_host, &failure);
         }
     }
@@ -215,6 +220,8 @@ fn mentions_host(lower: &str, host: &str) -> bool {
     words(lower).any(|word| word.split(':').next() == Some(&host))
 }
 
+/// Whether the host looks like a service: its name has no dot, and it is known to have addresses or stands in a variable such as
+/// `DB_HOST`.
 fn is_in_swarm(dependency: &Dependency, addresses_of: impl Fn(&str) -> Vec<IpAddr>) -> bool {
     let is_host_variable = match &dependency.origin {
         Origin::Variable { variable, .. } => super::settings::names_host(variable),
@@ -324,16 +331,19 @@ fn find_targets(line: &str, error: Error) -> Vec<Target<'_>> {
 
         // The address in a failed lookup belongs to the DNS server.
         let is_ip = host.parse::<IpAddr>().is_ok();
-        if port == Some(53) || (error == Error::Unresolved && is_ip) {
+        let is_dns_server = port == Some(DNS_PORT) || (error == Error::Unresolved && is_ip);
+        if is_dns_server {
             continue;
         }
 
         let precedes_port = separate_port.is_some() && port_index > Some(index);
+        // In `to db` the word is a host, but not in `failed to connect` or `to server`.
         let is_introduced_as_host = matches!(words[..index], [.., "at" | "to" | "host"])
             && !matches!(word, "connect" | "server" | "host");
         // `main.go:12` is a place in the source code.
         let is_source_location = !is_ip && !word.contains("://") && host.contains('.');
         match port {
+            // A higher port is the program's own end of the connection, as in `10.0.1.5:43210->10.0.1.2:5432`.
             Some(..FIRST_EPHEMERAL_PORT) if !is_source_location => {
                 targets.push(Target { host, port })
             }
@@ -341,6 +351,7 @@ fn find_targets(line: &str, error: Error) -> Vec<Target<'_>> {
                 host,
                 port: separate_port,
             }),
+            // In a line of nginx, an address without a port is that of its client, as in `client: 172.18.0.1`.
             None if is_ip && !is_nginx => targets.push(Target { host, port }),
             _ => {}
         }

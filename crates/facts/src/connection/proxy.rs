@@ -135,7 +135,9 @@ pub fn prometheus_targets(files: &[(String, String)]) -> Vec<Dependency> {
     for (path, text) in files {
         for (line, words) in statements(Proxy::Prometheus, text) {
             let targets: &[&str] = match words.as_slice() {
+                // A list in one line, as in `targets: ['api:81', 'web:82']`.
                 ["-", "targets:", targets @ ..] | ["targets:", targets @ ..] => targets,
+                // An item of a list with several lines, as in `- node:9100`.
                 ["-", target] if looks_like_host_and_port(target) => std::slice::from_ref(target),
                 _ => &[],
             };

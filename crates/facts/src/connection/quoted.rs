@@ -6,11 +6,13 @@ use super::FileLine;
 
 /// A shorter name may be in an error by chance.
 const MIN_NAME_LENGTH: usize = 5;
+/// A shorter word in quotes is ignored.
+const MIN_QUOTED_LENGTH: usize = 3;
 
 /// The quoted words and absolute paths in a line. The last comes first, because an error usually ends with its cause.
 pub fn quoted_words(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
-    // What follows this in a line of nginx describes the request, not the error.
+    // From `client:` on, a line of nginx describes the request and not the error.
     let line = line.split(", client: ").next().unwrap_or(line);
     let words = line
         .rsplit([' ', '(', ')', '[', ']', ',', '=', '@'])
@@ -20,7 +22,7 @@ pub fn quoted_words(line: &str) -> Vec<&str> {
     });
     marked
         .map(|word| word.trim_matches(QUOTES))
-        .filter(|word| word.len() >= 3)
+        .filter(|word| word.len() >= MIN_QUOTED_LENGTH)
         .collect()
 }
 
@@ -31,6 +33,7 @@ struct Setting<'a> {
 }
 
 impl Setting<'_> {
+    /// The name is stored in the place where a [`FileLine`] otherwise has an address.
     fn name(&self) -> &str {
         &self.at.written
     }
@@ -129,8 +132,13 @@ pub fn echoed_setting(output: &str, files: &[(String, String)]) -> Option<FileLi
         .lines()
         .rev()
         .take(LAST_LINES)
-        .filter_map(|line| line.split(['\'', '"']).nth(1))
+        .filter_map(first_quotation)
         .find_map(|echoed| find_identical_line(echoed, files))
+}
+
+/// The text in the first quotes, such as `protected-mode nos` in Redis's `>>> 'protected-mode nos'`.
+fn first_quotation(line: &str) -> Option<&str> {
+    line.split(['\'', '"']).nth(1)
 }
 
 fn find_identical_line(echoed: &str, files: &[(String, String)]) -> Option<FileLine> {

@@ -48,7 +48,9 @@ pub struct Failed<'a> {
 impl Failed<'_> {
     /// Whether a proxy with these configuration files may have produced the reply itself.
     pub fn may_be_refused_by(&self, proxy: Proxy, files: &[(String, String)]) -> bool {
-        if files.is_empty() || proxy == Proxy::Prometheus {
+        // Prometheus's files are read only for its targets. It forwards no requests, so they have no rule that refuses one.
+        let has_proxy_rules = !files.is_empty() && proxy != Proxy::Prometheus;
+        if !has_proxy_rules {
             return false;
         }
 
@@ -64,7 +66,7 @@ impl Failed<'_> {
 
         // The route is unknown, so any directive may apply.
         let mut directives = files.iter().flat_map(|(_, text)| statements(proxy, text));
-        // HAProxy answers 503 to a request that it has no backend for.
+        // A proxy answers a request that has no route with a status such as 404, and HAProxy with 503.
         let may_lack_route =
             self.is_client_error() || (proxy == Proxy::Haproxy && self.reply == Reply::Status(503));
         may_lack_route || directives.any(|(_, words)| self.may_result_from(proxy, &words))
@@ -96,9 +98,9 @@ impl Failed<'_> {
             return has_refusing_middleware(router, services);
         }
 
-        // The router is unknown, so consider each one that may match, and the route files.
-        let mut possible =
-            Router::all(services).filter(|router| router.matches(self.url) != Some(false));
+        // The router is unknown, so consider each one that may match, and the route files. A client error may also mean
+        // that no router took the request.
+        let mut possible = Router::all(services).filter(|router| router.may_match(self.url));
         self.is_client_error()
             || possible.any(|router| has_refusing_middleware(router, services))
             || self.may_be_refused_by(Proxy::Traefik, files)
@@ -123,6 +125,7 @@ impl Failed<'_> {
             [] | [_, "off"] => false,
             // Caddy treats the authentication server like a backend, so even a 502 may stem from that server.
             _ if mentions(words, &DELEGATING) => proxy == Proxy::Caddy || !self.is_forwarded(),
+            // Only a status after `=` is the answer, as in `try_files $uri =404`.
             ["error_page" | "try_files", ..] => words
                 .iter()
                 .filter_map(|word| word.strip_prefix('='))
@@ -137,10 +140,13 @@ impl Failed<'_> {
                     || (mentions(words, &["ssl"]) && !self.url.tls);
                 expects_other_protocol && self.reply == Reply::Status(400)
             }
+            // Above its limit, nginx answers 503 or delays the request.
             ["limit_req" | "limit_conn", ..] => {
                 matches!(self.reply, Reply::Status(503) | Reply::Silent)
             }
+            // Caddy's `error` answers 500 unless it names another status.
             ["error", ..] if self.reply == Reply::Status(500) => true,
+            // With these actions, HAProxy stalls or drops a request.
             _ if mentions(words, &["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
             // Any other directive counts if it names the status, as `return 503` does.
             _ => words.iter().copied().any(is_reply_status),
@@ -163,6 +169,9 @@ fn has_refusing_middleware(router: Router<'_>, services: &[Service]) -> bool {
         .any(|middleware| !always_passes(middleware, services))
 }
 
+/// Whether labels define the middleware, such as `gzip@swarm`, as one of the [`PASSING_MIDDLEWARES`].
+///
+/// The kind follows the name in a label: it is `compress` in `traefik.http.middlewares.gzip.compress`.
 fn always_passes(middleware: &str, services: &[Service]) -> bool {
     let name = middleware.trim().split('@').next().unwrap_or_default();
     let prefix = format!("traefik.http.middlewares.{name}.");

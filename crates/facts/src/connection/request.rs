@@ -100,15 +100,20 @@ impl Url {
     }
 }
 
+/// Whether a word of a URL looks like an ID or a token: it is long, or has several digits or a capital inside.
+///
 /// Ordinary words such as `oauth2` and `shop-api` do not count, because they may also be hostnames that must stay readable in logs.
 fn may_be_token(word: &str) -> bool {
+    const MIN_IRREGULAR_LENGTH: usize = 6;
+    const MIN_PLAIN_LENGTH: usize = 20;
+
     let digits = word.chars().filter(char::is_ascii_digit).count();
     let has_inner_capital = word
         .chars()
         .skip(1)
         .any(|letter| letter.is_ascii_uppercase());
-    let is_irregular = word.len() >= 6 && (digits >= 2 || has_inner_capital);
-    (is_irregular || word.len() >= 20) && word.parse::<IpAddr>().is_err()
+    let is_irregular = word.len() >= MIN_IRREGULAR_LENGTH && (digits >= 2 || has_inner_capital);
+    (is_irregular || word.len() >= MIN_PLAIN_LENGTH) && word.parse::<IpAddr>().is_err()
 }
 
 /// An error does not repeat the text, which may have a password in it.
@@ -212,13 +217,12 @@ pub struct Request {
 }
 
 impl Request {
-    /// Whether a login may have answered in place of the page that was asked for.
+    /// Whether a login may have answered in place of the page that was asked for. Nobody asked for a page that `--sites` found.
     pub fn is_stopped_at_login(&self) -> bool {
-        let is_sent_elsewhere = !self.first_backends.is_empty() && self.front.succeeded();
-        !self.is_discovered
-            && (is_sent_elsewhere
-                || self.front.is_redirect()
-                || matches!(self.front.reply, Reply::Status(401 | 403)))
+        // `first_backends` is filled only if a redirect led to another path, which may be a login form.
+        let got_other_page = !self.first_backends.is_empty() && self.front.succeeded();
+        let demands_login = matches!(self.front.reply, Reply::Status(401 | 403));
+        !self.is_discovered && (got_other_page || self.front.is_redirect() || demands_login)
     }
 }
 

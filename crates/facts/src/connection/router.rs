@@ -31,14 +31,16 @@ impl<'a> Router<'a> {
 
     /// The matching router with the highest priority. Returns `None` if a rule that cannot be evaluated might win instead.
     pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
-        let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
+        let possible = Self::all(services).filter(|router| router.may_match(url));
         let priority =
             |router: &Self| traefik_rule::priority(router.rule, router.option("priority"));
+        // A router that fits the URL's scheme beats one that does not, whatever their priorities.
         let best = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
-        best.matches(url).is_some().then_some(best)
+        let surely_matches = best.matches(url) == Some(true);
+        surely_matches.then_some(best)
     }
 
-    /// The name of the label for one of this router's options.
+    /// The name of the label for one of this router's options, such as `traefik.http.routers.shop.tls` for `tls`.
     pub fn label_of(&self, option: &str) -> String {
         format!("{}{option}", self.label.trim_end_matches("rule"))
     }
@@ -63,6 +65,11 @@ impl<'a> Router<'a> {
     /// Whether the rule matches a GET. Returns `None` if the rule is invalid or depends on more than the URL.
     pub fn matches(&self, url: &Url) -> Option<bool> {
         traefik_rule::matches(self.rule, url)
+    }
+
+    /// Whether the rule matches a GET, or cannot be evaluated.
+    pub(super) fn may_match(&self, url: &Url) -> bool {
+        self.matches(url) != Some(false)
     }
 }
 

@@ -49,6 +49,7 @@ pub fn dependencies_in_settings<'a>(
     let mut dependencies = find_in_variables(&env.collect::<Vec<_>>());
     for word in arguments.flat_map(|argument| argument.split_whitespace()) {
         let option = word.split('=').next().unwrap_or_default();
+        // An option such as `--advertise-addr=web:80` has the program's own address.
         if is_inbound(option) {
             continue;
         }
@@ -139,6 +140,7 @@ enum Expected {
 
 /// Finds the hosts and ports in a value. A plain word counts only if a host is expected and the value has no clearer address.
 fn find_addresses(value: &str, expected: Expected) -> Vec<(&str, Option<u16>)> {
+    // A connection string such as `host=db port=5432` names exactly one server.
     if let Some(host) = find_parameter(value, &["host", "server"])
         && is_host(host)
     {
@@ -149,7 +151,9 @@ fn find_addresses(value: &str, expected: Expected) -> Vec<(&str, Option<u16>)> {
     }
 
     let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::parse).collect();
-    if expected == Expected::Anything || candidates.iter().any(|address| address.is_evident) {
+    let has_evident_address = candidates.iter().any(|address| address.is_evident);
+    let accepts_plain_words = expected == Expected::Host && !has_evident_address;
+    if !accepts_plain_words {
         candidates.retain(|address| address.is_evident);
     }
     candidates

@@ -3,6 +3,11 @@
 use crate::Timestamp;
 use serde::{Deserialize, Serialize};
 
+/// The exit codes of a program that a signal has ended: 128 plus the number of the signal.
+const ENDED_BY_SIGINT: i64 = 130;
+const ENDED_BY_SIGKILL: i64 = 137;
+const ENDED_BY_SIGTERM: i64 = 143;
+
 /// A container outside any service that has exited, keeps restarting, or could not be started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -34,7 +39,11 @@ pub struct StoppedContainer {
 impl StoppedContainer {
     /// Whether the container failed, as opposed to being stopped with `docker stop`.
     pub fn has_failed(&self) -> bool {
-        let is_orderly = matches!(self.exit_code, 0 | 130 | 137 | 143);
+        // `docker stop` sends SIGKILL after its timeout, but so does the kernel when memory runs out.
+        let is_orderly = matches!(
+            self.exit_code,
+            0 | ENDED_BY_SIGINT | ENDED_BY_SIGKILL | ENDED_BY_SIGTERM
+        );
         !is_orderly || self.is_out_of_memory || !self.start_error.is_empty()
     }
 }

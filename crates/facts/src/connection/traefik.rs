@@ -30,7 +30,7 @@ pub fn with_joined_values<'a>(words: impl IntoIterator<Item = &'a String>) -> Ve
 
 /// The options on a command line, each with its name in lower case and its value.
 ///
-/// Traefik reads `--switch false` as a switch that is on, and a word that ends the options.
+/// In `--switch false --api`, Traefik turns the switch on and stops reading at `false`, so it never sees `--api`.
 pub fn traefik_arguments<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec<(String, String)> {
     let mut options = Vec::new();
     for word in with_joined_values(words) {
@@ -89,7 +89,7 @@ pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Like [`traefik_options`], for a Traefik without a configuration file.
+/// Like [`traefik_options`], for a Traefik without a configuration file. Its variables count only if it has no flags.
 pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
     // If an option is given twice, the last one wins.
     let mut settings = BTreeMap::from_iter(traefik_arguments(args));
@@ -104,7 +104,7 @@ pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
 
     let mut options = BTreeSet::new();
     for (name, value) in settings {
-        // An option turns on each section above it.
+        // An option turns on each section above it: `providers.file.directory` implies `providers.file`.
         options.extend(
             name.match_indices('.')
                 .filter_map(|(end, _)| harmless_option(&name[..end], "")),
@@ -141,6 +141,7 @@ pub fn traefik_routes(options: &[String]) -> Option<String> {
         .iter()
         .filter_map(|option| option.split_once('='))
         .find_map(|(name, path)| match name.to_ascii_lowercase().as_str() {
+            // The pattern matches `.toml`, `.yaml` and `.yml`.
             "--providers.file.directory" => {
                 Some(format!("{}/*.[ty]*ml", path.trim_end_matches('/')))
             }

@@ -143,6 +143,7 @@ fn tokenize(rule: &str) -> (Vec<Token<'_>>, &str) {
 }
 
 impl<'a> Matcher<'a> {
+    /// Reads a matcher such as ``Host(`a`, `b`)`` that begins at the byte `start` of the rule.
     fn parse(rule: &'a str, start: usize) -> Option<Self> {
         let (name, mut rest) = rule[start..].split_once('(')?;
         let mut values = Vec::new();
@@ -167,8 +168,10 @@ impl<'a> Matcher<'a> {
     }
 
     fn test(&self, value: &str, url: &Url) -> Truth {
-        // A placeholder of version 2, or a word that a bundle withholds.
-        if value.contains('{') || value.contains("***") {
+        // Version 2 allows placeholders, as in `/users/{id:[0-9]+}`.
+        let has_placeholder = value.contains('{');
+        let is_redacted = value.contains("***");
+        if has_placeholder || is_redacted {
             return Truth::Unknown;
         }
 
@@ -229,6 +232,7 @@ impl Evaluator<'_> {
                 self.consume(")").then_some(truth)
             }
             Token::Operator(_) => None,
+            // A matcher with several values matches if any of them does.
             Token::Matcher(matcher) => Some(
                 matcher
                     .values

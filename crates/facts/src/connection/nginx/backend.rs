@@ -39,7 +39,9 @@ impl Target {
         }
 
         let mut target = Self::default();
-        target.expand(written, index, index, configuration)?;
+        // The outermost text is written in the forwarding directive itself.
+        let (written_in, forwarder) = (index, index);
+        target.expand(written, written_in, forwarder, configuration)?;
         Some(target)
     }
 
@@ -72,6 +74,7 @@ impl Target {
             }
 
             let set_index = configuration.assignment(forwarder, variable)?;
+            // The words are `set`, the variable and its value.
             let assigned_value = configuration.directives[set_index].words[2];
             self.expand(assigned_value, set_index, forwarder, configuration)?;
             self.push(rest, written_in);
@@ -79,6 +82,7 @@ impl Target {
         Some(())
     }
 
+    /// Appends literal text to the address, unless the path has begun.
     fn push(&mut self, text: &str, written_in: usize) {
         if !self.has_reached_path && !text.is_empty() {
             let start = self.address.len();
@@ -104,6 +108,7 @@ impl Target {
     /// The directives with the host and with the port. `None` if the host is put together from several.
     fn host_and_port_directives(&self) -> Option<(usize, usize)> {
         let address = Address::parse(&self.address)?;
+        // The search starts after the scheme, which may contain the host, as in `http://http`.
         let after_scheme = self.address.find("://").unwrap_or(0);
         let start = after_scheme + self.address[after_scheme..].find(address.written)?;
 
@@ -140,8 +145,9 @@ impl Target {
     }
 }
 
-/// The line that stands for the route of a directive. Many servers may include one file that forwards to their variables,
-/// and only the line that sets the host then tells their routes apart.
+/// The line at which a route is reported: that of the directive, or of a `set` in another file that gives it its host or port.
+///
+/// Many servers may include one file with `proxy_pass http://$app`. Only their `set $app` lines then tell their routes apart.
 pub(in crate::connection) fn route_line(
     index: usize,
     configuration: &Configuration<'_>,

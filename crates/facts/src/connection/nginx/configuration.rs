@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 /// Includes can multiply a few files into billions of statements.
 const MAX_STATEMENTS: usize = 250_000;
+/// The most [`FORWARDING`] directives that are read.
 const MAX_FORWARDING: usize = 10_000;
 const MAX_INCLUDE_DEPTH: usize = 16;
 /// Matching paths against a pattern also counts towards [`MAX_STATEMENTS`]: this many take as long as one statement.
@@ -92,7 +93,7 @@ impl<'a> Configuration<'a> {
         std::iter::successors(Some(index), |index| self.directives[*index].parent)
     }
 
-    /// The host names of a `server` block.
+    /// The host names of a `server` block, without `_`, the usual placeholder of a server that takes any host.
     pub(in crate::connection) fn server_names(&self, server: usize) -> Vec<String> {
         let names = self
             .inside(server, "server_name")
@@ -160,8 +161,10 @@ impl<'a> Expansion<'a> {
             if !self.take_statement() {
                 break;
             }
-            let Some(last) = words.last() else { continue };
-            if last.ends_with('}') {
+            let Some(last_word) = words.last() else {
+                continue;
+            };
+            if last_word.ends_with('}') {
                 open_blocks.pop();
                 continue;
             }
@@ -174,19 +177,22 @@ impl<'a> Expansion<'a> {
                 continue;
             }
 
-            // A brace on a line of its own opens the directive before it.
+            // A brace on a line of its own is no directive. It only opens the block of the directive before it.
             if words[..] != ["{"] {
-                let bare = words.iter().map(|word| word.trim_end_matches('{'));
-                let bare = bare.filter(|word| !word.is_empty()).collect();
+                let without_brace = words
+                    .iter()
+                    .map(|word| word.trim_end_matches('{'))
+                    .filter(|word| !word.is_empty())
+                    .collect();
                 self.forwarding_count += usize::from(FORWARDING.contains(&words[0]));
                 last_directive = Some(self.configuration.push(Directive {
                     file,
                     line: *line,
-                    words: bare,
+                    words: without_brace,
                     parent,
                 }));
             }
-            if last.ends_with('{')
+            if last_word.ends_with('{')
                 && let Some(block) = last_directive
             {
                 open_blocks.push(block);
