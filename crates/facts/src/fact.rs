@@ -115,7 +115,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// Records the node on which the fact was read, as a prefix of the origin.
+    /// Records the node on which the fact was read, as a prefix of the origin: `node1: GET /info`.
     pub fn set_node(&mut self, node: impl std::fmt::Display) {
         self.origin = format!("{node}: {}", self.origin);
     }

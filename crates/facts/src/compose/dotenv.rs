@@ -29,10 +29,10 @@ pub fn names(content: &[u8]) -> BTreeSet<String> {
 
 /// The first reason why a shell cannot load the file.
 pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
-    if content.starts_with("\u{feff}".as_bytes())
-        || content.contains(&0)
-        || content.contains(&b'\r')
-    {
+    let has_byte_order_mark = content.starts_with("\u{feff}".as_bytes());
+    // In UTF-16, each ASCII character has a zero byte.
+    let is_utf16 = content.contains(&0);
+    if has_byte_order_mark || is_utf16 || content.contains(&b'\r') {
         return Some(DotenvFlaw::FromWindows);
     }
 
@@ -40,16 +40,18 @@ pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
     for (number, line) in (1..).zip(text.lines()) {
         // A quote that stays open begins a value of several lines, after which lines cannot be judged alone.
         let words = shlex::split(line.trim_start_matches("export "))?;
-        let is_assignment = match words.as_slice() {
+        let is_safe_to_load = match words.as_slice() {
+            // An empty line or a comment.
             [] => true,
             [word] => {
                 let is_quoted = line.contains(['"', '\'']);
                 let has_operator = word.contains([';', '&', '|', '<', '>', '(', '`']);
                 word.contains('=') && (is_quoted || !has_operator)
             }
+            // For `NAME=two words`, the shell runs the command `words`.
             _ => false,
         };
-        if !is_assignment {
+        if !is_safe_to_load {
             return Some(DotenvFlaw::Command(number));
         }
     }

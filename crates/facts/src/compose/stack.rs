@@ -50,6 +50,7 @@ pub struct Stack {
 impl Stack {
     /// The file that has a line of [`Self::text`], and the number of the line in that file.
     pub fn locate(&self, line: u32) -> Option<(&Source, u32)> {
+        // The value of a part is the number of lines before its file.
         let part = self
             .parts
             .iter()
@@ -105,9 +106,15 @@ pub fn is_image_reference(text: &str) -> bool {
 
     repository.split('/').all(is_path_component)
         && tag.is_none_or(is_tag)
-        && digest.is_none_or(|digest| digest.contains(':') && !digest.ends_with(':'))
+        && digest.is_none_or(is_digest)
 }
 
+/// Whether the text has the form `ALGORITHM:HASH`, as in `sha256:4f5a`.
+fn is_digest(text: &str) -> bool {
+    text.contains(':') && !text.ends_with(':')
+}
+
+/// Whether docker takes the first component of a name for a host. A path cannot have capitals, so a component with one is a host.
 fn is_registry(component: &str) -> bool {
     component.contains(['.', ':'])
         || component == "localhost"
@@ -124,9 +131,11 @@ fn is_path_component(component: &str) -> bool {
 }
 
 fn is_tag(tag: &str) -> bool {
+    const MAX_LENGTH: usize = 128;
+
     let is_word = |char: char| char.is_ascii_alphanumeric() || char == '_';
     tag.starts_with(is_word)
-        && tag.len() <= 128
+        && tag.len() <= MAX_LENGTH
         && tag.chars().all(|char| is_word(char) || ".-".contains(char))
 }
 
@@ -446,6 +455,7 @@ impl StackResource {
             return None;
         }
 
+        // The mount options may name the server, as in `o: addr=10.0.0.5,rw`.
         if let Some(options) = self.driver_opts.get("o") {
             for option in options.value.split(',') {
                 if let Some(server) = option.trim().strip_prefix("addr=") {
@@ -454,6 +464,7 @@ impl StackResource {
             }
         }
 
+        // Otherwise the device does: `//server/share` for CIFS, and `server:/export` for NFS.
         let device = self.driver_opts.get("device")?;
         let server = match kind {
             "cifs" => device.value.trim_start_matches('/').split('/').next()?,

@@ -90,6 +90,7 @@ fn peers_known_to(host: &Host) -> Vec<Peer> {
         peers.push(manager_at(manager.addr, Some(manager.node_id.clone())));
     }
 
+    // A node that is still joining may know only the manager through which it joins.
     if let Ok(state) = host.swarm_state.get()
         && let Some(state) = &state.value
         && state.join_in_progress
@@ -123,6 +124,7 @@ pub fn is_probed_whole(nodes: usize) -> bool {
 /// Whether two workers probe each other in a swarm of this size. Both get the same answer. The pairs connect all nodes within
 /// a few hops, while the number of probes grows only linearly.
 pub fn are_paired(first: IpAddr, second: IpAddr, nodes: usize) -> bool {
+    // SAMPLE_SIZE of the `nodes` possible remainders pass, so each node gets about that many partners.
     is_probed_whole(nodes) || hash_pair(first, second) % (nodes as u64) < SAMPLE_SIZE
 }
 
@@ -145,7 +147,8 @@ fn hash_pair(first: IpAddr, second: IpAddr) -> u64 {
 /// not ready, and a sample of the others.
 pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
     let peers = peers_of(snapshot);
-    let nodes = peers.len() + 1;
+    // The peers and this node.
+    let swarm_size = peers.len() + 1;
     let own = snapshot
         .hosts
         .first()
@@ -163,9 +166,8 @@ pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
         .filter_map(|node| node.addr)
         .collect();
     peers.into_iter().partition(|peer| {
-        peer.manager_port.is_some()
-            || not_ready.contains(&peer.addr)
-            || are_paired(own, peer.addr, nodes)
+        let is_manager = peer.manager_port.is_some();
+        is_manager || not_ready.contains(&peer.addr) || are_paired(own, peer.addr, swarm_size)
     })
 }
 

@@ -60,20 +60,20 @@ pub struct Program {
 impl Program {
     /// The facts that a program may read, each with the kind of artifact it comes from.
     pub fn readable() -> impl Iterator<Item = (String, FactGroup)> {
-        let swarm = Snapshot::FACTS
+        let swarm_facts = Snapshot::FACTS
             .iter()
-            .map(|(name, need)| ((*name).to_owned(), *need));
-        let host = Host::FACTS
+            .map(|(name, group)| ((*name).to_owned(), *group));
+        let host_facts = Host::FACTS
             .iter()
-            .map(|(name, need)| (format!("{HOST}{name}"), *need));
-        swarm.chain(host)
+            .map(|(name, group)| (format!("{HOST}{name}"), *group));
+        swarm_facts.chain(host_facts)
     }
 
     /// The kinds of artifacts that it reads.
     pub fn needs(&self) -> BTreeSet<FactGroup> {
         Self::readable()
             .filter(|(name, _)| self.facts.contains(name))
-            .map(|(_, need)| need)
+            .map(|(_, group)| group)
             .collect()
     }
 }

@@ -329,17 +329,17 @@ impl Snapshot {
     /// The facts of a bundle.
     pub fn from_bundle(bundle: &Bundle) -> Self {
         let taken = bundle.manifest.taken;
-        let (host, mut snapshot) = parallel::both(
-            || {
-                Host::read(
-                    bundle,
-                    bundle.manifest.host.clone(),
-                    taken,
-                    Default::default(),
-                )
-            },
-            || Self::read(bundle, taken, Vec::new()),
-        );
+        let read_host = || {
+            let nothing_withheld = Default::default();
+            Host::read(
+                bundle,
+                bundle.manifest.host.clone(),
+                taken,
+                nothing_withheld,
+            )
+        };
+        let read_swarm_without_hosts = || Self::read(bundle, taken, Vec::new());
+        let (host, mut snapshot) = parallel::both(read_host, read_swarm_without_hosts);
         snapshot.hosts = vec![host];
         // The service that swarm-doctor itself runs as is not a part of what it examines.
         own_service::leave_out(&mut snapshot);
@@ -488,6 +488,7 @@ impl Host {
             .get()
             .ok()
             .and_then(|state| state.value.as_ref());
+        // A saved port of 0 stands for the default.
         in_use
             .or(state.map(|state| state.data_path_port))
             .filter(|port| *port != 0)

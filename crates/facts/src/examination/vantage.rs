@@ -35,7 +35,8 @@ impl Host {
             &self.daemon_json,
             Fact::Unseen(gap) if matches!(gap.why, GapReason::NotApplicable { .. })
         );
-        if has_no_files && self.info.peek().is_some() {
+        let has_engine_answered = self.info.peek().is_some();
+        if has_no_files && has_engine_answered {
             Vantage::Api
         } else {
             Vantage::Node

@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
+/// The datagrams that must go unanswered before a side counts as deaf. A single one may just have been lost.
+const MIN_UNANSWERED: u32 = 2;
+
 /// The result of capturing packets for a few seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GossipCapture {
@@ -70,7 +73,9 @@ impl GossipCapture {
     pub fn gossip(&self, peer: &PeerCapture) -> Gossip {
         // `answers` counts the peer's acks, and `answered` those of this node.
         let peer_has_acked = peer.answers > 0;
-        let this_node_ignores_peer = peer.answered == 0 && peer.ignored >= 2;
+        let this_node_ignores_peer = peer.answered == 0 && peer.ignored >= MIN_UNANSWERED;
+        let peer_is_silent = peer.received == 0 && peer.unanswered > 0;
+        let peer_ignores_this_node = peer.unanswered >= MIN_UNANSWERED;
 
         if peer.refused && !peer_has_acked {
             Gossip::Refused
@@ -78,9 +83,9 @@ impl GossipCapture {
             Gossip::DeafHere
         } else if peer_has_acked {
             Gossip::Proven
-        } else if self.conclusive && peer.received == 0 && peer.unanswered > 0 {
+        } else if self.conclusive && peer_is_silent {
             Gossip::Mute
-        } else if self.conclusive && peer.unanswered >= 2 {
+        } else if self.conclusive && peer_ignores_this_node {
             Gossip::Deaf
         } else {
             Gossip::NoProof

@@ -23,6 +23,7 @@ pub struct Loss {
 impl Loss {
     /// Whether this is only a route lookup between a task and the clients of its published port, without any packet.
     pub fn is_route_to_clients(&self) -> bool {
+        // No probe goes to port 0, so that port marks a lookup.
         self.target.port() == 0
     }
 }

@@ -85,8 +85,12 @@ impl Network {
     /// Whether a network namespace of the engine is that of this overlay. Its name, such as `1-9mg6tgpzvs`, has the first
     /// characters of the id.
     pub fn has_namespace(&self, name: &str) -> bool {
-        name.split_once('-')
-            .is_some_and(|(_, id)| id.len() >= 8 && self.id.as_str().starts_with(id))
+        // A shorter prefix could match the id of another network by chance.
+        const MIN_PREFIX_LENGTH: usize = 8;
+
+        name.split_once('-').is_some_and(|(_, prefix)| {
+            prefix.len() >= MIN_PREFIX_LENGTH && self.id.as_str().starts_with(prefix)
+        })
     }
 }
 
@@ -133,7 +137,7 @@ impl EndpointRecord {
         is_alias || self.service.eq_ignore_ascii_case(name) || self.name.eq_ignore_ascii_case(name)
     }
 
-    /// The task, for an endpoint of a service.
+    /// The task, for an endpoint of a service: the last part of a name such as `web.1.TASK`.
     pub fn task(&self) -> Option<TaskId> {
         let rest = self
             .name

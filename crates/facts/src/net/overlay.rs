@@ -252,15 +252,16 @@ impl Peer {
     }
 
     /// The size at which packets stop passing, if small ones pass and those of the overlay's MTU do not.
-    pub fn limit(&self, full: u32) -> Option<Limit> {
+    pub fn limit(&self, overlay_mtu: u32) -> Option<Limit> {
         if !self.small.answered() {
             return None;
         }
 
         match self.full {
             Echo::TooBig { mtu } => Some(Limit {
+                // An MTU of 0 means that none was reported.
                 passes: (mtu > 0).then_some(mtu),
-                stops: full,
+                stops: overlay_mtu,
                 reported: true,
             }),
             Echo::Lost => {
@@ -268,12 +269,12 @@ impl Peer {
                 // Loss that does not depend on the size has another cause.
                 let depends_on_size = match passes {
                     Some(passes) => stops.is_none_or(|stops| passes < stops),
-                    // The limit is below every size that was tried.
+                    // Every tried size was lost. That shows a limit only if a burst of small echoes lost none.
                     None => stops.is_some() && self.burst.is_some_and(|burst| burst.lost() == 0),
                 };
                 depends_on_size.then(|| Limit {
                     passes,
-                    stops: stops.unwrap_or(full).min(full),
+                    stops: stops.unwrap_or(overlay_mtu).min(overlay_mtu),
                     reported: false,
                 })
             }
@@ -281,7 +282,7 @@ impl Peer {
         }
     }
 
-    /// Whether any echo was answered. On a path with packet loss the small one may be lost twice.
+    /// Whether any echo was answered. The full one counts too, because a lossy path may drop both attempts at the small one.
     pub fn answers(&self) -> bool {
         self.small.answered() || self.full.answered()
     }

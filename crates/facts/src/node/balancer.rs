@@ -135,11 +135,14 @@ pub struct Difference<'a> {
 }
 
 impl Sandbox {
-    /// Whether this is the network's load balancer. The engine removes an overlay's load balancer when the last container leaves.
+    /// Whether this is the network's load balancer. An overlay without containers counts as having none, because the engine removes
+    /// its load balancer when the last container leaves.
     pub fn serves(&self, network: &Network) -> bool {
         match self.name.strip_prefix("lb_") {
             // The load balancer is an endpoint itself, so only a second endpoint shows a container.
-            Some(id) => network.id.as_str().starts_with(id) && network.endpoints.len() > 1,
+            Some(id_prefix) => {
+                network.id.as_str().starts_with(id_prefix) && network.endpoints.len() > 1
+            }
             // The only other load balancer is `ingress_sbox`.
             None => network.ingress,
         }
@@ -159,7 +162,8 @@ impl Sandbox {
             return Vec::new();
         };
         // While a service's ports change, its tasks are under two marks, so a backend under any mark counts.
-        let known: BTreeSet<IpAddr> = backends.iter().map(|backend| backend.addr).collect();
+        let under_any_mark: BTreeSet<IpAddr> =
+            backends.iter().map(|backend| backend.addr).collect();
 
         let mut differences = Vec::new();
         for server in &network.servers {
@@ -172,7 +176,7 @@ impl Sandbox {
                 .tasks
                 .iter()
                 .copied()
-                .filter(|addr| !known.contains(addr))
+                .filter(|addr| !under_any_mark.contains(addr))
                 .collect();
             if !stale.is_empty() || !missing.is_empty() {
                 differences.push(Difference {

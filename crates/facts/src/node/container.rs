@@ -168,6 +168,8 @@ impl Netns {
 
 /// A query to the embedded DNS server, as the firewall of a container sees it.
 pub fn dns_query() -> Packet {
+    const DNS_PORT: u16 = 53;
+
     let client = IpAddr::from([127, 0, 0, 1]);
     let server = IpAddr::from([127, 0, 0, 11]);
     let link = Some(Link {
@@ -176,7 +178,13 @@ pub fn dns_query() -> Packet {
     });
     Packet {
         link,
-        ..Packet::first(Direction::Out, Protocol::Udp, client, server, Some(53))
+        ..Packet::first(
+            Direction::Out,
+            Protocol::Udp,
+            client,
+            server,
+            Some(DNS_PORT),
+        )
     }
 }
 
@@ -209,9 +217,12 @@ impl DnsAnswer {
 
     /// Whether the question got no answer at all, not even NXDOMAIN.
     pub fn is_unanswered(&self) -> bool {
-        self.result
-            .as_ref()
-            .is_err_and(|error| error.starts_with(Self::SILENT) || error.contains("os error"))
+        self.result.as_ref().is_err_and(|error| {
+            let has_timed_out = error.starts_with(Self::SILENT);
+            // As in `Connection refused (os error 111)`.
+            let is_socket_error = error.contains("os error");
+            has_timed_out || is_socket_error
+        })
     }
 }
 
