@@ -54,10 +54,10 @@ pub fn predict(
     diagnosis.services = None;
     diagnosis.header = current.header.clone();
 
-    if diagnosis
+    let has_obstacle = diagnosis
         .all_findings()
-        .all(|finding| finding.severity < Severity::Error)
-    {
+        .any(|finding| finding.severity == Severity::Error);
+    if !has_obstacle {
         diagnosis.next = change.steps(&CheckContext::new(snapshot));
     }
     Ok(diagnosis)
@@ -82,7 +82,7 @@ fn parse_change(
     })
 }
 
-/// The node with this hostname or id. Without a node list each prediction is unknown, whatever the id.
+/// The node with this hostname or id. Without a node list, returns an empty id: every prediction is then unknown anyway.
 fn resolve_node(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
     let Ok(nodes) = snapshot.nodes.get() else {
         return Ok(NodeId::default());

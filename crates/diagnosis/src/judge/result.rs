@@ -145,13 +145,13 @@ impl Diagnosis {
         verdicts.flat_map(Verdict::open)
     }
 
-    /// How to see the nodes that this run has not examined.
+    /// How to see the nodes that this run has not examined. `--all-nodes` is no help if that was already tried.
     pub fn hint_for_other_nodes(&self) -> &'static str {
-        let has_tried = self
+        let has_tried_other_nodes = self
             .verdicts
             .iter()
             .any(|verdict| verdict.check == NOT_EXAMINED);
-        if has_tried {
+        if has_tried_other_nodes {
             "run swarm-doctor on the node itself"
         } else {
             "add --all-nodes"
@@ -181,7 +181,7 @@ impl Diagnosis {
     }
 
     /// Why it is too early for a verdict on the nodes or on their links, if it is.
-    pub(crate) fn start_of_swarm(&self) -> Option<&Gap> {
+    pub(crate) fn reason_swarm_is_starting(&self) -> Option<&Gap> {
         let mut open = self.verdicts.iter().flat_map(Verdict::open);
         let found = open.find(|(gap_subject, gap)| {
             !matches!(gap_subject, Subject::Service(_))
@@ -190,22 +190,24 @@ impl Diagnosis {
         found.map(|(_, gap)| gap)
     }
 
-    /// What a waiting run still waits for, although a single run may pass: a rolling update, a job, a task that has only just started.
+    /// The vitals (measurements of workloads) that a waiting run still waits for, although a single run may pass:
+    /// a rolling update, a job, a task that has only just started.
     pub fn awaited(&self) -> impl Iterator<Item = &Vital> {
         // A timeout is reported under this check, so nothing is awaited unless the check is selected.
-        let is_asked = self
+        let can_report_timeout = self
             .verdicts
             .iter()
             .any(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
-        let of_workloads = self
+        let workload_vitals = self
             .vitals
             .iter()
             .filter(|vital| !matches!(vital.part, Part::Node(_) | Part::Link { .. }));
-        of_workloads.filter(move |vital| is_asked && vital.is_awaited())
+        workload_vitals.filter(move |vital| can_report_timeout && vital.is_awaited())
     }
 
     /// Makes the run incomplete, because the wait for the [awaited](Self::awaited) vitals has timed out.
     pub fn give_up_waiting(&mut self) {
+        // A vital that has a gap of its own already keeps the run from passing.
         let gaps: Vec<(Subject, Gap)> = self
             .awaited()
             .filter(|vital| vital.gap().is_none())

@@ -66,6 +66,7 @@ pub(super) fn run_check<'c>(
     }
 
     // Record whether each finding was observed or inferred, because a measurement may later overrule an inference.
+    // `outages` lists the failures that a check predicts without testing them, so any entry makes the finding an inference.
     for finding in &mut out.found {
         finding.grounds = if finding.outages.is_empty() {
             check.grounds()
@@ -76,6 +77,7 @@ pub(super) fn run_check<'c>(
     out
 }
 
+/// A gap has to name a group of facts and a line. A panic has neither, so both are placeholders.
 fn gap_after_panic(check: &dyn Check) -> Gap {
     let need = check
         .meta()

@@ -40,10 +40,13 @@ pub(super) fn keep_selected(
     let has_error = causes
         .iter()
         .any(|cause| cause.severity() == Severity::Error);
-    if has_error || selection.words().is_empty() {
+    let is_narrowed = !selection.words().is_empty();
+    // The note is for a narrowed report that would otherwise look healthy during an outage.
+    if has_error || !is_narrowed {
         return None;
     }
 
+    // If no error was left out, a measurement may still have found something broken.
     let broken = vitals.iter().find(|vital| vital.state() == State::Broken);
     let omitted_outage = omitted_outage.or_else(|| Some(broken?.part.failure()))?;
     Some(format!(

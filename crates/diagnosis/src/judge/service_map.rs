@@ -9,7 +9,7 @@ use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Severity, Subject};
 
 /// With more services than this, connections are not drawn.
-const MAX_CONNECTED: usize = 300;
+const MAX_SERVICES_WITH_CONNECTIONS: usize = 300;
 
 /// What a manager knows of the services.
 #[derive(Clone, Debug, Default)]
@@ -76,7 +76,9 @@ impl ServiceMap {
         vitals: &Vitals,
         found: &[&Finding],
     ) -> Option<Self> {
-        if ctx.snapshot.tasks.peek().is_none() || ctx.snapshot.nodes.peek().is_none() {
+        let has_manager_lists =
+            ctx.snapshot.tasks.peek().is_some() && ctx.snapshot.nodes.peek().is_some();
+        if !has_manager_lists {
             return None;
         }
         let listed = ctx.snapshot.services.peek()?;
@@ -86,7 +88,7 @@ impl ServiceMap {
         let mut services = Vec::new();
         for service in listed {
             let state = ctx.state_of(service);
-            let calls = if listed.len() <= MAX_CONNECTED {
+            let calls = if listed.len() <= MAX_SERVICES_WITH_CONNECTIONS {
                 connections_from(&service.name, vitals, listed)
             } else {
                 BTreeMap::new()
@@ -147,7 +149,7 @@ impl ServiceMap {
 
     /// All services as trees: first those with a fault, then those with a published port.
     pub fn trees(&self) -> Vec<Branch<'_>> {
-        let called: BTreeSet<usize> = self
+        let servers: BTreeSet<usize> = self
             .services
             .iter()
             .flat_map(|service| service.calls.keys().copied())
@@ -158,7 +160,7 @@ impl ServiceMap {
             let service = &self.services[*index];
             (
                 service.ports.is_empty(),
-                called.contains(index),
+                servers.contains(index),
                 service.calls.is_empty(),
             )
         });
@@ -181,10 +183,12 @@ impl ServiceMap {
                 trees.push(self.branch(root, None, &mut shown));
             }
         }
+        // `false` sorts first, so the trees with a fault lead.
         trees.sort_by_cached_key(|tree| !tree.has_fault());
         trees
     }
 
+    /// The tree below one service. A service that is already `shown` becomes a leaf, which also ends cycles.
     fn branch(&self, index: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
         let service = &self.services[index];
         let is_new = shown.insert(index);
@@ -238,6 +242,7 @@ fn connections_from(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeM
         .connections()
         .filter(|(_, connection)| connection.client == client && connection.server != client)
     {
+        // A server that is no service, such as an external host, is not on the map.
         let Some(index) = listed
             .iter()
             .position(|service| service.name == connection.server)

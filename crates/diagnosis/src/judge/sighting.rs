@@ -38,6 +38,7 @@ impl Requested {
             });
         }
 
+        // A URL that could not be requested counts as unanswered, unless it was left out on purpose.
         let missed = unsent_requests(ctx)
             .into_iter()
             .filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
@@ -92,6 +93,7 @@ impl Sighting {
     /// For a problem of which only the check and the subject are known. The subject may be a node, so it counts as a witness.
     pub fn named(check: &str, subject: &str) -> Self {
         let mut witnesses = BTreeSet::new();
+        // The problem "node not examined" is reported without that node's own facts.
         if check != NOT_EXAMINED {
             witnesses.insert(subject.into());
         }
@@ -132,10 +134,12 @@ impl Sighting {
         // A manager that was demoted skips the checks of the swarm.
         let lacks_manager =
             self.needs_manager && is_cluster_wide(gap.source.need) && *subject == Subject::Cluster;
-        if !gap.why.is_inconclusive() && !lacks_manager {
+        let could_not_look = gap.why.is_inconclusive() || lacks_manager;
+        if !could_not_look {
             return false;
         }
 
+        // A gap about another subject matters only if it is new, and concerns the whole swarm or a node that saw the finding.
         let is_related = match subject {
             Subject::Cluster => true,
             Subject::Node(node) | Subject::Link { from: node, .. } => self.witnesses.contains(node),
@@ -159,7 +163,8 @@ pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = FactGroup> {
 
 fn examined_nodes(diagnosis: &Diagnosis) -> &[NodeName] {
     let header = &diagnosis.header;
-    if header.members.is_empty() {
+    let is_single_node_run = header.members.is_empty();
+    if is_single_node_run {
         std::slice::from_ref(&header.host)
     } else {
         &header.members
@@ -190,6 +195,7 @@ fn gaps_of_check<'a>(
         .flat_map(|verdict| &verdict.unknown)
 }
 
+/// Identifies a gap across runs by the first 16 hex digits of a hash of its subject and reason.
 fn digest((subject, gap): &(Subject, Gap)) -> String {
     format!(
         "{:.16}",

@@ -9,19 +9,21 @@ use swarm_terminal::text::count;
 
 const MAX_LISTED: usize = 5;
 
-pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
+/// Returns no notes unless `--sites` was given now, or when the facts were collected.
+pub(super) fn notes(ctx: &CheckContext<'_>, has_sites_flag: bool) -> Vec<String> {
     let visits = visits(ctx);
-    if !is_asked && visits.iter().all(|visit| !visit.sent.request.is_discovered) {
+    let has_discovered_site = visits.iter().any(|visit| visit.sent.request.is_discovered);
+    if !has_sites_flag && !has_discovered_site {
         return Vec::new();
     }
 
     let mut by_remark: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for (site, _) in unsent_requests(ctx) {
-        if let GapReason::NotAsked { reason } = &site.why {
+    for (unsent, _) in unsent_requests(ctx) {
+        if let GapReason::NotAsked { reason } = &unsent.why {
             by_remark
                 .entry(format!("not requested, because {reason}"))
                 .or_default()
-                .push(&site.site);
+                .push(&unsent.site);
         }
     }
     for visit in visits

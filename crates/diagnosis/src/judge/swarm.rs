@@ -83,7 +83,7 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
         }
 
         let mut host_indexes = judging.gathered.host_indexes.iter();
-        let read = read(&mut |member| {
+        let read_result = read(&mut |member| {
             // An input has no index if a later bundle of the same machine replaces it.
             if let Some(Some(host_index)) = host_indexes.next() {
                 let _ = sender.send((*host_index, member));
@@ -91,7 +91,7 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
         });
         // Closing the channel ends the workers.
         drop(sender);
-        read
+        read_result
     })?;
     Ok(judging.conclude(judged.into_inner().unwrap_or_else(PoisonError::into_inner)))
 }
@@ -237,7 +237,8 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
     ) -> (Findings<'a>, Duration) {
         let began = Instant::now();
         let mut out = run_check(check, ctx, earlier);
-        if self.gathered.roster.is_stranger(host) {
+        let is_of_other_swarm = self.gathered.roster.is_stranger(host);
+        if is_of_other_swarm {
             out.found
                 .retain(|finding| !is_about_other_nodes(finding, host));
         }
@@ -251,6 +252,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
             mut snapshot,
             mut manifest,
         } = member;
+        // From here on, the host goes by the name that it has in the report on all hosts.
         if let Some(name) = self.gathered.hosts.get(host_index) {
             manifest.host.clone_from(name);
             for host in &mut snapshot.hosts {
@@ -260,6 +262,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
 
         let ctx = build_context(&snapshot, &self.gathered, self.policy);
         let by_check = self.run_host_checks(&manifest.host, &ctx);
+        // A `remaining` check reports only what the other checks have left unexplained.
         let has_unexplained_errors = self.checks.iter().zip(&by_check).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
@@ -273,6 +276,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
 
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
+        // A host with unexplained errors keeps its whole log, because `review_unexplained_errors` reads it again.
         if let Fact::Seen(log) = &mut host.log
             && !has_unexplained_errors
         {
@@ -419,7 +423,7 @@ fn review_unexplained_errors(
         .collect();
 
     // Each host is judged alone, so the snapshot holds one host at a time and is restored afterwards.
-    let taken = snapshot.taken;
+    let swarm_taken = snapshot.taken;
     let mut finished_hosts = Vec::new();
     for (host, review) in std::mem::take(&mut snapshot.hosts).into_iter().zip(reviews) {
         snapshot.taken = host.taken;
@@ -439,7 +443,7 @@ fn review_unexplained_errors(
         finished_hosts.append(&mut snapshot.hosts);
     }
     snapshot.hosts = finished_hosts;
-    snapshot.taken = taken;
+    snapshot.taken = swarm_taken;
 }
 
 /// Decides whose finding about a subject is kept. The first field that differs decides, and the greater rank wins.
@@ -453,15 +457,17 @@ struct FindingRank {
 impl<'a> CheckResults<'a> {
     fn add(&mut self, host_index: usize, out: Findings<'_>, took: Duration) {
         self.took += took;
-        if out.found.is_empty() && out.unknown.is_empty() && !self.has_any_host_passed {
+        let has_passed = out.found.is_empty() && out.unknown.is_empty();
+        if has_passed && !self.has_any_host_passed {
+            // From now on, only the gaps count that leave the check incomplete, not those that say "does not apply here".
             self.has_any_host_passed = true;
             self.unknown.retain(|(_, gap)| gap.why.is_inconclusive());
         }
         self.found
             .extend(out.found.into_iter().map(|finding| (host_index, finding)));
-        let counts =
+        let is_kept =
             |(_, gap): &(Subject, Gap)| !self.has_any_host_passed || gap.why.is_inconclusive();
-        self.unknown.extend(out.unknown.into_iter().filter(counts));
+        self.unknown.extend(out.unknown.into_iter().filter(is_kept));
     }
 
     /// Merges the results. For each subject, one host's findings are kept: the most severe, the most confident, or the subject's own.

@@ -7,6 +7,7 @@ use swarm_model::phrase::{format_minute, join_names};
 use swarm_model::{Evidence, Finding, Severity, Subject};
 
 /// How soon after an upgrade an error has to be logged to be named with it.
+/// Packages that were upgraded this shortly before the last one count as part of the same upgrade.
 const MAX_DELAY: SignedDuration = SignedDuration::from_mins(10);
 const MAX_NAMED: usize = 3;
 
@@ -40,6 +41,7 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
     ))
 }
 
+/// The first host with recorded upgrades that the finding concerns. A run on one host attributes every finding to that host.
 fn find_upgraded_host<'a>(
     finding: &Finding,
     snapshot: &'a Snapshot,

@@ -69,22 +69,25 @@ impl Matrix {
     }
 }
 
-/// The exit code of a matrix. A swarm needs no ICMP, and a kernel need not answer a timestamp request.
+/// The exit code of a matrix. ICMP never counts, because a swarm does not need it. An unknown clock offset does not count
+/// either, because a kernel need not answer the timestamp request that measures it.
 pub fn exit_code(matrices: &[Matrix]) -> ExitCode {
     let affects_exit_code = |path: &&Path| match path.state {
         State::Refuted => path.layer != Layer::Icmp,
         State::Unknown => !matches!(path.layer, Layer::Icmp | Layer::Clock),
         State::Proven | State::None => false,
     };
+    // `Refuted` sorts before `Unknown`, so the minimum is the worst state.
     let worst = matrices
         .iter()
         .flat_map(Matrix::paths)
         .filter(affects_exit_code)
         .map(|path| path.state)
         .min();
+    let all_know_peers = matrices.iter().all(|matrix| matrix.why.is_none());
     match worst {
         Some(State::Refuted) => ExitCode::Errors,
-        None if matrices.iter().all(|matrix| matrix.why.is_none()) => ExitCode::Healthy,
+        None if all_know_peers => ExitCode::Healthy,
         _ => ExitCode::Unknown,
     }
 }

@@ -47,7 +47,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     ) -> Result<(), UnknownName> {
         let Some(client_service) = client_service_meant(client, self.client_services, self.ctx)
         else {
-            // A service that is scaled to 0 connects to nothing.
+            // The client does not run, like a service that is scaled to 0. Show its own state, or fail if the name is unknown.
             self.show_named(client)?;
             self.show_unprobed(
                 client,
@@ -87,7 +87,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         };
 
         for hop in vital.hops() {
-            // A server that is stopped on purpose is healthy, but answers no connection, so its replicas replace this hop.
+            // Show the server's replicas in place of this hop if they are known. A server that is stopped on purpose
+            // counts as healthy, but answers no connection.
             let has_shown_tasks =
                 hop.condition == Condition::Replicas && self.show_replicas(&connection.server);
             if !has_shown_tasks {
@@ -113,9 +114,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             }
         }
 
-        // `server` repeats the host if that is outside the swarm, or is the full name of its service.
-        let is_external = connection.server == connection.host;
-        if is_external && vital.state() == State::Holds {
+        // `server` equals `host` for a host outside the swarm. It also does if the client uses a service's full name.
+        let may_be_external = connection.server == connection.host;
+        if may_be_external && vital.state() == State::Holds {
             self.show_mtu_doubt(&vital.vantage);
         }
     }
@@ -157,7 +158,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 ),
                 // A connection that shows no sign of use is left out, unless it is broken.
                 _ if vital.is_unused && vital.state() != State::Broken => {}
-                // Without a port there was nothing to connect to.
+                // Without a port there was nothing to connect to, so only the lookup of the name is shown.
                 (None, Some(hop))
                     if connection.port.is_none()
                         && vital.hops().all(|hop| hop.state == State::Holds) =>

@@ -47,8 +47,8 @@ impl Deployment {
             .hosts
             .iter()
             .filter_map(|host| host.info.peek());
-        examination.snapshot.services.peek().is_none()
-            && engines.any(|info| info.swarm.control_available)
+        let has_asked_manager = engines.any(|info| info.swarm.control_available);
+        has_asked_manager && examination.snapshot.services.peek().is_none()
     }
 
     /// The stack or the service with this name.
@@ -86,17 +86,20 @@ impl Deployment {
             )));
         };
 
-        let is_old = |service: &&Service| {
+        let is_left_over = |service: &&Service| {
             newest
                 .zip(service.updated)
                 .is_some_and(|(newest, updated)| newest.duration_since(updated) > MIN_LEFT_OVER_AGE)
         };
-        let (old, new): (Vec<&Service>, Vec<&Service>) =
-            named_services.into_iter().partition(is_old);
+        let (left_over, deployed): (Vec<&Service>, Vec<&Service>) =
+            named_services.into_iter().partition(is_left_over);
         Ok(Self {
             name: name.to_owned(),
-            services: new.into_iter().map(|service| service.id.clone()).collect(),
-            left_over: old
+            services: deployed
+                .into_iter()
+                .map(|service| service.id.clone())
+                .collect(),
+            left_over: left_over
                 .into_iter()
                 .map(|service| service.name.clone())
                 .collect(),
@@ -119,7 +122,9 @@ impl Deployment {
         let reason_to_wait = if statuses.len() < self.services.len() {
             Some("the managers do not list all of its services".to_owned())
         } else {
-            diagnosis.start_of_swarm().map(|gap| gap.why.to_string())
+            diagnosis
+                .reason_swarm_is_starting()
+                .map(|gap| gap.why.to_string())
         };
         let has_failed = statuses
             .iter()
@@ -226,7 +231,10 @@ fn caveats_on_success(
     diagnosis: &Diagnosis,
 ) -> Vec<String> {
     let mut caveats = Vec::new();
-    if diagnosis.header.other_task_nodes > 0 && diagnosis.not_examined().next().is_none() {
+    let has_unexamined_tasks = diagnosis.header.other_task_nodes > 0;
+    // If a node was to be examined and was not, --all-nodes has already been tried.
+    let has_missed_node = diagnosis.not_examined().next().is_some();
+    if has_unexamined_tasks && !has_missed_node {
         caveats.push(
             "The tasks on other nodes were not examined from inside; --all-nodes does that."
                 .to_owned(),

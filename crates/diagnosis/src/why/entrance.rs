@@ -61,6 +61,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
                 self.show_hop(vital, without_task);
             }
         } else if !self.has_broken_hop() {
+            // The hops to the listener are shown only for TCP, so one hop sums up a port of another protocol.
             self.show_vital(vital);
         }
         Some(name)
@@ -79,6 +80,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// The hops from the nodes to the listener.
     pub(super) fn show_path_to_listener(&mut self, vital: &Vital) {
         for hop in vital.hops() {
+            // The settings were shown before, and the nodes' probes and the listener follow below.
             let is_balancer = !matches!(
                 hop.condition,
                 Condition::Settings | Condition::Entrance | Condition::Published
@@ -110,11 +112,13 @@ impl<'v> AnswerBuilder<'_, 'v> {
         let Part::Port { port, .. } = vital.part else {
             return;
         };
+        // A failed probe of a port that shows no sign of use does not count as a failure.
         let has_failed = (vital.failed_hops().next().is_some() && !vital.is_unused)
             || vital.health == Health::Broken;
         let finding = self.attach_findings(|finding| {
             let is_about_workload =
                 finding.subject == vital.part.subject() && finding.shows(Condition::Published);
+            // A finding that names no ports is about all of them.
             let covers_port = finding.flows.is_empty() || finding.flows.contains(&port);
             (is_about_workload && covers_port) || (has_failed && vital.is_explained_by(finding))
         });
@@ -149,7 +153,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
         }
     }
 
-    /// One hop for the probes of all nodes.
+    /// One hop for the probes of all nodes. It sums up those with the worst result.
     fn show_node_probes(&mut self, vital: &Vital, mut probes: Vec<Observation>) {
         let Some(worst) = probes.iter().map(|probe| probe.state).max() else {
             return;
@@ -173,6 +177,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// Adds a hop where a node stops the clients of a port, or may do so.
+    /// `crossed` is the node whose firewall a request has just passed, if any.
     pub(super) fn show_way_in(
         &mut self,
         port: u16,

@@ -64,7 +64,7 @@ impl Explanation {
             let seen = observer.reads(Condition::Access, subject.clone(), Err(gap.clone()));
             self.hops
                 .push(Hop::new(format!("{subject} is examined"), seen));
-            // All nodes were asked already.
+            // The run has already tried to examine more, so suggesting other nodes would not help.
             self.elsewhere.clear();
         }
         self
@@ -137,18 +137,18 @@ pub fn explain(
     }
 
     let is_masked = matches!(&question, Question::Url(url) if url.masked() != *url);
-    let question = quote_question(&question, subject);
+    let quoted_question = quote_question(&question, subject);
 
     let warning = diagnosis
         .secrets
         .warning_for(causes.iter().flat_map(Cause::findings));
     // Leads may quote the output of the suspect.
-    let quoted = if leads.is_empty() {
+    let quoted_service = if leads.is_empty() {
         None
     } else {
         suspect.as_deref()
     };
-    let warning = warning.or_else(|| diagnosis.secrets.warning(quoted));
+    let warning = warning.or_else(|| diagnosis.secrets.warning(quoted_service));
     let sentences = note
         .into_iter()
         .chain(warning.map(|warning| format!("The {warning}.")));
@@ -156,7 +156,7 @@ pub fn explain(
 
     let elsewhere = elsewhere.into_iter().collect();
     Ok(Explanation {
-        question,
+        question: quoted_question,
         is_masked,
         reply,
         hops,
@@ -201,6 +201,7 @@ fn unknown_name_error(unknown: super::UnknownName) -> ExpectedError {
 /// Formats the question as shell words, without the secret parts of a URL.
 fn quote_question(question: &Question, typed: &str) -> String {
     match question {
+        // The typed text may also hold a login (`user:password@`) or a fragment (`#token`), which `url` does not have.
         Question::Url(url) if url.masked() != *url || typed.contains(['@', '#']) => {
             shell_quote(&url.masked().to_string())
         }
@@ -252,6 +253,7 @@ fn find_visit<'a>(
         return (Some(visit), note);
     }
 
+    // No request was recorded. If a node says why, other than that it was not asked to send one, pass that on.
     let reason = ctx
         .snapshot
         .hosts

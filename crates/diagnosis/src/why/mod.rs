@@ -108,6 +108,7 @@ fn answer<'a>(
         (Question::Url(url), Some(visit)) => builder.show_request(url, visit),
     }
 
+    // If no finding explains anything, the workload in the question is the one to look at next.
     if builder.answer.related.is_empty()
         && let Question::Name(name) | Question::Connection { client: name, .. } = question
     {
@@ -176,7 +177,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     fn set_suspect(&mut self, name: &str) {
         if self.client_service(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
-            self.answer.leads = swarm_checks::service::inquiry::find_leads(name, "", self.ctx);
+            let no_headline = "";
+            self.answer.leads =
+                swarm_checks::service::inquiry::find_leads(name, no_headline, self.ctx);
         }
     }
 
@@ -195,6 +198,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .iter()
             .filter(|finding| finding.severity > Severity::Info && fits(finding));
         self.answer.related.extend(related.clone().cloned());
+        // `max_by_key` returns the last of equal items, hence the reversal.
         related.rev().max_by_key(|finding| finding.severity)
     }
 
@@ -249,7 +253,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         Ok(())
     }
 
-    /// Whether a finding is about this name. If the managers' list has no such service, it was a container that is gone.
+    /// Whether a name that matches nothing else is that of a container that is gone: a finding is about it, and the
+    /// managers' list of services is known, so it is no service on another node.
     fn is_removed_container(&self, name: &str) -> bool {
         let subject = Subject::workload(name);
         self.ctx.snapshot.services.peek().is_some()
@@ -326,7 +331,8 @@ fn is_about_balancer(finding: &Finding, hop: &Observation, network: &str) -> boo
         .places()
         .any(|place| matches!(place, Subject::Network(name) if name == network));
     let is_on_node = finding.shows_on(&Subject::Node(hop.vantage.clone()));
-    if !is_on_node || (names_any_network && !names_this_network) {
+    let is_about_other_networks = names_any_network && !names_this_network;
+    if !is_on_node || is_about_other_networks {
         return false;
     }
 

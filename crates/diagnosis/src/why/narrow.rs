@@ -74,7 +74,7 @@ impl Explanation {
         let status = match hop.state {
             State::Holds => Status::Healthy,
             State::Unknown if self.state() == State::Unknown => Status::Unknown,
-            _ => Status::Skipped,
+            State::Unknown | State::Broken => Status::Skipped,
         };
         let mut unknown = Vec::new();
         if status == Status::Unknown {

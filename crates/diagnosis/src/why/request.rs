@@ -22,6 +22,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             Part::Site(site) if site.digest == request.digest => Some((vital, site)),
             _ => None,
         });
+        // Without a measurement of this URL, only the settings can answer.
         let Some((vital, site)) = site else {
             return self.show_declared_route(url);
         };
@@ -43,6 +44,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let has_failed = vital
             .failed_hops()
             .any(|hop| hop.condition == Condition::Request);
+        // If a backend took no connection, show the way to it. If the request did not fail, check the backends anyway.
         match &site.unreached {
             Some((host, port)) => self.show_path(&server, host, Some(*port)),
             None if visit.has_arrived() && !has_failed => self.show_backends(&server, visit),
@@ -132,7 +134,9 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
 
         // The asked page was not served if the request was refused, or was redirected to another route.
-        let is_refused = request.first_backends.is_empty() && !request.front.succeeded();
+        // If it was served, `first_backends` is empty and nothing more is shown.
+        let has_changed_route = !request.first_backends.is_empty();
+        let is_refused = !has_changed_route && !request.front.succeeded();
         let unserved = if is_refused {
             &request.backends
         } else {
@@ -148,9 +152,9 @@ impl<'a> AnswerBuilder<'a, '_> {
         visit: &Visit<'a>,
     ) -> Option<Observation> {
         let request = visit.sent.request;
-        let is_served = request.front.succeeded()
-            && !request.front.is_redirect()
-            && request.first_backends.is_empty();
+        let has_changed_route = !request.first_backends.is_empty();
+        let is_served =
+            request.front.succeeded() && !request.front.is_redirect() && !has_changed_route;
 
         // If the page was served, only a finding about this very connection counts against it.
         let ends = (connection.client.clone(), connection.target.clone());
@@ -181,6 +185,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
         let name = &connection.server;
         let application = Subject::workload(name);
+        // A finding with `leads_to` is about the routes of a proxy, and not about the application itself.
         let is_app_fault =
             |finding: &Finding| finding.leads_to.is_empty() && finding.cuts_off(&application);
         if let Some(finding) = self.attach_findings(is_app_fault) {
@@ -223,7 +228,8 @@ impl<'a> AnswerBuilder<'a, '_> {
             .extend(nodes.filter(|node| !self.ctx.is_examined(node)));
     }
 
-    /// If the run has only a hint at the cause, lists the nodes on which more can be seen.
+    /// Lists the unexamined nodes on which the URL's failure shows, if the cause is only a guess, or if packets are lost or
+    /// stopped on the way in.
     fn add_nodes_to_examine(&mut self, visit: &Visit<'a>) {
         for cause in &self.diagnosis.findings {
             let Some(url_finding) = cause
@@ -305,11 +311,11 @@ pub(super) fn describe_requests(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Op
                 .to_owned(),
         );
     }
-    if visit
+    let has_every_lookup_failed = visit
         .all
         .iter()
-        .all(|sent| sent.request.resolved.as_ref().is_some_and(Vec::is_empty))
-    {
+        .all(|sent| sent.request.resolved.as_ref().is_some_and(Vec::is_empty));
+    if has_every_lookup_failed {
         sentences.push(format!(
             "{} cannot resolve {}, so its public address was not tried.",
             visit.sent.from.name,

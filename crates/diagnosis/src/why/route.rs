@@ -11,6 +11,7 @@ impl AnswerBuilder<'_, '_> {
     pub(super) fn show_declared_route(&mut self, url: &Url) {
         let workload = self.show_port(url.port);
         self.show_way_in(url.port, workload, None);
+        // Routes are known only of a workload that was examined. Otherwise the answer ends with the port.
         let Some(proxy) = workload.and_then(|name| self.client_service(name)) else {
             return;
         };
@@ -27,6 +28,8 @@ impl AnswerBuilder<'_, '_> {
             labelled,
         } in declared_routes(proxy, url, self.ctx)
         {
+            // Only this service's labels show the route, and Traefik's own routes were not read, so it may not be loaded.
+            // Findings about either end, or a flaw in the labels, count against it.
             if let Some(service) = labelled {
                 let ends = [Subject::from(service), Subject::workload(proxy.name)];
                 let mut route = self

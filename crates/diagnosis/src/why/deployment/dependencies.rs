@@ -18,7 +18,8 @@ use swarm_model::{CheckContext, Condition, Finding, Severity};
 /// A task that has run for so long keeps a server in service, even if the other replicas crash.
 const STEADY_AGE: SignedDuration = SignedDuration::from_secs(60);
 
-/// Whether a service may exit only because something that it needs has not been ready so far.
+/// Whether the service's tasks may have exited only because a peer was not ready: either a peer has come up since the
+/// last failure, or one may still come up.
 pub(super) fn may_await_peers<'a>(
     service: &'a Service,
     diagnosis: &Diagnosis,
@@ -27,9 +28,9 @@ pub(super) fn may_await_peers<'a>(
     let may_become_ready = |peer: &'a Service| {
         is_starting(peer, diagnosis)
             || is_migrating(peer, ctx)
-            || (is_crashing(peer, ctx) && deserves_another_try(peer, diagnosis, ctx))
+            || (is_crashing(peer, ctx) && has_peer_come_up_since_failure(peer, diagnosis, ctx))
     };
-    deserves_another_try(service, diagnosis, ctx)
+    has_peer_come_up_since_failure(service, diagnosis, ctx)
         || peers(service, diagnosis, ctx)
             .into_iter()
             .any(may_become_ready)
@@ -48,7 +49,7 @@ pub(super) fn is_recovering<'a>(service: &'a Service, ctx: &CheckContext<'a>) ->
 }
 
 /// Whether a peer has come up or finished since the last failed task of the service was created.
-fn deserves_another_try<'a>(
+fn has_peer_come_up_since_failure<'a>(
     service: &'a Service,
     diagnosis: &Diagnosis,
     ctx: &CheckContext<'a>,
@@ -121,6 +122,7 @@ pub(super) fn find_lost_server<'d>(
     let Part::Dependency(dependency) = &connection.part else {
         return None;
     };
+    // The vitals of a service also include the connections to it. A connection without a sign of use needs no server.
     if dependency.client != client || connection.is_unused {
         return None;
     }
@@ -144,6 +146,7 @@ pub(super) fn find_lost_server<'d>(
         }),
         // A broken server without an error means that the user ignores its finding.
         None if vital.health == Health::Broken => None,
+        // The server is starting, or its error only says that it is slow to start.
         _ => {
             let reason = format!("its server {} is not up yet", server.name);
             Some(ServiceStatus::pending(unknown_condition(

@@ -112,7 +112,7 @@ impl Deployment {
             return problem;
         }
 
-        // A program that has ended by itself may be a migration, so there is nothing to wait for.
+        // There is nothing to wait for if the tasks are healthy, or if the program has ended by itself, as a migration does.
         let is_final = ctx.state_of(service).phase == Phase::Ended || tasks.health == Health::Holds;
         Some(ServiceStatus {
             seen: tasks.observation(),
@@ -146,11 +146,12 @@ impl Deployment {
         let may_recover = vitals
             .iter()
             .any(|vital| vital.may_recover && vital.is_explained_by(error));
+        // The error may be left from crashes that are over, or come from another deployed service that still starts.
         let is_early = is_about_past_crashes(error, ctx)
             || self
-                .listed_services(ctx)
+                .deployed_services(ctx)
                 .any(|other| other.id != service.id && is_starting(other, diagnosis));
-        let may_pass = may_recover || is_early || self.may_be_transient(error, ctx);
+        let may_go_away = may_recover || is_early || self.may_be_transient(error, ctx);
 
         // The model only turns the error into an observation here, so it needs no data of the run.
         let model = Model {
@@ -160,11 +161,13 @@ impl Deployment {
         };
         Some(ServiceStatus {
             seen: model.reported_by(error, Condition::Progress, service.into()),
-            is_final: !may_pass,
+            is_final: !may_go_away,
             error: Some(error),
         })
     }
 
+    /// Whether the error keeps this service from answering: its name does not resolve, a proxy's route to it fails, or the
+    /// fault is its own.
     fn breaks_service(&self, error: &Finding, service: &Service, ctx: &CheckContext<'_>) -> bool {
         let subject = Subject::from(service);
         let cannot_be_found =
@@ -176,8 +179,8 @@ impl Deployment {
         (cannot_be_found || is_backend || is_own_fault) && error.breaks_any(NEEDED_TO_ANSWER)
     }
 
-    /// A proxy is not responsible for the backends of other deployments. The error must blame those backends, though,
-    /// because a missing network or a wrong port may be the proxy's own mistake.
+    /// Whether a proxy's error is only about backends of other deployments, for which the proxy is not responsible.
+    /// It is not enough that the routes lead there, because a missing network or a wrong port may be the proxy's own mistake.
     fn blames_only_other_deployments(&self, error: &Finding, ctx: &CheckContext<'_>) -> bool {
         !error.leads_to.is_empty()
             && error
@@ -206,7 +209,7 @@ impl Deployment {
 
         // A proxy may still have the addresses of the old tasks.
         let newest_start = self
-            .listed_services(ctx)
+            .deployed_services(ctx)
             .flat_map(|service| ctx.tasks_of(service))
             .filter(|task| task.state == TaskState::Running)
             .filter_map(|task| task.since)
@@ -220,7 +223,7 @@ impl Deployment {
         has_new_task && is_connection_error && !listens_elsewhere
     }
 
-    fn listed_services<'a>(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> {
+    fn deployed_services<'a>(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> {
         self.services.iter().filter_map(|id| ctx.service(id))
     }
 }
@@ -232,6 +235,7 @@ fn blames(error: &Finding, subject: &Subject) -> bool {
         .any(|place| place == subject)
 }
 
+/// Routes of a proxy are left out here. [`Deployment::breaks_service`] decides whose failure a broken route is.
 fn breaks_vital(error: &Finding, vital: &Vital) -> bool {
     vital.state() == State::Broken
         && !matches!(vital.part, Part::Route(_))
