@@ -79,11 +79,15 @@ impl Baseline {
         }
 
         // Findings that an earlier baseline ignored belong to the next one. Those that a rule ignores do not.
-        let excused = report
+        let ignored_by_baseline = report
             .ignored
             .into_iter()
             .filter(|found| found.by.starts_with(BASELINE_PREFIX));
-        let mut pending: Vec<SavedFinding> = report.findings.into_iter().chain(excused).collect();
+        let mut pending: Vec<SavedFinding> = report
+            .findings
+            .into_iter()
+            .chain(ignored_by_baseline)
+            .collect();
         let mut entries = Vec::new();
         while let Some(saved) = pending.pop() {
             pending.extend(saved.consequences);
@@ -102,8 +106,8 @@ impl Baseline {
     }
 
     /// Returns a reason to ignore each finding that is in the baseline and has not become worse, and a note on resolved entries.
-    /// Each entry of the baseline covers only one finding.
-    pub(super) fn known(
+    /// Each entry of the baseline covers only one finding. `is_complete` says whether the check with that id saw everything.
+    pub(super) fn excuse_known_findings(
         &self,
         found: &[Finding],
         is_complete: impl Fn(&str) -> bool,

@@ -22,7 +22,7 @@ const MAX_URLS: usize = 8;
 /// The content of the file.
 #[derive(Default)]
 pub(super) struct File {
-    /// Which checks run, and the line that names them.
+    /// Which checks run, and where the file names them, such as `/etc/swarm-doctor.toml:3`.
     pub(super) checks: Option<(Vec<String>, String)>,
     pub(super) severities: BTreeMap<String, Severity>,
     pub(super) thresholds: Thresholds,
@@ -31,7 +31,7 @@ pub(super) struct File {
     pub(super) fail_on: Option<FailOn>,
     pub(super) allow_unknown: bool,
     pub(super) urls: Vec<Url>,
-    /// Checks that are named by an old id.
+    /// A notice for each check that the file names by an old id.
     pub(super) notices: BTreeSet<String>,
 }
 

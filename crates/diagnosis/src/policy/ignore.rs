@@ -13,7 +13,7 @@ pub struct Ignore {
     /// The subject as reports show it. `None` matches any subject.
     subject: Option<String>,
     excuse: IgnoreReason,
-    /// The rule names the check by an old id.
+    /// The notice to show if the rule names the check by an old id.
     pub(super) notice: Option<String>,
 }
 
@@ -51,6 +51,7 @@ impl Ignore {
         let (reason, until) = match reason.rsplit_once("until ") {
             Some((before, date)) => match date.trim().parse() {
                 Ok(date) => (before.trim_end_matches([' ', ',', ';']), Some(date)),
+                // No date follows, as in "wait until the end", so the word is part of the reason.
                 Err(_) => (reason, None),
             },
             None => (reason, None),

@@ -101,6 +101,7 @@ impl Policy {
 
         let mut thresholds = file.thresholds;
         for text in &gate.threshold {
+            // Without `=`, the value is empty, and `set` reports that.
             let (name, value) = text.split_once('=').unwrap_or((text, ""));
             let name = current_check_id(name, &catalogue, &mut notices);
             thresholds
@@ -160,7 +161,7 @@ impl Policy {
         }
     }
 
-    /// Adapts the policy to a question, which may be about anything. Only the checks that the user excludes are left out,
+    /// Adapts the policy to a question of `why`, which may be about anything. Only the checks that the user excludes are left out,
     /// and the configured URLs are not requested.
     pub fn for_question(self, interest: Interest) -> Self {
         Self {
@@ -239,7 +240,7 @@ impl Policy {
                 .map(Ignore::excuse)
         };
         let (in_baseline, resolved_note) = match &self.baseline {
-            Some(baseline) => baseline.known(found, is_complete),
+            Some(baseline) => baseline.excuse_known_findings(found, is_complete),
             None => (vec![None; found.len()], None),
         };
         let excuses = found

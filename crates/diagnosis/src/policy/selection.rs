@@ -18,7 +18,7 @@ use swarm_terminal::spelling::hint;
 const HEADER_FACTS: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::OsRelease];
 
 /// The category of checks that run only where they are asked for.
-const ON_REQUEST: &str = "posture";
+const OPT_IN_CATEGORY: &str = "posture";
 
 /// How much the user asked about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ struct Chosen {
     total: usize,
     /// Where the checks were chosen, such as "the command line".
     by: String,
-    /// Checks that were named by an old id or by a topic.
+    /// Notices on checks that were named by an old id, or found by a word in their id or title.
     notices: BTreeSet<String>,
 }
 
@@ -100,6 +100,7 @@ impl Selection {
     }
 
     /// Whether a word names a check, a category or a topic. Such a word is never taken for a file name.
+    /// A topic with a dot, such as `daemon.json`, does not count, so that the word can still name the file.
     pub fn is_name(word: &str, catalogue: &Catalogue) -> bool {
         (Topic::named(word).is_some() && !word.contains('.'))
             || check_id::exact(word, catalogue).is_ok()
@@ -138,7 +139,8 @@ impl Selection {
         })
     }
 
-    /// Whether this check was asked for by more than a topic's word in its title.
+    /// Whether all findings of this check were asked for, in a selection that does not consist of topics alone.
+    /// A topic's word also selects the checks that have it in their title, and that does not count as naming them.
     pub(crate) fn names(&self, check: &str) -> bool {
         let has_only_topics = !self.words().is_empty()
             && self.words().iter().all(|word| Topic::named(word).is_some());
@@ -183,7 +185,7 @@ impl Selection {
     pub fn asks(&self, check: &Meta) -> bool {
         match &self.chosen {
             Some(chosen) => chosen.asked.contains(check.id.as_ref()),
-            None => !check.id.starts_with(ON_REQUEST),
+            None => !check.id.starts_with(OPT_IN_CATEGORY),
         }
     }
 
@@ -265,8 +267,9 @@ impl Chosen {
     fn add_implied_checks(&mut self, catalogue: &Catalogue) {
         for check in catalogue
             .metas()
-            .filter(|check| category(check) != ON_REQUEST)
+            .filter(|check| category(check) != OPT_IN_CATEGORY)
         {
+            // `words` holds no exclusions, so it is empty if the user gave nothing else.
             if self.words.is_empty() {
                 self.asked.insert(id(check));
             } else if self.topics.iter().any(|topic| topic.has_check(check)) {
@@ -284,7 +287,7 @@ impl Chosen {
         if !self.topics.is_empty() {
             // Any check may be the one that finds a topic's trouble.
             for check in
-                swarm_checks::built_in().filter(|check| category(&check.meta) != ON_REQUEST)
+                swarm_checks::built_in().filter(|check| category(&check.meta) != OPT_IN_CATEGORY)
             {
                 self.add_cause(id(&check.meta));
             }
@@ -322,9 +325,11 @@ fn direct_causes(check: &'static Meta, catalogue: &Catalogue) -> Vec<&'static st
     causes.extend(swarm_checks::engine::regressions_behind(id(check)));
 
     // A request or a route fails with any error of a workload on its way.
-    if check.role.shows.contains(&Condition::Loaded) {
+    let judges_routes = check.role.shows.contains(&Condition::Loaded);
+    if judges_routes {
+        // The layers are ordered from the host upwards, so these are the overlay networks and all that runs on them.
         let is_of_workloads = |other: &&'static Meta| {
-            other.role.layer() >= Some(Layer::Data) && category(other) != ON_REQUEST
+            other.role.layer() >= Some(Layer::Data) && category(other) != OPT_IN_CATEGORY
         };
         causes.extend(catalogue.metas().filter(is_of_workloads).map(id));
     }
@@ -348,7 +353,7 @@ fn search_checks(
 ) -> Option<Vec<&'static str>> {
     const MAX_NAMED: usize = 6;
     let ids: Vec<_> = check_id::about(word, catalogue)
-        .filter(|meta| category(meta) != ON_REQUEST)
+        .filter(|meta| category(meta) != OPT_IN_CATEGORY)
         .map(id)
         .collect();
     let (first, others) = ids.split_at(ids.len().min(MAX_NAMED));
@@ -371,6 +376,7 @@ fn search_checks(
 
 /// The ids that an id or a category selects.
 fn checks_named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
+    // Two checks of earlier fixes are not in the catalogue, but users can name them too.
     let checks = catalogue.metas().chain([
         &swarm_checks::interrupted_fix::META,
         &swarm_checks::temporary_fix::META,

@@ -117,12 +117,15 @@ impl Topic {
                 self.channels.contains(&Channel::Manager)
                     && vital.state() == swarm_model::conditions::State::Broken
             }
+            // /etc/hosts and DNS disagree, but no probe has shown whether the connection works.
             Part::Route(_) | Part::Dependency(_) => {
                 self.hosts_file && vital.fails_by_hosts_file && vital.health == Health::NotTried
             }
+            // The port fails on a node that was not examined, so the rules of that node may be at fault.
             Part::Port { .. } => {
                 self.has_condition(Condition::ForwardRules) && vital.fails_on_unexamined_node()
             }
+            // A step on the way has failed, but the vital as a whole is not known to be broken.
             _ => {
                 self.has_vital(vital)
                     && vital.health != Health::Broken
@@ -145,7 +148,8 @@ impl Topic {
             .any(|name| Condition::named(name) == Some(condition))
     }
 
-    /// One check reports the rules for all ports of the swarm, and a rule for 4789 is no fault of 2377.
+    /// Whether the topic is about certain traffic between nodes, and the finding only about other traffic.
+    /// One check reports the firewall rules for all ports, and a rule that blocks 4789 does not belong to a topic about 2377.
     fn is_about_other_ports(&self, finding: &Finding) -> bool {
         let is_of_topic = |flow: &Flow| self.has_condition(condition_of_flow(*flow));
         !self.channels.is_empty()
@@ -167,7 +171,7 @@ impl Topic {
         // An error that only this program logs identifies the program, whatever its image is called.
         let is_its_error = finding
             .known_error
-            .is_some_and(|row| row.split(['/', '-']).any(|word| word == program));
+            .is_some_and(|error_id| error_id.split(['/', '-']).any(|word| word == program));
         let app_instances = visible_members(ctx, &mut |_, _| ());
         is_its_error
             || app_instances.iter().any(|instance| {
