@@ -78,17 +78,19 @@ impl<'a> SheetBuilder<'a> {
     }
 
     fn service_row(&self, service: &Service) -> Row {
-        let verb = if service.previous_image.is_some() {
-            "updated"
-        } else {
-            "created"
-        };
+        let was_updated = service.previous_image.is_some();
+        let verb = if was_updated { "updated" } else { "created" };
         let change = format!("{} {}", verb, self.ago(service.updated));
-        let image = service.image.split('@').next().unwrap_or_default();
+        let image_without_digest = service.image.split('@').next().unwrap_or_default();
         let ports = join_present(service.ports.iter().map(settings::describe_port));
         row(
             &service.name,
-            join_present([&self.replicas(service), image, &ports, &change]),
+            join_present([
+                &self.replicas(service),
+                image_without_digest,
+                &ports,
+                &change,
+            ]),
         )
     }
 
@@ -128,6 +130,7 @@ impl<'a> SheetBuilder<'a> {
         vec![
             self.findings(|place| matches!(place, Subject::Network(subject) if subject == name)),
             Section::new("Settings", network_settings(network)),
+            // A service with a published port has a VIP on the ingress network without listing that network.
             self.services(|service| {
                 service.networks.iter().any(|id| id == network.id.as_str())
                     || service.vips.iter().any(|(id, _)| *id == network.id)

@@ -17,19 +17,20 @@ const MAX_ENGINE_LINES: usize = 1000;
 pub(super) const ANY_TEXT: &str = "";
 
 impl SheetBuilder<'_> {
-    /// Shows the longest log that a node has collected of the service, or else only its error lines.
+    /// Shows the longest log that a node has collected of the service. Without one, shows why its output could not be read,
+    /// or else only its error lines.
     pub(super) fn service_log(&self, name: &str, containing: &str, max_lines: usize) -> Section {
         let full_log = self
             .details(name)
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
-        let mut clients = self
+        let mut log_sources = self
             .client_services
             .iter()
             .filter(|client_service| client_service.name == name)
             .filter_map(|client_service| client_service.log_source);
         if full_log.is_none()
-            && let Some(why) = clients.find_map(|(client, _)| client.unread_output.as_ref())
+            && let Some(why) = log_sources.find_map(|(client, _)| client.unread_output.as_ref())
         {
             return Section::new("Log", [row("not seen", why.for_log_of(name))]);
         }
@@ -53,6 +54,7 @@ impl SheetBuilder<'_> {
                 .service(&exited.service)
                 .is_some_and(|service| service.name == name)
         });
+        // First come the last lines of one exited task, and then the errors that a running container has logged.
         let mut lines: Vec<&String> = exits_of_service
             .take(1)
             .flat_map(|exited| &exited.lines)
@@ -121,7 +123,7 @@ impl SheetBuilder<'_> {
         containing: &str,
         max_lines: usize,
     ) -> Section {
-        // A search must not find what the answer withholds.
+        // Search the masked text, because a match in the original would reveal a secret.
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         lines.retain(|folded| {
             withheld

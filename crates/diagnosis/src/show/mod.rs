@@ -137,6 +137,7 @@ impl<'a> SheetBuilder<'a> {
         for service in self.ctx.snapshot.services.items() {
             names.insert((ObjectKind::Service, service.name.as_str()));
             names.extend(service.stack().map(|stack| (ObjectKind::Stack, stack)));
+            // An anonymous volume has no source, and so no name to ask for.
             let volumes = service
                 .mounts
                 .iter()
@@ -172,11 +173,14 @@ impl<'a> SheetBuilder<'a> {
 
         // Try the name without its stack prefix, among the objects of the first kind that has a match.
         let suffix = format!("_{name}");
-        let short: Vec<_> = names
+        let with_stack_prefix: Vec<_> = names
             .iter()
             .filter(|(_, candidate)| candidate.ends_with(&suffix))
             .collect();
-        match short.chunk_by(|(kind, _), (next, _)| kind == next).next() {
+        match with_stack_prefix
+            .chunk_by(|(kind, _), (next, _)| kind == next)
+            .next()
+        {
             Some([(kind, name)]) => Ok((*kind, (*name).to_owned())),
             Some(several) => Err(ExpectedError::usage(format!(
                 "{name:?} may be any of {}",
@@ -248,7 +252,9 @@ impl<'a> SheetBuilder<'a> {
     fn ago(&self, at: Option<Timestamp>) -> String {
         let Some(at) = at else { return String::new() };
         let age = self.ctx.snapshot.taken.duration_since(at);
+        // A time in the future, as from a clock that is ahead, shows as one second ago.
         let seconds = age.as_secs().max(1).unsigned_abs();
-        format!("{} ago", duration(seconds.saturating_mul(1000)))
+        let millis = seconds.saturating_mul(1000);
+        format!("{} ago", duration(millis))
     }
 }

@@ -11,6 +11,9 @@ use swarm_model::Subject;
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::phrase::format_bytes;
 
+/// The start of an IPv6 link-local address. Every interface has one, so they are left out.
+const LINK_LOCAL_PREFIX: &str = "fe80:";
+
 impl SheetBuilder<'_> {
     pub(super) fn node(&self, name: &str) -> Vec<Section> {
         let host = self.hosts().find(|host| host.name.as_str() == name);
@@ -57,11 +60,11 @@ impl SheetBuilder<'_> {
     }
 
     fn managers_view(&self, node: &Node) -> [Row; 5] {
-        let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
+        let mut redactor = swarm_bundle::harmless(self.ctx.snapshot);
         let labels = node
             .labels
             .iter()
-            .map(|(name, value)| harmless.entry(&format!("{name}={value}")));
+            .map(|(name, value)| redactor.entry(&format!("{name}={value}")));
         let services = self
             .ctx
             .snapshot
@@ -83,11 +86,11 @@ impl SheetBuilder<'_> {
 
     /// The settings in which this host differs from most other hosts.
     fn differences(&self, host: &Host) -> Vec<Row> {
-        let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
+        let mut redactor = swarm_bundle::harmless(self.ctx.snapshot);
         let others: Vec<_> = self
             .hosts()
             .filter(|other| other.name != host.name)
-            .map(|other| comparable_settings(other, &mut harmless))
+            .map(|other| comparable_settings(other, &mut redactor))
             .collect();
         if others.is_empty() {
             return vec![row(
@@ -99,7 +102,7 @@ impl SheetBuilder<'_> {
             )];
         }
 
-        let own = comparable_settings(host, &mut harmless);
+        let own = comparable_settings(host, &mut redactor);
         let names: BTreeSet<&String> = others
             .iter()
             .chain([&own])
@@ -114,7 +117,8 @@ impl SheetBuilder<'_> {
                 .map(|other| value_or_none(other, name))
                 .filter(|value| *value != here)
                 .collect();
-            if unlike.len() * 2 > others.len() {
+            let differs_from_most = unlike.len() * 2 > others.len();
+            if differs_from_most {
                 let elsewhere = join_present(BTreeSet::from_iter(unlike));
                 rows.push(row(name, format!("{here} here, and {elsewhere} elsewhere")));
             }
@@ -201,6 +205,7 @@ fn own_view(host: &Host) -> Vec<Row> {
     rows
 }
 
+/// The answer of each name server. If none was probed, only lists those in resolv.conf.
 fn name_server_rows(host: &Host) -> Vec<Row> {
     let Some(answers) = host.name_servers.peek() else {
         return rows_or_reason(&host.resolv_conf, |file| {
@@ -226,7 +231,8 @@ fn cidr(address: &Address) -> String {
 
 fn route_row(route: &Route) -> Row {
     let via = route.gateway.map(|gateway| format!("via {gateway}"));
-    let kind = (!route.kind.leads()).then(|| route.kind.as_str().to_owned());
+    let forwards_packets = route.kind.leads();
+    let kind = (!forwards_packets).then(|| route.kind.as_str().to_owned());
     row(
         format!("{}/{}", route.network, route.prefix),
         join_present([kind, via, route.interface.clone()].into_iter().flatten()),
@@ -265,7 +271,7 @@ fn interface_row(link: &Interface) -> Row {
         .addresses
         .iter()
         .map(cidr)
-        .filter(|address| !address.starts_with("fe80:"));
+        .filter(|address| !address.starts_with(LINK_LOCAL_PREFIX));
     row(
         &link.name,
         join_present([state, &mtu, &join_present(addresses)]),
@@ -276,7 +282,7 @@ fn route_rows(routes: &[Route]) -> Vec<Row> {
     routes
         .iter()
         .map(route_row)
-        .filter(|row| !row.key.starts_with("fe80:"))
+        .filter(|row| !row.key.starts_with(LINK_LOCAL_PREFIX))
         .collect()
 }
 
@@ -332,6 +338,7 @@ fn firewall_rows(host: &Host) -> Vec<Row> {
 }
 
 fn disk_rows(host: &Host) -> Vec<Row> {
+    // This yields a row only if the engine's own disk was not seen.
     let mut rows = rows_or_reason(&host.disk, |_| Vec::new());
     for disk in host.disk.peek().into_iter().chain(host.other_disks.items()) {
         rows.push(row(
@@ -364,7 +371,7 @@ fn disk_rows(host: &Host) -> Vec<Row> {
 /// The settings that are usually the same on all nodes.
 fn comparable_settings(
     host: &Host,
-    harmless: &mut swarm_redaction::Harmless,
+    redactor: &mut swarm_redaction::Harmless,
 ) -> BTreeMap<String, String> {
     let mut rows = Vec::new();
     if let Some(version) = host.version.peek() {
@@ -374,6 +381,7 @@ fn comparable_settings(
         rows.extend([row("system", &os.pretty_name), row("kernel", &os.kernel)]);
     }
 
+    // Ports of a bridge come and go with containers, so they are not compared.
     let links = host
         .interfaces
         .items()
@@ -392,12 +400,13 @@ fn comparable_settings(
         .peek()
         .into_iter()
         .flat_map(|sysctls| &sysctls.0);
+    // The names of veth interfaces and counters such as `nf_conntrack_count` differ on every node.
     rows.extend(
         sysctls
             .filter(|(name, _)| !name.contains("veth") && !name.ends_with("_count"))
             .map(|(name, value)| row(name, value)),
     );
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
-    rows.extend(options.map(|(name, value)| row(name, harmless.value(name, &value.to_string()))));
+    rows.extend(options.map(|(name, value)| row(name, redactor.value(name, &value.to_string()))));
     rows.into_iter().map(|row| (row.key, row.value)).collect()
 }

@@ -68,7 +68,7 @@ impl<'a> SheetBuilder<'a> {
         sections
     }
 
-    /// One section for each collected file, without its comment lines.
+    /// One section for each collected file, without its comment lines. If several nodes have a file, the first copy is shown.
     fn file_sections(&self, name: &str) -> Vec<Section> {
         let mut sections = Vec::new();
         let mut paths = BTreeSet::new();
@@ -107,7 +107,8 @@ impl<'a> SheetBuilder<'a> {
     }
 
     pub(super) fn replicas(&self, service: &Service) -> String {
-        let running = Server::of(service, &[], &self.ctx).instances.len();
+        let no_networks = &[];
+        let running = Server::of(service, no_networks, &self.ctx).instances.len();
         service.replicas.map_or_else(
             || format!("{running} (global)"),
             |wanted| format!("{running}/{wanted}"),
@@ -123,6 +124,7 @@ impl<'a> SheetBuilder<'a> {
 
     fn tasks(&self, service: &Service) -> Section {
         let mut tasks: Vec<&Task> = self.ctx.tasks_of(service).collect();
+        // The tasks that should run come first, and within each group the newest.
         tasks.sort_by_key(|task| {
             (
                 task.desired != TaskState::Running,
@@ -158,6 +160,7 @@ impl<'a> SheetBuilder<'a> {
                 .iter()
                 .map(|container| (&host.name, container))
         });
+        // Docker reports the PID 0 for a container that does not run.
         let running = containers
             .filter(|(_, container)| container.service_name == name && container.pid != 0);
         for (node, container) in running.take(MAX_CONTAINERS) {
@@ -215,6 +218,7 @@ impl<'a> SheetBuilder<'a> {
             .iter()
             .filter(|client_service| client_service.name != name)
         {
+            // Docker's DNS also answers `tasks.NAME`. A plain container has no `service`, so any host may mean it.
             let may_name_service = |dependency: &&Dependency| {
                 service.is_none_or(|service| {
                     service.is_called(dependency.host.trim_start_matches("tasks."))
@@ -252,11 +256,11 @@ impl<'a> SheetBuilder<'a> {
                 "what is written outside a mount is lost with its task"
             };
             rows.push(row("/", root));
-            let is_writable = service
+            let has_writable_volume = service
                 .mounts
                 .iter()
                 .any(|mount| !mount.read_only && mount.kind == "volume");
-            if is_writable && service.update_config.start_first {
+            if has_writable_volume && service.update_config.start_first {
                 rows.push(row(
                     "shared",
                     "during an update, the old and the new task both write to its volumes",
@@ -291,7 +295,7 @@ impl<'a> SheetBuilder<'a> {
             .into_iter()
             .flat_map(|service| self.ctx.tasks_of(service))
             .filter(|task| task.state == TaskState::Running);
-        let nodes: BTreeSet<&str> = running
+        let unexamined_nodes: BTreeSet<&str> = running
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
             .collect();
@@ -301,10 +305,10 @@ impl<'a> SheetBuilder<'a> {
         if let Err(gap) = self.ctx.snapshot.services.get() {
             rows.push(row("settings", gap.why));
         }
-        if !nodes.is_empty() {
+        if !unexamined_nodes.is_empty() {
             let reason = format!(
                 "those on {} were not examined; {}",
-                join_present(nodes),
+                join_present(unexamined_nodes),
                 diagnosis.hint_for_other_nodes()
             );
             rows.push(row("tasks", reason));

@@ -9,6 +9,8 @@ use swarm_model::tasks::last_update::{changed_files, describe_edits};
 use swarm_redaction::Harmless;
 
 const MAX_VARIABLES_OR_LABELS: usize = 60;
+/// How many added or removed lines of a file [`describe_edits`] quotes. A longer change is listed in full below it.
+const LINES_QUOTED_IN_EDIT: usize = 2;
 
 impl SheetBuilder<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
@@ -18,6 +20,7 @@ impl SheetBuilder<'_> {
         } else {
             "stop-first"
         };
+        // Docker uses 0 for "no limit".
         let attempts = (service.restart_attempts > 0)
             .then(|| format!(", at most {} times", service.restart_attempts));
         let vips = join_present(service.vips.iter().map(|(_, vip)| vip));
@@ -104,6 +107,7 @@ impl SheetBuilder<'_> {
             );
         }
 
+        // The name of an image is shown as it is, like in the settings. Any other value may be a secret.
         let mut redacted = service.clone();
         for Edit { name, old, new } in redacted
             .edits
@@ -126,7 +130,7 @@ impl SheetBuilder<'_> {
                 .map(|edit| row("", edit)),
         );
         for file in changed_files(service, &self.ctx)
-            .filter(|file| file.added.len().max(file.removed.len()) > 2)
+            .filter(|file| file.added.len().max(file.removed.len()) > LINES_QUOTED_IN_EDIT)
         {
             rows.extend(file.removed.iter().map(|line| row("", format!("- {line}"))));
             rows.extend(file.added.iter().map(|line| row("", format!("+ {line}"))));
@@ -185,11 +189,11 @@ pub(super) fn describe_mount(mount: &Mount) -> String {
     } else {
         String::new()
     };
-    let kind = mount.options.get("type").map_or("", String::as_str);
+    let filesystem_type = mount.options.get("type").map_or("", String::as_str);
     join_present([
         format!("{} {}", mount.kind, mount.source).trim(),
         &mount.driver,
-        kind,
+        filesystem_type,
         &size,
         if mount.read_only { "read-only" } else { "" },
     ])
