@@ -12,7 +12,7 @@ use swarm_facts::{SignedDuration, Timestamp};
 
 /// The longest time between two tries of a session.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
-/// A line of dockerd that is written this long after a crash shows that another program has crashed.
+/// If dockerd still logs this long after a crash in its log, the crash was that of containerd or a plugin.
 const CRASH_OUTPUT_SECS: i64 = 10;
 /// Lines this shortly before dockerd announces its start already belong to the new process.
 const STARTUP_OUTPUT_SECS: i64 = 2;
@@ -108,7 +108,8 @@ fn engine_downtimes(history: &NodeHistory<'_>) -> Vec<Absence> {
     }
 
     if let Some((first, ending)) = ongoing {
-        // If the engine answers, a failed start alone was that of a second dockerd, started by hand.
+        // If the engine answers and the log shows no exit or reboot, the failed start was that of a second dockerd,
+        // started by hand.
         let is_running = history.host.ping.get().is_ok();
         let is_second_dockerd = is_running && ending.how.is_none() && !ending.rebooted;
         if !is_second_dockerd {
@@ -180,7 +181,8 @@ fn classify_exit(sign: &Sign<'_>, history: &NodeHistory<'_>) -> Option<ExitKind>
     }
 }
 
-/// containerd dates some lines of the same start in whole seconds, so the last second before the sign is skipped.
+/// When dockerd last logged before this sign. The last second is skipped, because containerd dates some lines of the
+/// same start in whole seconds.
 fn last_line_before(sign: &Sign<'_>, history: &NodeHistory<'_>) -> Option<Timestamp> {
     let earlier = history
         .line_times
@@ -233,6 +235,8 @@ fn lost_session(
     period.end = period
         .end
         .filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < history.host.taken);
+
+    // Keep only the message of `rpc error: code = Unavailable desc = MESSAGE`.
     let error = first
         .line
         .error()
@@ -278,6 +282,7 @@ fn marked_down(records: &Records<'_>) -> Vec<Absence> {
             .nodes
             .iter()
             .any(|node| node.id.as_str() == id && node.state != NodeState::Ready);
+        // The time of a return that nobody logged is unknown, so the period gets no length.
         let end = if is_still_down { None } else { Some(proof.at) };
         absences.push(down_until(records.name(id), proof, end));
     }
@@ -310,6 +315,7 @@ fn state_changes<'r>(records: &'r Records<'_>) -> Vec<StateChange<'r>> {
     }
     for history in &records.histories {
         for sign in &history.signs {
+            // The leader logs that a node's heartbeat has expired, and that the node has registered again.
             if matches!(sign.kind, SignKind::Expired | SignKind::Registered) {
                 changes.push(StateChange {
                     node_id: sign.value,

@@ -30,6 +30,7 @@ fn updates_without_events(known: &[Episode], records: &Records<'_>) -> Vec<Episo
     let mut reconstructed = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
+        // `template` is a digest of the spec from which a task was created.
         let was_updated =
             service.update.is_some() || tasks.iter().any(|task| task.template != tasks[0].template);
         if !was_updated {
@@ -97,7 +98,7 @@ fn drains(records: &Records<'_>) -> Vec<Episode> {
     episodes
 }
 
-/// An update that has reached this state.
+/// The episode of an update with this `UpdateStatus.State`. A paused update has failed, so it counts as a rollback.
 fn update_episode(service: &str, state: &str, period: Period) -> Episode {
     let (kind, what) = match state {
         "paused" => (
@@ -124,6 +125,7 @@ fn is_in_progress(state: &str) -> bool {
 fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
     let mut in_progress: BTreeMap<&str, Episode> = BTreeMap::new();
+    // An event has the state `nil` or `unknown` if the service has no status of an update.
     for (event, state) in records
         .changes("updatestate")
         .filter(|(_, state)| !matches!(*state, "nil" | "unknown"))
@@ -155,7 +157,7 @@ fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
         }
     }
 
-    // An update that never ended is still running only if its service still exists. Without a list of services, it may.
+    // An update that never ended gets no length if its service was removed. Without a list of services, that is not known.
     for (id, mut episode) in in_progress {
         let may_exist = records.services.is_empty()
             || records
@@ -172,12 +174,12 @@ fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
 
 /// Reconstructs updates from the tasks whose spec changed, and from the status of the service's last update.
 fn reconstruct_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
-    let status = service
+    let last_update = service
         .update
         .as_ref()
         .and_then(|update| Some((update, records.correct_leader_time(update.started)?)));
     let mut steps = spec_changes(tasks, records);
-    if let Some((_, started)) = status {
+    if let Some((_, started)) = last_update {
         steps.push((Period::at(started), &service.image));
     }
 
@@ -187,7 +189,8 @@ fn reconstruct_updates(service: &Service, tasks: &[&Task], records: &Records<'_>
             *period
         })
     {
-        let (state, text) = match status {
+        // Docker keeps the status of the last update only. Earlier updates are taken as completed.
+        let (state, text) = match last_update {
             Some((status, started)) if period.contains(started) => {
                 (status.state.as_str(), status.message.clone())
             }

@@ -2,7 +2,7 @@
 
 use swarm_facts::{Host, SignedDuration, Timestamp};
 
-/// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
+/// A clock that is off by less than this is not corrected, because the difference may be the delay of the probe.
 const MIN_SKEW_MS: i64 = 500;
 
 /// Converts a time from a clock that is `ahead_ms` ahead to the common clock.
@@ -38,6 +38,7 @@ fn clocks_measured_by(host: &Host) -> usize {
         .count()
 }
 
+/// By how many milliseconds the clock of `host` is ahead of the observer's, if the observer has measured it.
 fn ahead_of(observer: &Host, host: &Host) -> Option<i64> {
     if std::ptr::eq(observer, host) {
         return Some(0);

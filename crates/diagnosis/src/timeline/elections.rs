@@ -23,7 +23,7 @@ struct Vacancy<'a> {
 }
 
 pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
-    let outages: Vec<_> = outages
+    let manager_outages: Vec<_> = outages
         .iter()
         .filter(|outage| {
             outage.breaks(Condition::Quorum) && records.may_be_manager(&outage.subject)
@@ -35,8 +35,8 @@ pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .flat_map(|history| vacancies(history, records))
         .collect();
 
-    // A manager that is cut off has no leader, while the others may have one.
-    for outage in &outages {
+    // Drop the vacancies that began during the manager's own outage: it saw no leader, but the others may have had one.
+    for outage in &manager_outages {
         vacancies.retain(|vacancy| {
             outage.subject != vacancy.manager || !outage.period().contains(vacancy.period.start)
         });
@@ -54,7 +54,7 @@ pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .into_iter()
         .peekable();
     while let Some((period, seen)) = elections.next() {
-        let mut episode = election_episode(period, &outages, records);
+        let mut episode = election_episode(period, &manager_outages, records);
         // If no log names the winner of the last election, it must be the present leader.
         let unnamed_winner = if elections.peek().is_none() {
             present_leader
@@ -78,6 +78,7 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
     let mut vacancies = Vec::new();
     let mut ongoing = None;
     for sign in &history.signs {
+        // A direct change of leader both begins and ends a vacancy, so it shows as an election without a length.
         if ongoing.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged)
         {
             let period = Period {
@@ -100,14 +101,19 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
         }
     }
 
-    // A node list proves that there is a leader now, and a demoted manager sees no further election. Otherwise the vacancy lasts.
-    if records.nodes.is_empty() && history.host.is_manager() != Ok(false) {
+    // Managers list the nodes only while they have a leader, and a demoted manager never logs the end of its vacancy.
+    let has_leader_now = !records.nodes.is_empty();
+    if !has_leader_now && !is_demoted(history) {
         vacancies.extend(ongoing);
     }
     vacancies
 }
 
-/// A manager that logs a new leader puts its own raft ID second in the line.
+fn is_demoted(former_manager: &NodeHistory<'_>) -> bool {
+    former_manager.host.is_manager() == Ok(false)
+}
+
+/// Learns each manager's raft ID from its own log, where it is the second word of `raft.node: 470f… elected leader 33b3…`.
 fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> {
     let mut names = BTreeMap::new();
     for history in &records.histories {

@@ -78,7 +78,8 @@ fn has_lost_all_peers(losses: &[Absence], peer_count: usize) -> bool {
     nodes.len() >= peer_count.max(MIN_PEERS_FOR_ISOLATION) && are_simultaneous && all_failed
 }
 
-/// A witness is not credible if it was itself lost by more nodes at that time. The names break a tie.
+/// Whether any node that logged the loss of `node` is credible. It is not if it was itself lost by more nodes at that time.
+/// If both were lost by equally many, the node with the greater name counts as the absent one.
 fn has_credible_witness(
     node: &str,
     period: Period,
@@ -131,7 +132,8 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
 
         if sign.kind == SignKind::MemberGone {
             let loss = describe_loss(node, sign, history);
-            if loss.period.end.is_some() {
+            let is_already_back = loss.period.end.is_some();
+            if is_already_back {
                 losses.push(loss);
             } else {
                 missing.entry(addr).or_insert((id, loss));
@@ -146,6 +148,7 @@ fn lost_members(history: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absenc
     }
 
     losses.extend(missing.into_values().map(|(_, loss)| loss));
+    // The log may not name every peer. The managers' list does, but includes this node.
     let listed_peers = records.nodes.len().saturating_sub(1);
     (losses, peers.len().max(listed_peers))
 }
@@ -192,6 +195,8 @@ fn describe_loss(node: String, gone: &Sign<'_>, history: &NodeHistory<'_>) -> Ab
             end: None,
         }
     } else {
+        // The member failed, so its absence began with the first missed probe since it last joined.
+        // Such a line names the member either by its ID or by its address.
         let first_silence = nearby
             .iter()
             .filter(|sign| sign.kind == SignKind::MemberSilent && [id, addr].contains(&sign.value))

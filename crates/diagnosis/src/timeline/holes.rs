@@ -10,7 +10,7 @@ use swarm_facts::{SignedDuration, Timestamp};
 use swarm_model::phrase::and_more;
 use swarm_terminal::text::{count, duration};
 
-/// A running member of a swarm logs the statistics of its gossip every five minutes.
+/// A longer silence means that lines are missing, because dockerd logs the statistics of its gossip every five minutes.
 const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 /// A log may end this long before the end of the timeline without a remark.
 const MAX_MISSING_END_SECS: i64 = 60;
@@ -30,7 +30,8 @@ pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<Hole> {
         holes.extend(clock_caveat(history));
     }
 
-    if records.nodes.is_empty() {
+    let has_manager_answered = !records.nodes.is_empty();
+    if !has_manager_answered {
         holes.push(swarm_hole(
             "no manager answered, so the history of tasks and the names of other nodes are missing",
         ));
@@ -117,6 +118,7 @@ fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<Hole> {
     };
 
     // dockerd keeps its events in memory, so it has none from before its last start.
+    // `events.from` is set if it has also dropped some since then.
     let last_start = history
         .signs
         .iter()

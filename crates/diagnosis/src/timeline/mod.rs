@@ -258,7 +258,7 @@ impl Timeline {
         Some(Self::of(
             snapshots,
             Window {
-                since: period::after(until, -86_400),
+                since: period::after(until, -DAY.as_secs()),
                 until,
             },
         ))

@@ -152,6 +152,7 @@ fn outage_episode(
     records: &Records<'_>,
 ) -> Episode {
     let symptoms = Symptoms::from_sources(sources);
+    // A log without any line of dockerd says nothing about what dockerd did.
     let own_log = records
         .history(node)
         .filter(|history| !history.line_times.is_empty());
@@ -249,7 +250,9 @@ fn missed_heartbeats(node: &str, mut period: Period, symptoms: &Symptoms<'_>) ->
     }
 
     let lost_gossip = symptoms.gossip_silence.is_some();
+    let has_returned = period.end.is_some();
     let cause = match symptoms.lost_session {
+        // Only a running dockerd logs that it has lost its session.
         Some(_) if lost_gossip => {
             "it was cut off from the other nodes, while its dockerd kept running".to_owned()
         }
@@ -257,7 +260,7 @@ fn missed_heartbeats(node: &str, mut period: Period, symptoms: &Symptoms<'_>) ->
             period.start = period.start.min(session.start);
             format!("it did not reach a manager: {error}")
         }
-        None if lost_gossip && period.end.is_some() => {
+        None if lost_gossip && has_returned => {
             "it was cut off or stood still; its dockerd did not restart".to_owned()
         }
         None => "the managers got no heartbeat; its own log may say why".to_owned(),
@@ -284,9 +287,9 @@ fn gossip_failure(node: &str, period: Period, own_log: Option<&NodeHistory<'_>>)
     }
 }
 
-/// Whether dockerd logged nothing while the others missed it. One that is cut off logs its failed probes every second.
+/// Whether dockerd logged nothing while the others missed it. If it were only cut off, it would log failed probes every second.
 fn is_frozen(history: &NodeHistory<'_>, period: Period) -> bool {
-    let inner = period.widened(-FREEZE_START_MARGIN_SECS, -FREEZE_END_MARGIN_SECS);
+    let without_margins = period.widened(-FREEZE_START_MARGIN_SECS, -FREEZE_END_MARGIN_SECS);
     let log_reaches_back = history
         .line_times
         .first()
@@ -294,7 +297,7 @@ fn is_frozen(history: &NodeHistory<'_>, period: Period) -> bool {
     let is_long_enough = period
         .end
         .is_none_or(|end| end.duration_since(period.start) >= MAX_SOURCE_SPREAD);
-    log_reaches_back && is_long_enough && !history.has_logged_in(inner)
+    log_reaches_back && is_long_enough && !history.has_logged_in(without_margins)
 }
 
 /// Why dockerd ended. Unless the episode `starts_at_exit`, the text says how much earlier the exit may have been.

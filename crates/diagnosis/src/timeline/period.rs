@@ -23,11 +23,12 @@ impl Period {
         }
     }
 
+    /// The end, or the latest possible time while the period lasts.
     pub(super) fn last(self) -> Timestamp {
         self.end.unwrap_or(Timestamp::MAX)
     }
 
-    /// Extends the period by some seconds at each end.
+    /// Extends the period by some seconds at each end. Negative seconds shorten it.
     pub(super) fn widened(self, before: i64, later: i64) -> Self {
         Self {
             start: after(self.start, -before),

@@ -35,7 +35,7 @@ pub(super) struct Records<'a> {
     pub(super) events: Vec<Event>,
     /// The names of nodes by ID and by address, and of services by ID.
     names: BTreeMap<String, String>,
-    /// The clock of the leader, which dates the objects of the swarm.
+    /// By how many milliseconds the leader's clock is ahead. The times of services and tasks come from that clock.
     leader_ahead_ms: Option<i64>,
 }
 
@@ -231,7 +231,8 @@ fn leader_ahead_ms(nodes: &[Node], histories: &[NodeHistory<'_>]) -> Option<i64>
         .ahead_ms
 }
 
-/// A node dates the events of its containers, and the leader all others.
+/// The events of all nodes on the common clock, each once. The time of a container's event comes from its node's clock,
+/// and that of any other event from the leader's.
 fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) -> Vec<Event> {
     let mut events = Vec::new();
     for history in histories {
@@ -258,7 +259,7 @@ fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) ->
     events
 }
 
-/// Names by ID and by address. The lists of the managers come last, because they know best.
+/// Names by ID and by address. The managers' lists are added last, so that they override what a host says.
 fn collect_names(
     hosts: &[&Host],
     nodes: &[Node],

@@ -83,7 +83,8 @@ pub(super) fn find(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec
     signs
 }
 
-/// Keeps the newest signs, and the lines that date a silence of dockerd: the first, the last, and those beside a sign.
+/// Shortens a log to its signs and the lines that show when dockerd was silent: the first, the last, and those beside a sign.
+/// Of these, only the newest are kept.
 pub(super) fn thin_out(lines: &mut Vec<Line>) {
     const MAX_LINES: usize = 1000;
     let is_sign: Vec<bool> = lines

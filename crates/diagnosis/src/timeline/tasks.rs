@@ -56,6 +56,7 @@ impl Failure {
 pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     // Sorting all tasks is most of the work, and a quiet day needs none of it.
     let successors = LazyCell::new(|| successors(records));
+    // Tasks move when their node is drained, or is no longer Ready.
     for episode in episodes
         .iter_mut()
         .filter(|episode| episode.kind == Kind::Drain || episode.breaks(Condition::Ready))
@@ -65,8 +66,8 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             .extend(describe_moves(episode, &successors, records));
     }
 
-    let by_service = assign_failures(episodes, records);
-    if by_service.is_empty() {
+    let unexplained_by_service = assign_failures(episodes, records);
+    if unexplained_by_service.is_empty() {
         return;
     }
 
@@ -74,7 +75,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
         .iter()
         .map(|(old, new)| (old.id.as_str(), *new))
         .collect();
-    for (service, failures) in by_service {
+    for (service, failures) in unexplained_by_service {
         let groups = group_by_time(failures, MAX_GAP_WITHIN_EPISODE.as_secs(), |failure| {
             Period::at(failure.proof.at)
         });
@@ -231,9 +232,9 @@ fn describe_move(services: &[String], origin: &str, nodes: &BTreeSet<Option<Stri
         .cloned()
         .collect();
 
-    let services = first_names(services);
+    let services = abridge_names(services);
     if !others.is_empty() {
-        format!("{services} moved to {}", first_names(&others))
+        format!("{services} moved to {}", abridge_names(&others))
     } else if nodes.contains(&None) {
         format!("{services} found no other node")
     } else {
@@ -241,10 +242,13 @@ fn describe_move(services: &[String], origin: &str, nodes: &BTreeSet<Option<Stri
     }
 }
 
-fn first_names(names: &[String]) -> String {
-    match names.len() {
-        0..=4 => names.join(", "),
-        total => format!("{} and {} more", names[..3].join(", "), total - 3),
+/// Joins the names, and shortens a long list to `a, b, c and 2 more`.
+fn abridge_names(names: &[String]) -> String {
+    const MAX_NAMED: usize = 3;
+    match names.len().saturating_sub(MAX_NAMED) {
+        // "and 1 more" would be no shorter than the name itself.
+        0 | 1 => names.join(", "),
+        more => format!("{} and {more} more", names[..MAX_NAMED].join(", ")),
     }
 }
 
@@ -303,6 +307,7 @@ fn find_failures(records: &Records<'_>) -> Vec<Failure> {
 
 fn describe_cause(failure: &Failure, records: &Records<'_>) -> String {
     let error = failure.error.trim_start_matches("task: ");
+    // The kernel ends a process with SIGKILL when memory runs out, so only then is its log searched for the reason.
     let is_killed = error.contains(SIGKILL_EXIT);
     let history = if is_killed {
         failure.node.as_ref().and_then(|node| records.history(node))
@@ -310,15 +315,21 @@ fn describe_cause(failure: &Failure, records: &Records<'_>) -> String {
         None
     };
     let kill_period = Period::at(failure.proof.at).widened(MAX_KILL_DELAY_SECS, TOLERANCE_SECS);
-    let near = history
+    let signs_around_kill = history
         .map(|history| history.signs_within(kill_period))
         .unwrap_or_default();
 
     if shows(Error::Unhealthy, error) {
         "its health check failed".to_owned()
-    } else if near.iter().any(|sign| sign.kind == SignKind::OutOfMemory) {
+    } else if signs_around_kill
+        .iter()
+        .any(|sign| sign.kind == SignKind::OutOfMemory)
+    {
         "the kernel killed it: the node was out of memory".to_owned()
-    } else if near.iter().any(|sign| sign.kind == SignKind::MemoryLimit) {
+    } else if signs_around_kill
+        .iter()
+        .any(|sign| sign.kind == SignKind::MemoryLimit)
+    {
         "the kernel killed it: it reached its memory limit".to_owned()
     } else if records
         .events
