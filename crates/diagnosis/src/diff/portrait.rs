@@ -347,9 +347,11 @@ impl Portrait {
 
     fn add_system(&mut self, host: &Host) {
         if let Some(sysctls) = self.require(Area::Sysctls, &host.sysctls) {
-            // A counter such as `nf_conntrack_count` changes by itself.
-            for (key, value) in sysctls.0.iter().filter(|(key, _)| !key.ends_with("_count")) {
-                self.put(Area::Sysctls, key, value.trim());
+            for (key, value) in &sysctls.0 {
+                // The number of tracked connections changes by itself.
+                if !key.ends_with("nf_conntrack_count") {
+                    self.put(Area::Sysctls, key, value.trim());
+                }
             }
         }
         if let Some(modules) = self.require(Area::Modules, &host.modules) {

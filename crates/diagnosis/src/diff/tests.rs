@@ -104,3 +104,20 @@ fn another_host_and_an_earlier_time_each_get_a_note() {
     assert!(difference.changes.is_empty());
     assert_eq!(difference.notes.len(), 3, "{:?}", difference.notes);
 }
+
+#[test]
+fn a_limit_is_compared_and_a_counter_is_not() {
+    let limit = demo_with_edit(
+        "host/sysctls.json",
+        r#"map_count": "65530""#,
+        r#"map_count": "262144""#,
+    );
+    let counter = demo_with_edit(
+        "host/sysctls.json",
+        r#"track_count": "59""#,
+        r#"track_count": "60""#,
+    );
+
+    assert_eq!(compare_demo_with(limit).changes[0].key, "vm.max_map_count");
+    assert!(compare_demo_with(counter).changes.is_empty());
+}

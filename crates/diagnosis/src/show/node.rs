@@ -400,10 +400,10 @@ fn comparable_settings(
         .peek()
         .into_iter()
         .flat_map(|sysctls| &sysctls.0);
-    // The names of veth interfaces and counters such as `nf_conntrack_count` differ on every node.
+    // The names of veth interfaces and the number of tracked connections differ on every node.
     rows.extend(
         sysctls
-            .filter(|(name, _)| !name.contains("veth") && !name.ends_with("_count"))
+            .filter(|(name, _)| !name.contains("veth") && !name.ends_with("nf_conntrack_count"))
             .map(|(name, value)| row(name, value)),
     );
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
