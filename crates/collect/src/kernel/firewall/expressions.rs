@@ -36,20 +36,15 @@ fn decode_expression(attributes: Attributes<'_>, v6: bool) -> Vec<Expr> {
 }
 
 fn decode_unknown(name: &str, data: Attributes<'_>) -> Expr {
-    // Most expressions that write a register name it in their first attribute.
-    const FIRST_ATTRIBUTE: u16 = 1;
-    let register_writers = [
-        "exthdr", "hash", "numgen", "osf", "payload", "meta", "ct", "rt", "socket", "tunnel",
-        "xfrm", "fib",
-    ];
-    let to = if register_writers.contains(&name) {
-        data.u32(FIRST_ATTRIBUTE)
-    } else {
-        None
+    // The number of the attribute `NFTA_*_DREG`, for expressions that write a register.
+    let register_attribute = match name {
+        "exthdr" | "numgen" | "osf" | "payload" | "meta" | "ct" | "rt" | "xfrm" | "fib" => Some(1),
+        "hash" | "socket" | "tunnel" => Some(2),
+        _ => None,
     };
     Expr::Unknown {
         name: name.to_owned(),
-        to,
+        to: register_attribute.and_then(|attribute| data.u32(attribute)),
     }
 }
 
@@ -287,5 +282,29 @@ fn icmp_code_name(code: u8) -> &'static str {
         9 => "net-prohibited",
         10 => "host-prohibited",
         _ => "admin-prohibited",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Attributes, Expr, decode_unknown};
+
+    #[test]
+    fn an_unknown_expression_names_the_register_that_it_writes() {
+        const ATTRIBUTE_LENGTH: u16 = 8;
+        let mut data = Vec::new();
+        for (attribute, value) in [(1_u16, 9_u32), (2, 10)] {
+            data.extend(ATTRIBUTE_LENGTH.to_ne_bytes());
+            data.extend(attribute.to_ne_bytes());
+            data.extend(value.to_be_bytes());
+        }
+
+        for (name, to) in [("numgen", Some(9)), ("socket", Some(10)), ("quota", None)] {
+            let expected = Expr::Unknown {
+                name: name.to_owned(),
+                to,
+            };
+            assert_eq!(decode_unknown(name, Attributes(&data)), expected);
+        }
     }
 }
