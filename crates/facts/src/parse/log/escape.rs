@@ -44,7 +44,8 @@ pub(super) fn unquote(text: &str) -> Quoted<'_> {
 
 /// Appends the rest of the value. A value without escapes is borrowed instead of copied.
 fn finish_value(text: &str, mut value: Vec<u8>, copied_until: usize, end: usize) -> Cow<'_, str> {
-    if copied_until == 0 {
+    let has_escapes = copied_until > 0;
+    if !has_escapes {
         return Cow::Borrowed(&text[..end]);
     }
     value.extend_from_slice(&text.as_bytes()[copied_until..end]);
@@ -78,22 +79,24 @@ fn decode_escape(text: &str, into: &mut Vec<u8>) -> usize {
 }
 
 /// `xNN` is a raw byte, which Go writes for invalid UTF-8. `uNNNN` and `UNNNNNNNN` are characters.
+///
+/// Returns the length of the escape. If its digits are invalid, only the letter is consumed, and it is kept as text.
 fn decode_hex_escape(text: &str, into: &mut Vec<u8>) -> usize {
     let digits = match text.as_bytes()[0] {
         b'x' => 2,
         b'u' => 4,
         _ => 8,
     };
-    let number = text
+    let hex = text
         .get(1..=digits)
         .filter(|hex| hex.bytes().all(|b| b.is_ascii_hexdigit()));
-    let Some(number) = number.and_then(|hex| u32::from_str_radix(hex, 16).ok()) else {
+    let Some(number) = hex.and_then(|hex| u32::from_str_radix(hex, 16).ok()) else {
         into.push(text.as_bytes()[0]);
         return 1;
     };
 
     match u8::try_from(number) {
-        Ok(byte) if digits == 2 => into.push(byte),
+        Ok(byte) if text.starts_with('x') => into.push(byte),
         _ => {
             let char = char::from_u32(number).unwrap_or(char::REPLACEMENT_CHARACTER);
             into.extend_from_slice(char.encode_utf8(&mut [0; 4]).as_bytes());
@@ -123,7 +126,8 @@ pub(super) fn unescape_controls(text: &str) -> Cow<'_, str> {
         }
     }
 
-    if plain.is_empty() {
+    let has_no_hash_sign = plain.is_empty();
+    if has_no_hash_sign {
         return Cow::Borrowed(text);
     }
     plain.push_str(rest);
@@ -138,7 +142,7 @@ fn parse_octal_control(octal: &str) -> Option<char> {
     char.is_ascii_control().then_some(char)
 }
 
-/// Removes ANSI colour sequences.
+/// Removes ANSI colour sequences, such as `ESC[1;31m`.
 pub fn without_colours(text: &str) -> Cow<'_, str> {
     const START: &str = "\u{1b}[";
     if !text.contains(START) {

@@ -89,6 +89,8 @@ impl Folder {
     fn add_line(&mut self, text: &[u8]) {
         let offset = self.bytes_read;
         self.bytes_read += text.len();
+        // A line that is already folded has its own count, so it joins no series. Such a line never gets a shape, so the search
+        // for the mark is needed only if no shape fits.
         let kind = match self.kinds.find_by_shape(text) {
             Some(kind) => kind,
             None if memmem::find(text, REPETITION_MARK).is_some() => {
@@ -139,7 +141,8 @@ impl Series {
 
     /// Adds a line, and returns by how many bytes the series has grown.
     fn push(&mut self, offset: usize, text: &[u8]) -> usize {
-        if self.head.len() <= KEPT_AT_EACH_END || !self.is_foldable {
+        let head_has_room = self.head.len() <= KEPT_AT_EACH_END;
+        if head_has_room || !self.is_foldable {
             // Only the line right after the kept ones can carry the count, so that line decides for the series.
             self.is_foldable = self.head.len() == KEPT_AT_EACH_END && can_carry_count(text);
             self.head.push(StoredLine {
@@ -184,6 +187,7 @@ impl Series {
     }
 
     fn shorten_ends_to(&mut self, lines: usize) {
+        // The head keeps one more line, which carries the count.
         while self.head.len() > lines + 1 {
             self.head.pop();
             self.dropped += 1;
@@ -207,6 +211,7 @@ fn with_count(line: &[u8], times: u32) -> Option<String> {
         .trim_end_matches(['\n', '\r']);
     let message = match Outer::parse(line) {
         Some(outer) => outer.text,
+        // Without a syslog header, only logrus's text format is folded, and its JSON format is not.
         None if logrus::is_logrus(line) && !line.starts_with('{') => line,
         None => return None,
     };

@@ -57,14 +57,17 @@ pub(super) fn is_relevant(line: &str) -> bool {
         // The tag is unknown until the record is parsed, so keep the record.
         return true;
     };
+    // For these tags `relevance` needs the message, which is not parsed yet, so the record is kept. A tag in parentheses, such as
+    // `(dockerd)`, is a process that systemd is starting.
     let depends_on_message = matches!(tag, "kernel" | "systemd" | "root" | "journal")
         || ["rsyslogd", "systemd-journal", "("]
             .iter()
             .any(|prefix| tag.starts_with(prefix));
-    depends_on_message || relevance(tag, "").is_some()
+    let is_always_relevant = || relevance(tag, "").is_some();
+    depends_on_message || is_always_relevant()
 }
 
-/// The value of a key, if it is a string without escapes.
+/// The value of a key, if it is a string without escapes. `key` includes the opening quote of the value.
 fn find_simple_string<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     let (_, rest) = line.split_once(key)?;
     let (value, _) = rest.split_once('"')?;

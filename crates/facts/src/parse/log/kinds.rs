@@ -23,7 +23,7 @@ const CHUNK_BYTES: usize = size_of::<u64>();
 pub(super) struct Kinds {
     /// The number of each kind, by the hash of its fixed parts.
     numbers: HashMap<u64, usize>,
-    /// The kinds that came more than once, by the length of the line.
+    /// The shapes of the kinds that came more than once, by the length of the line.
     shapes: HashMap<usize, Vec<Shape>>,
 }
 
@@ -48,7 +48,8 @@ impl Shape {
         let mut line_mask = vec![u8::MAX; line.len()];
         for_each_varying_part(line, |range| line_mask[range].fill(0));
 
-        // Lines begin alike, so the comparison starts at their end.
+        // Lines of different kinds begin alike, so the chunks are listed from the end, where a mismatch shows sooner. The chunk at
+        // `last_offset` may overlap its neighbour, so that it ends with the line.
         let mut chunks = Vec::new();
         for offset in (0..last_offset)
             .step_by(CHUNK_BYTES)
@@ -188,13 +189,19 @@ fn for_each_varying_word(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
     }
 }
 
+/// Whether a word that contains a digit is a time, an identifier or a long number.
 fn is_varying_word(packed_counts: u64, length: usize) -> bool {
+    // The length of a short Docker ID, such as `3a5f0c2b7d11`.
+    const MIN_IDENTIFIER_LENGTH: usize = 12;
+    // Shorter numbers, such as exit codes, distinguish kinds.
+    const MIN_LONG_NUMBER_DIGITS: u16 = 4;
+
     let digits = packed_counts as u16;
     let letters = (packed_counts >> LETTERS_SHIFT) as u16;
     let dots = (packed_counts >> DOTS_SHIFT) as u16;
 
-    let is_address = letters == 0 && dots == 3;
-    let is_identifier = length >= 12;
-    let is_time_or_long_number = letters == 0 && digits >= 4;
-    !is_address && (is_identifier || is_time_or_long_number)
+    let is_ipv4_address = letters == 0 && dots == 3;
+    let is_identifier = length >= MIN_IDENTIFIER_LENGTH;
+    let is_time_or_long_number = letters == 0 && digits >= MIN_LONG_NUMBER_DIGITS;
+    !is_ipv4_address && (is_identifier || is_time_or_long_number)
 }

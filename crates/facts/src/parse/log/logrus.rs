@@ -22,8 +22,8 @@ pub(super) struct Inner {
 
 /// Whether the text is a logrus line in text or JSON format.
 ///
-/// A logrus entry always has a level, and its text form always begins with the time unless that is
-/// switched off (`TextFormatter.Format`).
+/// A logrus entry always has a level. The text format begins with the time, or with the level if timestamps are switched off
+/// (`TextFormatter.Format` in logrus).
 pub(super) fn is_logrus(text: &str) -> bool {
     let text = text.trim_start();
     is_text(text) || is_json(text)
@@ -77,7 +77,8 @@ impl Inner {
 
     /// `INFO[0001] message   key=value`, or with the time between the brackets.
     fn parse_terminal(text: &str) -> Option<Self> {
-        let level = match text.get(..5)? {
+        const LEVEL_LENGTH: usize = "INFO[".len();
+        let level = match text.get(..LEVEL_LENGTH)? {
             "TRAC[" => Level::Trace,
             "DEBU[" => Level::Debug,
             "INFO[" => Level::Info,
@@ -88,8 +89,8 @@ impl Inner {
             _ => return None,
         };
 
-        let (time, text) = text[5..].split_once(']')?;
-        let (message, fields) = text.split_at(message_end(text));
+        let (time, body) = text[LEVEL_LENGTH..].split_once(']')?;
+        let (message, fields) = body.split_at(message_end(body));
         let mut inner = Self {
             at: rfc3339(time),
             level,
@@ -193,7 +194,8 @@ fn unquoted_value_end(text: &str) -> usize {
     text.len()
 }
 
-/// The end of the message in terminal format: it is padded to 44 columns, and a space precedes each key.
+/// The end of the message in terminal format, which is the first gap of two or more spaces before a `key=`. Logrus pads the message
+/// to 44 columns and puts a space before each key.
 fn message_end(text: &str) -> usize {
     let mut from = 0;
     while let Some(gap) = text[from..].find("  ") {

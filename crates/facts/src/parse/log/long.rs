@@ -5,7 +5,7 @@ use crate::system::log::{Level, Line, Program};
 use std::fmt::Write as _;
 use swarm_fuzz::Mutator;
 
-/// When the first line is written; the lines are a second apart.
+/// The Unix time at which the log begins. The lines are a second apart.
 const BEGINNING: i64 = 1_785_600_000;
 
 /// An engine line that the reader is expected to find.
@@ -83,7 +83,8 @@ impl GeneratedLog {
             ),
         };
 
-        let message = if inner.starts_with(short) {
+        let is_terminal_format = inner.starts_with(short);
+        let message = if is_terminal_format {
             one_line(&message)
         } else {
             message
@@ -97,6 +98,7 @@ impl GeneratedLog {
             message,
             repeated,
         });
+        // The format with `last message repeated` takes a second line.
         *number += line.matches('\n').count() as u32;
         writeln!(self.text, "{line}").unwrap();
     }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Merges logs in chronological order.
 ///
-/// A line without a time stays after its predecessor. So does a line with a whole-second timestamp in the same second, because
-/// a crash has only syslog's timestamp, while the lines before it have the engine's nanoseconds.
+/// A line without a time stays after its predecessor. So does a line whose time is the predecessor's without the fraction: the lines
+/// of a crash have only syslog's `10:11:12`, and must not be sorted before the engine's last line at `10:11:12.345`.
 ///
 /// A line that two files have, as with journald and rsyslog side by side, is kept once. A line that one file has twice is kept twice.
 pub fn merge(logs: Vec<Log>) -> Log {
@@ -113,6 +113,7 @@ struct Entry<T> {
 fn merge_items<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
     let mut items = Vec::with_capacity(logs.iter().map(Vec::len).sum());
     for (source, log) in logs.into_iter().enumerate() {
+        // Undated items at the start of a log are sorted with its first dated item.
         let mut last_time = log
             .iter()
             .find_map(|item| key(item).at)
@@ -149,8 +150,8 @@ fn may_be_same_moment(fine: Timestamp, coarse: Timestamp) -> bool {
     coarse.subsec_nanosecond() == 0 && fine.as_second() == coarse.as_second()
 }
 
-/// Marks each item that another log contains too. One log may contain the same line twice on purpose, so an item is a
-/// copy only if another log contains it as often.
+/// Appends to `is_copy`, for each item of one moment, whether it was already taken from another log. If one log has a line twice and
+/// another has it three times, three are kept.
 fn mark_copies<T>(moment: &[Entry<T>], key: for<'a> fn(&'a T) -> Key<'a>, is_copy: &mut Vec<bool>) {
     if moment.len() == 1 {
         is_copy.push(false);

@@ -1,7 +1,7 @@
 //! Reads the log lines of the engine, of systemd about its units, and of the kernel.
 //!
-//! A line has two layers. The outer one is of syslog or journald (`syslog`, `journal`) and may be missing; the
-//! inner one is written by the engine (`logrus`).
+//! A line has two layers. The outer layer is the header that syslog or journald adds (modules `syslog` and `journal`), and may be
+//! missing. The inner layer is the message that the engine wrote (module `logrus`).
 
 mod escape;
 mod fold;
@@ -54,6 +54,7 @@ pub struct LineFilter {
 impl LineFilter {
     /// Whether to keep the next line of the file.
     pub fn takes(&mut self, line: &str) -> bool {
+        // `last message repeated` is kept exactly if the line before it was kept.
         if !syslog::repeats_last(line) {
             self.took_last = is_relevant(line);
         }

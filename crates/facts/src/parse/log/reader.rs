@@ -76,6 +76,7 @@ impl FileReader<'_> {
                 self.add_journal_record(number, line);
             }
         } else if let Some(outer) = Outer::parse(line) {
+            // A syslog header shows that the engine is not writing to the file directly.
             self.engine_owns_file = false;
             match outer.repeats() {
                 Some(times) => self.add_repetitions(previous_index, times),
@@ -148,6 +149,7 @@ impl FileReader<'_> {
             is_cut: false,
         };
         let engine = Relevance::Line(Program::Engine);
+        // After one line that is clearly the engine's, the following lines count as its own too, such as those of a stack trace.
         if logrus::is_logrus(line) || logrus::is_terminal(line) || begins_crash(line) {
             self.engine_owns_file = true;
         }
@@ -216,12 +218,14 @@ impl FileReader<'_> {
         self.items.push((origin.stamp, Item::LostLines(lost)));
     }
 
+    /// Adds the count of a `last message repeated N times` to the previous line, if that line was kept.
     fn add_repetitions(&mut self, previous_index: Option<usize>, times: u32) {
         if let Some(index) = previous_index
             && let Some((_, Item::Line(line))) = self.items.get_mut(index)
         {
             line.repeated = line.repeated.saturating_add(times);
         }
+        // A further `last message repeated` refers to the same line.
         self.previous_index = previous_index;
     }
 

@@ -99,13 +99,13 @@ pub(super) fn keywords() -> impl Iterator<Item = &'static str> {
     rows.flat_map(Row::words)
 }
 
-/// Whether a line is written by an engine before its logger exists, or after it crashed.
+/// Whether a line begins like the output of an engine that has crashed, or that has not set up its logger yet.
 pub(super) fn begins_crash(line: &str) -> bool {
     WORDS.crash.matches(line)
 }
 
-/// Removes the lines that the engine logged because of our own earlier runs. The last such line stays, because it shows how
-/// recently the engine was logging.
+/// Removes the lines that the engine logged because of our own earlier runs. The engine logs them when a run inspects a network. The last such
+/// line stays, because it shows how recently the engine was logging.
 pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
     let finders: Vec<_> = WORDS.echo.words().map(Finder::new).collect();
     let has_echo = |text: &[u8]| finders.iter().any(|finder| finder.find(text).is_some());
@@ -141,7 +141,7 @@ fn journald_lost(text: &str) -> Option<Relevance> {
     Row::first(&WORDS.journald_lost, text).map(|row| Relevance::Lost(row.kind))
 }
 
-/// The number in a notice such as `Suppressed 12 messages`.
+/// The number in a notice such as `Suppressed 12 messages` or `12 callbacks suppressed`.
 pub(super) fn lost_count(text: &str) -> Option<u64> {
     let mut number = None;
     for word in text.split_ascii_whitespace() {

@@ -16,7 +16,7 @@ use std::sync::LazyLock;
 /// Finds the keywords, of which every relevant syslog line has one. `None` if the processor lacks the SIMD instructions.
 static SEARCH: LazyLock<Option<Searcher>> = LazyLock::new(|| Searcher::new(keywords()));
 
-/// How many lines tell whether a piece of a log has outer layers.
+/// How many lines at the start of a piece are sampled to decide whether it has syslog headers.
 const SAMPLE_LINES: usize = 20;
 
 /// After this many irrelevant lines in a row, scanning goes back from single lines to the keyword search.
@@ -58,17 +58,18 @@ fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8]
     let mut offset = 0;
     let mut engine_prefix = EnginePrefix::default();
     while let Some(keyword) = search.find_in(piece, (offset..piece.len()).into()) {
+        // Move to the start of the line that has the keyword.
         if let Some(line_break) = memrchr(b'\n', &piece[offset..keyword.start()]) {
             offset += line_break + 1;
         }
 
         let mut irrelevant_lines = 0;
         for line in lines(&piece[offset..]) {
-            // A line of unknown origin may continue the previous one, so it matters only after a relevant line.
             let sender = engine_prefix.sender(line);
-            if irrelevant_lines > MAX_IRRELEVANT_LINES
-                || (sender == Sender::Unknown && irrelevant_lines > 0)
-            {
+            let has_burst_ended = irrelevant_lines > MAX_IRRELEVANT_LINES;
+            // A line of unknown origin may continue the previous line. If that was irrelevant, the keyword search takes over again.
+            let may_continue_irrelevant_line = sender == Sender::Unknown && irrelevant_lines > 0;
+            if has_burst_ended || may_continue_irrelevant_line {
                 break;
             }
             offset += line.len();
@@ -97,7 +98,7 @@ fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8]
 /// The prefix of the last engine line. Comparing with it classifies the next lines without parsing them.
 #[derive(Clone, Copy, Default)]
 struct EnginePrefix<'a> {
-    /// The part of the stamp that changes once an hour at most.
+    /// The start of the stamp, such as `2026-08-02` or `Aug  2 10:`, which changes rarely.
     date: [u8; 10],
     stamp_length: usize,
     /// From the end of the stamp to the tag: ` node1 `. Empty before the first line of the engine.
@@ -121,6 +122,7 @@ enum Sender {
 impl<'a> EnginePrefix<'a> {
     fn parse(line: &'a [u8]) -> Option<Self> {
         let text = std::str::from_utf8(line).ok()?;
+        // The offsets below assume a line that begins with its stamp, unlike `<30>1 2026-…`, and that ends with a message.
         let outer = Outer::parse(text)
             .filter(|outer| !outer.text.is_empty() && text.starts_with(outer.stamp))?;
         // Only a program that is relevant even with an empty message can serve as the reference.
@@ -142,7 +144,8 @@ impl<'a> EnginePrefix<'a> {
     }
 
     fn sender(&self, line: &[u8]) -> Sender {
-        if self.host.is_empty() || line.first_chunk() != Some(&self.date) {
+        let has_seen_engine_line = !self.host.is_empty();
+        if !has_seen_engine_line || line.first_chunk() != Some(&self.date) {
             return Sender::Unknown;
         }
         let rest = line.get(self.stamp_length..).unwrap_or_default();
@@ -160,6 +163,7 @@ impl<'a> EnginePrefix<'a> {
 
         // If the engine's lines name no host, the word after the stamp may be this line's host instead of its tag, so it proves nothing.
         let has_host = self.host.len() > " ".len();
+        // The tag must follow the host directly. After further spaces, `may_be_relevant` would test the wrong bytes.
         match rest.strip_prefix(self.host) {
             Some(tag @ [first, ..])
                 if first.is_ascii_graphic() && !may_be_relevant(tag) && has_host =>

@@ -39,17 +39,17 @@ const LONGEST_MONTH: usize = 12;
 /// their own time.
 fn split_localised(line: &str) -> Option<(&str, &str)> {
     // Japanese pads the months before October: ` 1月`.
-    let padded = line
+    let unpadded = line
         .strip_prefix(' ')
         .filter(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
-    let line = padded.unwrap_or(line);
+    let line = unpadded.unwrap_or(line);
     let bytes = line.as_bytes();
 
     let month_end = bytes
         .iter()
         .take(LONGEST_MONTH + 1)
         .position(|b| *b == b' ')?;
-    let is_name = bytes
+    let is_month_name = bytes
         .get(..month_end)?
         .iter()
         .any(|b| b.is_ascii_alphabetic() || !b.is_ascii());
@@ -62,7 +62,7 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
             .iter()
             .all(u8::is_ascii_digit);
     let time = skip_spaces(bytes, day_end);
-    if !is_name || !is_day || !starts_with_time(bytes.get(time..)?) {
+    if !is_month_name || !is_day || !starts_with_time(bytes.get(time..)?) {
         return None;
     }
     let end = word_end(bytes, time);
@@ -70,6 +70,9 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
 }
 
 fn split_english(line: &str) -> Option<(&str, &str)> {
+    // Every Unix time since 1973 has at least this many digits before its dot.
+    const MIN_UNIX_TIME_DIGITS: usize = 9;
+
     let bytes = line.as_bytes();
     let end = match bytes.first()? {
         // `2026-08-02T10:11:12+02:00`
@@ -84,8 +87,9 @@ fn split_english(line: &str) -> Option<(&str, &str)> {
             let dot = bytes.iter().position(|b| !b.is_ascii_digit())?;
             let end = word_end(bytes, dot);
             let fraction = bytes.get(dot + 1..end)?;
-            let is_unix_time =
-                dot >= 9 && bytes[dot] == b'.' && fraction.iter().all(u8::is_ascii_digit);
+            let is_unix_time = dot >= MIN_UNIX_TIME_DIGITS
+                && bytes[dot] == b'.'
+                && fraction.iter().all(u8::is_ascii_digit);
             if !is_unix_time {
                 return None;
             }
@@ -93,7 +97,7 @@ fn split_english(line: &str) -> Option<(&str, &str)> {
         }
         // `Aug  2 10:11:12`
         b'A'..=b'Z' if starts_with_name(MONTHS, bytes) => {
-            let day = skip_spaces(bytes, 3);
+            let day = skip_spaces(bytes, "Aug".len());
             let time = skip_spaces(bytes, word_end(bytes, day));
             if !starts_with_time(bytes.get(time..)?) {
                 return None;
@@ -102,7 +106,7 @@ fn split_english(line: &str) -> Option<(&str, &str)> {
         }
         // `Sun 2026-08-02 10:11:12 CEST`
         b'A'..=b'Z' if starts_with_name(WEEKDAYS, bytes) => {
-            if !starts_with_date_and_time(bytes.get(4..)?) {
+            if !starts_with_date_and_time(bytes.get("Sun ".len()..)?) {
                 return None;
             }
             let zone = word_end(bytes, "Sun 2026-08-02 10:11:12".len()) + 1;
@@ -118,7 +122,9 @@ impl Stamp {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let bytes = text.as_bytes();
         match bytes.first()? {
+            // `2026-08-02T10:11:12+02:00`
             b'0'..=b'9' if bytes.get(4) == Some(&b'-') => parse_date_and_time(text),
+            // `1785658272.123456`
             b'0'..=b'9' => {
                 let (seconds, fraction) = text.split_once('.')?;
                 let (nanos, _) = parse_fraction(fraction);
@@ -126,6 +132,7 @@ impl Stamp {
                     .ok()
                     .map(Self::Exact)
             }
+            // `Aug  2 10:11:12`
             _ if starts_with_name(MONTHS, bytes) => {
                 let month = 1 + MONTHS.chunks(3).position(|m| bytes.starts_with(m))?;
                 let mut words = text.split(' ').skip(1).filter(|w| !w.is_empty());
@@ -134,8 +141,8 @@ impl Stamp {
                 let date = Date::new(LEAP_YEAR, i8::try_from(month).ok()?, day).ok()?;
                 Some(Self::Yearless(date.to_datetime(time)))
             }
-            // Skip the weekday.
-            _ => parse_date_and_time(text.get(4..)?),
+            // `Sun 2026-08-02 10:11:12 CEST`
+            _ => parse_date_and_time(text.get("Sun ".len()..)?),
         }
     }
 }
@@ -231,6 +238,7 @@ fn starts_with_pattern(bytes: &[u8], pattern: &[u8]) -> bool {
         })
 }
 
+/// Whether the bytes begin with one of the three-letter `names` and a space.
 fn starts_with_name(names: &[u8], bytes: &[u8]) -> bool {
     bytes.get(3) == Some(&b' ')
         && bytes
@@ -300,9 +308,10 @@ impl Calendar {
 
     fn in_latest_possible_year(&self, civil: DateTime) -> Option<Timestamp> {
         let latest = self.next.as_second() + MAX_DISORDER.as_secs();
-        let year = self.offset.to_datetime(self.next).year() + 1;
-        // A 29 February has to go back to a leap year, which can be eight years off.
-        (year - 9..=year).rev().find_map(|year| {
+        // Around New Year, `MAX_DISORDER` can put a line into the year after that of the following line.
+        let latest_year = self.offset.to_datetime(self.next).year() + 1;
+        // A 29 February has to go back to a leap year, which can be eight years before that of the following line.
+        (latest_year - 9..=latest_year).rev().find_map(|year| {
             let at = self.offset.to_timestamp(with_year(civil, year)?).ok()?;
             (at.as_second() <= latest).then_some(at)
         })
@@ -317,6 +326,7 @@ fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
 
     let utc = Offset::UTC.to_datetime(inner);
     let civil = match outer {
+        // An exact stamp is already converted from its zone, so it does not show the offset.
         Stamp::Exact(_) => return None,
         Stamp::Local(civil) => civil,
         // The turn of the year may lie between the two clocks.

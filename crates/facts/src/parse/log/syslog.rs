@@ -128,6 +128,7 @@ impl<'a> Outer<'a> {
         let text = structured_data_end(rest).and_then(|end| rest.get(end..))?;
         Some(Self {
             stamp,
+            // RFC 5424 writes `-` for a field without a value.
             host: (host != "-").then_some(host),
             tag,
             pid: pid.parse().ok(),
@@ -145,11 +146,11 @@ impl<'a> Outer<'a> {
             && stamp
                 .bytes()
                 .all(|b| matches!(b, b'0'..=b'9' | b'.' | b' '));
+        // Seconds since boot give no date, so such a line has no stamp.
         let stamp = if since_boot {
             ""
         } else {
-            // Skip the weekday.
-            stamp::split(stamp.get(4..)?).map(|(stamp, _year)| stamp)?
+            stamp::split(stamp.get("Sun ".len()..)?).map(|(stamp, _year)| stamp)?
         };
         Some(Self {
             stamp,
@@ -162,6 +163,7 @@ impl<'a> Outer<'a> {
 
     /// The count in `last message repeated N times`.
     pub(super) fn repeats(&self) -> Option<u32> {
+        // The syslog daemon writes this notice without a tag. With a tag, the words are a program's own message.
         if !self.tag.is_empty() {
             return None;
         }
@@ -184,7 +186,8 @@ fn without_priority(text: &str) -> &str {
     text
 }
 
-/// `-` or `[id name="value"]…`, in which `\]` closes nothing (RFC 5424, 6.3).
+/// The offset after the structured data that begins the text (RFC 5424, 6.3). That is `-` for none, or one or more
+/// `[id name="value"]`. A `]` after a backslash or in quotes does not end an element.
 fn structured_data_end(text: &str) -> Option<usize> {
     let bytes = text.as_bytes();
     if bytes.first() == Some(&b'-') {
