@@ -1,4 +1,5 @@
-//! Builds a [`Stack`] from its artifacts: the compose files, the files that they mount, and their surroundings.
+//! Builds a [`Stack`] from its artifacts: the compose files, the files that they mount, and their surroundings, such as the
+//! directory and the variables of the shell that deploys.
 
 use super::yaml::error_on_line;
 use super::{compose_files, line_offsets, service};
@@ -18,6 +19,7 @@ pub(crate) fn parse_stack(file: RawArtifact<'_>) -> Fact<Stack> {
         Fact::Unseen(gap) => return Fact::Unseen(gap),
     };
     let source = first.source.clone();
+    // The files of further `-c` flags follow the first one, and override it.
     let mut contents = vec![first];
     contents.extend(artifacts_in(file, OVERRIDES));
 
@@ -42,6 +44,7 @@ fn build_stack(
         .collect();
     let texts: Vec<&str> = texts.iter().map(AsRef::as_ref).collect();
 
+    // Lines are numbered through all files. Each part records how many lines come before its file.
     let mut parts = Vec::new();
     let mut encoding_error = None;
     for (content, line_offset) in contents.iter().zip(line_offsets(&texts)) {
@@ -91,7 +94,8 @@ fn concatenate(texts: &[&str]) -> Text {
 }
 
 fn find_invalid_utf8(bytes: &[u8], line_offset: u32) -> Option<ParseError> {
-    let valid = bytes.get(..std::str::from_utf8(bytes).err()?.valid_up_to())?;
+    let error = std::str::from_utf8(bytes).err()?;
+    let valid = bytes.get(..error.valid_up_to())?;
     let line = u32::try_from(valid.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(0) + 1;
     Some(error_on_line(
         line_offset + line,

@@ -35,7 +35,8 @@ pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
         }
     }
 
-    if copied_until == 0 {
+    let is_unchanged = copied_until == 0;
+    if is_unchanged {
         Cow::Borrowed(text)
     } else {
         Cow::Owned(clean + &text[copied_until..])
@@ -53,9 +54,11 @@ fn find_cut_secret(
     let value = &text[start..end];
     let after = &text[end..];
     let rest_of_line = || text[start..].lines().next().unwrap_or_default();
+    // An ordinary key has none of these characters, whereas the first half of `PASSWORD=ab: cd` has one.
     let is_accidental_key = after.starts_with(": ") && value.contains(['=', ' ', ':']);
 
     if is_accidental_key && before.ends_with('-') {
+        // In a list with dashes, the entry ends with the line.
         let entry = rest_of_line();
         Some((entry, redact_mapping_entry(entry)?))
     } else if is_accidental_key && before.ends_with(['[', ',']) {
@@ -65,6 +68,7 @@ fn find_cut_secret(
             .filter(|entry| !entry.contains('\n'))?;
         Some((entry, redact_mapping_entry(entry)?))
     } else if after.trim_start_matches(' ').starts_with('#') {
+        // In `PASSWORD=ab #cd`, the comment may be the second half of the secret.
         let line = rest_of_line();
         Some((line, redact_with_comment(value, line)?))
     } else {
@@ -106,6 +110,7 @@ fn first_secret_offset(text: &str) -> Option<usize> {
 /// Redacts and quotes a value together with its comment, if only the whole line shows that a secret begins in the value.
 fn redact_with_comment(value: &str, line: &str) -> Option<String> {
     let clean = redact(line);
+    // The value is changed when the whole line is redacted, but not when it is redacted alone.
     let is_cut = !clean.starts_with(value) && redact(value) == value;
     is_cut.then(|| serde_json::Value::from(clean.as_ref()).to_string())
 }

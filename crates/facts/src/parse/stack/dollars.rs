@@ -34,6 +34,7 @@ pub(super) fn masked(value: &str) -> String {
             Piece::Variable(reference) if reference.braced => {
                 clean.push_str(&format_masked(reference))
             }
+            // A value that is only `$NAME` is a variable and has no secret.
             Piece::Variable(reference)
                 if pieces.len() == 1
                     && reference.operator.is_empty()
@@ -121,7 +122,10 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
             continue;
         }
 
-        if reference.braced || (!has_hash && looks_intended(reference, &original[..index])) {
+        // In `bob:$apr1$…`, the start of the hash would look like an intended variable.
+        let is_meant_as_variable =
+            reference.braced || (!has_hash && looks_intended(reference, &original[..index]));
+        if is_meant_as_variable {
             added.push_str(&format_masked(reference));
         } else {
             is_secret_mangled = true;
@@ -146,7 +150,8 @@ pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> 
     insert_after_last_mark(&clean, &added) + refused_dollar
 }
 
-/// Appends to the whole text instead if there is no mark, or if the last mark is the default of a variable.
+/// Inserts `added` after the last mark. It goes at the end of the text if there is no mark, or if the last mark is the default of a
+/// variable, as in `${NAME:-***}`.
 fn insert_after_last_mark(clean: &str, added: &str) -> String {
     match clean
         .rsplit_once(MARK)
@@ -157,7 +162,8 @@ fn insert_after_last_mark(clean: &str, added: &str) -> String {
     }
 }
 
-/// Redaction may leave the first part of a hash, or half of a `$$`, which docker would read as a new variable.
+/// Removes what docker would read as a new variable or an invalid `$` after redaction: the start of a hash, as in `$apr1$***`, or half
+/// of a `$$`.
 fn remove_leftover_dollars(clean: String, original: &[Reference<'_>]) -> String {
     if let Some(hash_start) = find_unescaped_hash(&clean)
         && let Some(last_mark) = clean.rfind(MARK)

@@ -21,7 +21,8 @@ pub(crate) fn yaml_leaves(text: &str) -> Result<Vec<YamlLeaf>, ParseError> {
 }
 
 fn collect_leaves(key: &mut Vec<String>, yaml: &Yaml, leaves: &mut Vec<YamlLeaf>) {
-    if yaml.entries().is_empty() && yaml.items().is_empty() {
+    let is_leaf = yaml.entries().is_empty() && yaml.items().is_empty();
+    if is_leaf {
         let value = yaml.text().unwrap_or_default().to_owned();
         leaves.push(YamlLeaf {
             key: key.clone(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The newest minor version of the file that docker 28 knows.
-const NEWEST: u32 = 13;
+const NEWEST_MINOR: u32 = 13;
 
 fn files(kind: &str) -> Vec<(String, String)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -37,8 +37,9 @@ fn refusals(text: &str) -> Vec<String> {
         .as_ref()
         .map_or("3", |version| version.value.as_str());
     let minor = match version.split_once('.') {
+        // Docker refuses `version: 3.8` without quotes.
         _ if compose.version_is_number => None,
-        None if version == "3" => Some(NEWEST),
+        None if version == "3" => Some(NEWEST_MINOR),
         Some(("3", minor)) => minor.parse().ok(),
         _ => None,
     };
@@ -46,14 +47,14 @@ fn refusals(text: &str) -> Vec<String> {
         return vec![format!("version {version}")];
     };
 
-    let newer = compose
+    let keys_of_newer_versions = compose
         .since
         .iter()
         .map(|feature| &feature.value)
         .filter(|(needed_minor, _)| *needed_minor > minor)
         .map(|(_, key)| key.clone());
     let faults = compose.faults.iter().map(|fault| fault.what.clone());
-    newer
+    keys_of_newer_versions
         .chain(faults)
         .chain(compose.repeated.iter().map(|key| key.value.clone()))
         .collect()
@@ -98,11 +99,12 @@ fn a_damaged_file_is_redacted_without_a_panic() {
                 .map(|(_, line)| *line)
                 .collect();
             let damaged = damaged.join("\n");
-            let half = (0..=text.len() * cut / lines.len())
+            // Cut the text at about the same place, on a character boundary.
+            let truncated = (0..=text.len() * cut / lines.len())
                 .rev()
                 .find_map(|end| text.get(..end))
                 .unwrap();
-            for damaged in [damaged.as_str(), half] {
+            for damaged in [damaged.as_str(), truncated] {
                 let clean = redact(damaged);
                 if yaml::parse(damaged).is_ok() {
                     assert!(yaml::parse(&clean).is_ok(), "{damaged}\n---\n{clean}");

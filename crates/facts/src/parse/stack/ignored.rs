@@ -53,9 +53,11 @@ fn ignored_key(key: &str, value: &Yaml) -> Option<Ignored> {
     }
 
     match (key, value.text()) {
-        // Without `deploy.restart_policy`, docker does use `restart`, but only as a reason to restart.
+        // Without `deploy.restart_policy`, docker does follow a `restart` that asks for restarts. Only `no` has no effect.
         ("restart", policy) if policy != Some("no") => None,
+        // `privileged: false` asks for nothing, so nothing is lost.
         ("privileged", Some(text)) if !is_true(text) => None,
+        // `container:NAME` or `service:NAME`.
         ("network_mode", Some(mode)) if mode.contains(':') => Some(Ignored::SharedNetworkMode),
         _ => Some(Ignored::Key(key.to_owned())),
     }
@@ -75,7 +77,9 @@ fn host_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
     let (outside, _) = entry.text()?.rsplit_once(':')?;
     let (address, port) = outside.rsplit_once(':')?;
     let address = address.trim_matches(['[', ']']);
-    if matches!(address, "" | "0.0.0.0" | "::") {
+    // Swarm publishes on all addresses anyway.
+    let means_all_addresses = matches!(address, "" | "0.0.0.0" | "::");
+    if means_all_addresses {
         return None;
     }
 
@@ -87,24 +91,28 @@ fn host_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
 }
 
 fn ignored_by_older_versions(service: &Yaml) -> Vec<WithLine<Ignored>> {
+    // The first major versions of docker that use these options.
+    const CAPABILITIES_AND_ULIMITS_SINCE: u32 = 20;
+    const HOSTS_WITH_EQUALS_SIGN_SINCE: u32 = 26;
+
     let mut ignored = Vec::new();
     for (key, line, _) in service.entries() {
         if matches!(key.as_str(), "cap_add" | "cap_drop" | "ulimits") {
             let option = Ignored::Before {
-                version: 20,
+                version: CAPABILITIES_AND_ULIMITS_SINCE,
                 option: key.clone(),
             };
             ignored.push(WithLine::new(*line, option));
         }
     }
 
-    // Older versions know only `NAME:ADDRESS`, not `NAME=ADDRESS`.
+    // Older versions know only `NAME:ADDRESS`, not `NAME=ADDRESS`. The first separator decides, because an IPv6 address has colons.
     for entry in service.items_of("extra_hosts") {
         if let Some(text) = entry.text()
             && text.matches([':', '=']).next() == Some("=")
         {
             let option = Ignored::Before {
-                version: 26,
+                version: HOSTS_WITH_EQUALS_SIGN_SINCE,
                 option: format!("{text} of extra_hosts"),
             };
             ignored.push(WithLine::new(entry.line, option));
@@ -115,7 +123,7 @@ fn ignored_by_older_versions(service: &Yaml) -> Vec<WithLine<Ignored>> {
 
 fn host_without_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
     let host = entry.text()?;
-    // A `*` is part of a redacted value, which may have had an address.
+    // An address follows a `:` or a `=`. A `*` is part of a redacted value, which may have had an address.
     if host.is_empty() || host.contains([':', '=', '*']) {
         return None;
     }

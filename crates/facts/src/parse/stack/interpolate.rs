@@ -17,6 +17,7 @@ pub(super) enum Piece<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Reference<'a> {
     pub(super) name: &'a str,
+    /// `-` or `:-` before a default, `?` or `:?` before an error message, or empty. With the colon, an empty value counts as unset.
     pub(super) operator: &'a str,
     pub(super) operand: &'a str,
     pub(super) braced: bool,
@@ -24,8 +25,8 @@ pub(super) struct Reference<'a> {
 
 /// The parts of a value.
 ///
-/// Docker's template has a quirk that is kept here. A default belongs to a variable without braces, too, and reaches
-/// to the next `}` or the end: of `$TAG-alpine` only the tag remains.
+/// As in docker, a variable without braces can have a default too, which reaches to the next `}` or the end of the text. So
+/// `$TAG-alpine` is the variable `TAG` with the default `alpine`.
 pub(super) fn split_pieces(text: &str) -> Vec<Piece<'_>> {
     let mut pieces = Vec::new();
     let mut rest = text;
@@ -76,10 +77,10 @@ pub(super) fn interpolate(
 ) -> Result<String, String> {
     let pieces = split_pieces(text);
     if is_refused(&pieces) {
-        if text
+        let has_unclosed_brace = text
             .rsplit_once("${")
-            .is_some_and(|(_, rest)| !rest.contains('}'))
-        {
+            .is_some_and(|(_, rest)| !rest.contains('}'));
+        if has_unclosed_brace {
             return Err(format!("{text:?} lacks the }} that closes its variable"));
         }
         return Err(format!(
@@ -118,7 +119,8 @@ pub(super) fn interpolate(
     Ok(out)
 }
 
-/// Splits the text after a `$` into the variable with its default, and the rest.
+/// Splits the text after a `$` into the variable with its default, and the rest. Returns `None` if the name or a closing brace is
+/// missing.
 fn split_expression(text: &str) -> Option<(&str, &str)> {
     let braced = text.strip_prefix('{');
     let inner = braced.unwrap_or(text);
@@ -152,6 +154,7 @@ fn split_at_operator(expression: &str) -> (&str, &str, &str) {
         .unwrap_or((expression, "", ""))
 }
 
+/// The length of the variable name that begins the text, or 0 if there is none. A name cannot begin with a digit.
 pub(super) fn name_length(text: &str) -> usize {
     if text.starts_with(|char: char| char.is_ascii_digit()) {
         return 0;

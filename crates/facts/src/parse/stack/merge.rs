@@ -25,6 +25,8 @@ fn replace_by_key(base: &mut Yaml, overriding: Yaml) {
 }
 
 /// Adds the keys that are new, and combines the values of the others.
+///
+/// If `base` is not a mapping, it is replaced. Otherwise, an `overriding` that is not a mapping changes nothing.
 fn merge_by_key(base: &mut Yaml, overriding: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
     let YamlValue::Map(entries) = &mut base.kind else {
         *base = overriding;
@@ -60,7 +62,8 @@ fn merge_by_key(base: &mut Yaml, overriding: Yaml, combine: &dyn Fn(&str, &mut Y
 fn merge_service(base: &mut Yaml, overriding: Yaml) {
     merge_by_key(base, overriding, &merge_setting);
 
-    // Docker keeps one entry for each published number, whatever its protocol, even if only one file has ports.
+    // Docker keeps only the last entry for each published port, mount target, and secret or config. For ports, it ignores the
+    // protocol, and does so even if only one file has ports.
     let YamlValue::Map(entries) = &mut base.kind else {
         return;
     };
@@ -85,6 +88,7 @@ fn mount_target(entry: &Yaml) -> Option<String> {
     parse_mount(entry).map(|mount| mount.value.target)
 }
 
+/// The name of a secret or config: `source` in the long form, and the whole entry in the short form.
 fn source_name(entry: &Yaml) -> Option<String> {
     entry
         .get("source")
@@ -100,6 +104,7 @@ fn merge_setting(key: &str, base: &mut Yaml, overriding: Yaml) {
         "command" | "entrypoint" | "replicas" | "parallelism" => *base = overriding,
         "ulimits" => replace_by_key(base, overriding),
         "logging" if has_other_driver(base, &overriding) => *base = overriding,
+        // A network's later settings replace its earlier ones. Naming the network without settings keeps them.
         "networks" => {
             *base = as_map(base);
             merge_by_key(base, as_map(&overriding), &|_, base, overriding| {

@@ -73,7 +73,7 @@ pub fn compose_files(
     let mut validation = schema::validate(&root);
     for (text, line_offset) in texts.iter().zip(line_offsets(texts)).skip(1) {
         let later = load(text, line_offset)?;
-        // Merging expands the port ranges of both files.
+        // Merging expands the port ranges of both files, so their size is checked first.
         limit_ports(&root)?;
         limit_ports(&later)?;
         validation.extend(schema::validate(&later));
@@ -115,6 +115,7 @@ fn line_offsets(texts: &[&str]) -> Vec<u32> {
     let mut total = 0_u32;
     for text in texts {
         offsets.push(total);
+        // An empty file counts as one line, as in the concatenated text of the stack.
         total = total.saturating_add(count_lines(text).max(1));
     }
     offsets
@@ -126,6 +127,7 @@ fn count_lines(text: &str) -> u32 {
 
 /// Parses one file, and numbers its lines from `line_offset + 1`.
 fn parse_file(text: &str, line_offset: u32, notes: &mut Notes) -> Result<Yaml, ParseError> {
+    // Empty lines before the text make the parser count from the offset.
     let text = "\n".repeat(line_offset as usize) + text;
     let first_line = line_offset + 1;
     let last_line = count_lines(&text).max(first_line);
@@ -149,7 +151,7 @@ fn parse_file(text: &str, line_offset: u32, notes: &mut Notes) -> Result<Yaml, P
     }
 }
 
-/// Redaction leaves an unquoted `***` in place of a secret that was not valid YAML.
+/// Whether the error points at an unquoted `***`, which redaction leaves in place of a secret that was not valid YAML.
 fn is_at_redacted_secret(error: &ParseError, text: &str) -> bool {
     let line = text
         .lines()
@@ -258,22 +260,22 @@ fn check_merged(root: &Yaml, yaml_faults: Vec<Refused>, validation: &mut Validat
     }
 
     let declared = declarations(root);
-    let mut networks = Vec::new();
+    let mut used_networks = Vec::new();
     for resource in &declared {
         if resource.kind == Kind::Network {
             // Docker creates only the networks that a service is attached to.
             if !is_network_used(root, resource.key) {
                 continue;
             }
-            networks.push(resource);
+            used_networks.push(resource);
         }
         faults.extend(refused_resources::check_resource(resource));
     }
     for (key, _, volume) in root.entries_of("volumes") {
         faults.extend(refused_resources::check_external_volume(key, volume));
     }
-    faults.extend(refused_resources::find_overlapping_subnets(&networks));
-    for network in networks {
+    faults.extend(refused_resources::find_overlapping_subnets(&used_networks));
+    for network in used_networks {
         validation
             .refused_from
             .extend(refused_resources::find_subnets_with_host_bits(network.yaml));
@@ -299,6 +301,7 @@ fn is_network_used(root: &Yaml, network: &str) -> bool {
                     .iter()
                     .any(|item| item.text() == Some(network))
         }
+        // A service that names no network is attached to `default`.
         _ => network == "default",
     })
 }

@@ -45,6 +45,7 @@ fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
 
 /// Redacts a list item that only the earlier items show to be a secret, such as a password after `redis-cli` and `-a`.
 fn redact_argument(items: &[String], value: &str) -> Option<String> {
+    // `redact_text` recognises a command that is written as a JSON array, so build one and take its last item back.
     let list =
         serde_json::Value::from_iter(items.iter().map(String::as_str).chain([value])).to_string();
     let clean: Vec<String> = serde_json::from_str(&redact_text(&list)).ok()?;
@@ -53,6 +54,9 @@ fn redact_argument(items: &[String], value: &str) -> Option<String> {
 
 /// Whether the value, alone or after `NAME=`, is only the path of a secret.
 fn is_secret_file(value: &str) -> bool {
+    // The longest name that swarm accepts for a secret.
+    const MAX_NAME_LENGTH: usize = 64;
+
     let path = match value.split_once('=') {
         // A name with a space is a command line, in which an earlier argument may be a secret.
         Some((name, _)) if name.contains(char::is_whitespace) => return false,
@@ -61,7 +65,7 @@ fn is_secret_file(value: &str) -> bool {
     };
 
     path.strip_prefix("/run/secrets/").is_some_and(|name| {
-        (1..=64).contains(&name.len())
+        (1..=MAX_NAME_LENGTH).contains(&name.len())
             && name
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
@@ -76,16 +80,17 @@ fn redact_value(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option
         return None;
     }
 
-    let references = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET].map(|name| format!("${{{name}}}"));
-    if let Some(reference) = references
+    let placeholders =
+        [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET].map(|name| format!("${{{name}}}"));
+    if let Some(placeholder) = placeholders
         .into_iter()
-        .find(|reference| value.contains(reference))
+        .find(|placeholder| value.contains(placeholder))
     {
         // An earlier redaction added this placeholder. Redact the text around it, and then put it back.
-        let bare = value.replace(&reference, "");
+        let bare = value.replace(&placeholder, "");
         let clean = redact_value(level, &bare, is_set)?;
         let (before, after) = clean.rsplit_once(MARK).unwrap_or(("", &clean));
-        let clean = format!("{before}{MARK}{reference}{after}");
+        let clean = format!("{before}{MARK}{placeholder}{after}");
         return (clean != value).then_some(clean);
     }
 
@@ -114,7 +119,8 @@ fn follows_secret_name(level: &Level, value: &str) -> bool {
             ..
         } => {
             let is_bare_flag = item.starts_with('-') && !item.contains(['=', ' ']);
-            is_bare_flag && is_secret(item.trim_start_matches('-')) && !value.starts_with('-')
+            let value_is_next_flag = value.starts_with('-');
+            is_bare_flag && is_secret(item.trim_start_matches('-')) && !value_is_next_flag
         }
         _ => false,
     }
@@ -122,10 +128,11 @@ fn follows_secret_name(level: &Level, value: &str) -> bool {
 
 /// If a secret is a URL, keeps its server and removes its login and its path.
 fn redact_url(value: &str) -> Option<String> {
-    let is_url = value.contains("://")
+    // A value with variables, quotes, backslashes or spaces is more than a URL, and is left to the caller to mask.
+    let is_plain_url = value.contains("://")
         && !value.contains(['$', '"', '\'', '\\'])
         && !value.contains(char::is_whitespace);
-    if !is_url {
+    if !is_plain_url {
         return None;
     }
 
@@ -157,6 +164,7 @@ fn redact_by_line(text: &str) -> Cow<'_, str> {
     let mut rest = clean.as_str();
     while let Some((before, after)) = rest.split_once(MARK) {
         quoted.push_str(before);
+        // The mark is taken to be outside quotes if it follows a space or `[`, unless a `"` comes right before that space.
         let is_unquoted = quoted.ends_with([' ', '[', '\t']) && !quoted.ends_with("\" ");
         let begins_value = quoted
             .trim_end_matches([' ', '\t'])
@@ -189,7 +197,8 @@ fn restore_syntax_error(original: &str, clean: String) -> String {
         return clean;
     };
 
-    // The secret may continue after the place at which YAML gave up, unless the mark ends the line.
+    // Nothing needs restoring if the redacted text still fails by the same line. The exception is text after the mark on the
+    // error's own line: that may be the rest of the secret, so it is removed.
     let mark_ends_line = lines[index]
         .trim_end()
         .trim_end_matches('"')

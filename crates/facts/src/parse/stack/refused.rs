@@ -9,6 +9,7 @@ use super::yaml::Yaml;
 use crate::compose::stack::{Refused, StackMount, WithLine, is_image_reference};
 use std::collections::BTreeSet;
 
+/// The smallest limits and reservations that the managers accept: 4 MiB, and 0.001 CPUs. A value of 0 is not set.
 const MIN_MEMORY_BYTES: i64 = 4 << 20;
 const MIN_NANO_CPUS: i64 = 1_000_000;
 
@@ -143,7 +144,9 @@ impl ServiceChecker<'_> {
             if ports.is_empty() && !is_redacted(text) {
                 self.refuse(entry.line, &keys, &format!("is not a port: {text:?}"));
             }
-            if !text.is_empty() && !seen_entries.insert(text) {
+            // An entry in the long form is a mapping and has no text.
+            let is_short_form = !text.is_empty();
+            if is_short_form && !seen_entries.insert(text) {
                 self.refuse(entry.line, &keys, &format!("repeats {text:?}"));
                 // Its ports would only be reported again as published twice.
                 continue;
@@ -277,6 +280,7 @@ impl ServiceChecker<'_> {
 
         let bytes = resources.memory_bytes;
         if (1..MIN_MEMORY_BYTES).contains(&bytes) {
+            // Less than 1 MiB suggests a number such as `512` whose unit was forgotten.
             let hint = if bytes < 1 << 20 {
                 "; add a unit, such as 512M"
             } else {
@@ -375,8 +379,9 @@ fn find_mount_problem(item: &Yaml, mount: &StackMount) -> Option<String> {
         Some(kind) if has_options_of_other_type(item, kind) => {
             format!("has the type {kind} and options of another type")
         }
-        // A Windows path was split at its drive's colon, so it cannot be judged. Nor can a redacted path.
-        _ if mount.target.starts_with('/') || mount.target.contains(['\\', '*']) => return None,
+        _ if mount.target.starts_with('/') => return None,
+        // A Windows path (`\`) was split at its drive's colon, so it cannot be judged. Nor can a redacted path (`*`).
+        _ if mount.target.contains(['\\', '*']) => return None,
         _ => format!(
             "has the target {:?}, which is not an absolute path",
             mount.target
@@ -401,6 +406,7 @@ fn find_short_mount_problem(text: &str) -> Option<String> {
     // No colon follows the last part, so it is never a drive.
     let last = parts.next_back();
     let parts: Vec<&str> = parts.filter(|part| !is_drive(part)).chain(last).collect();
+    // In `data:c:`, the last colon belongs to the drive, so the empty text after it is no empty option.
     let ends_with_drive = text
         .strip_suffix(':')
         .and_then(|rest| rest.rsplit(':').next())

@@ -18,6 +18,7 @@ pub(super) fn check_names(resource: &Declaration<'_>) -> Option<Refused> {
         .key
         .chars()
         .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+    // Docker restricts the keys of volumes, secrets and configs, but not those of networks.
     if !is_valid_key && resource.kind != Kind::Network {
         let problem =
             "may have only letters, digits, -, _ and . in its key; variables work only in values";
@@ -26,6 +27,7 @@ pub(super) fn check_names(resource: &Declaration<'_>) -> Option<Refused> {
 
     let name = resource.yaml.text_of("name")?;
     let external_name = resource.yaml.get("external")?.located_text_of("name")?;
+    // An empty name counts as not set, so it conflicts with nothing.
     if name.is_empty() || external_name.value.is_empty() {
         return None;
     }
@@ -33,7 +35,7 @@ pub(super) fn check_names(resource: &Declaration<'_>) -> Option<Refused> {
     Some(Refused::at_path(external_name.line, &path, problem))
 }
 
-/// Only a volume that docker creates may have options.
+/// Refuses an external volume that has a driver, driver options or labels. Only a volume that docker creates may have them.
 pub(super) fn check_external_volume(key: &str, yaml: &Yaml) -> Option<Refused> {
     if !is_external(yaml) {
         return None;
@@ -60,6 +62,7 @@ fn has_content(value: &Yaml) -> bool {
         || !value.items().is_empty()
 }
 
+/// Whether a resource has `external: true`, or an `external` without a text, such as the older form `external: {name: x}`.
 fn is_external(yaml: &Yaml) -> bool {
     yaml.get("external")
         .is_some_and(|external| external.text().is_none_or(is_true))

@@ -141,7 +141,8 @@ fn find_replacements(
     Some(replacements)
 }
 
-/// YAML reads `- PASSWORD=a: b` as a mapping, whose key has half of the secret.
+/// The key without its secret, or `None` if it has none. Only a key with `=` can have one: YAML reads `- PASSWORD=a: b` as a mapping,
+/// whose key has half of the secret.
 fn redact_key(key: &str) -> Option<String> {
     if !key.contains('=') {
         return None;
@@ -151,21 +152,24 @@ fn redact_key(key: &str) -> Option<String> {
 }
 
 /// The offset at which a value begins: after any anchor and tag, and at the `|` or `>` of a block.
-fn value_start(text: &str, from: usize, start: usize, style: ScalarStyle) -> usize {
+///
+/// `start` is the offset that the parser reports. For a block, that is after the `|` or `>`, which is searched back to `previous_end`.
+fn value_start(text: &str, previous_end: usize, start: usize, style: ScalarStyle) -> usize {
     if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
         let header = text
-            .get(from..start)
+            .get(previous_end..start)
             .and_then(|before| before.rfind(['|', '>']));
-        return header.map_or(start, |index| from + index);
+        return header.map_or(start, |index| previous_end + index);
     }
 
+    // Skip each anchor (`&name`) and tag (`!!str`).
     let mut start = start;
     while let Some(rest) = text
         .get(start..)
         .filter(|rest| rest.starts_with(['&', '!']))
     {
-        let property = rest.find(char::is_whitespace).unwrap_or(rest.len());
-        let value = rest[property..].trim_start();
+        let property_end = rest.find(char::is_whitespace).unwrap_or(rest.len());
+        let value = rest[property_end..].trim_start();
         start = text.len() - value.len();
     }
     start
@@ -208,6 +212,7 @@ fn replace_comments(
     let mut index = start;
     for line in between.split_inclusive('\n') {
         let starts_line = index == 0 || text[..index].ends_with('\n');
+        // In YAML, a `#` begins a comment only after white space or at the start of a line.
         let comment_start = line
             .find('#')
             .filter(|&hash| line[..hash].ends_with([' ', '\t']) || (hash == 0 && starts_line));

@@ -348,6 +348,7 @@ impl Validation {
     }
 
     fn require_version(&mut self, line: u32, minor: u32, key: &str) {
+        // Every file has at least format 3.0.
         if minor > 0 {
             self.since
                 .push(WithLine::new(line, (minor, key.to_owned())));
@@ -504,7 +505,8 @@ fn check_map(field: &Field<'_>, keys: &[Key], out: &mut Validation) {
                 out.require_version(entry.line, *since, name);
                 check(&entry, shape, out);
             }
-            // Extension fields are valid at the top since 3.4, and directly in a service or a resource since 3.7.
+            // Extension fields are valid at the top since 3.4, and since 3.7 directly in a service or a resource, whose path has
+            // two keys, such as `services.web`.
             None if name.starts_with("x-") && field.path.len() <= 2 => {
                 let since = if field.path.is_empty() { 4 } else { 7 };
                 out.require_version(entry.line, since, name);
@@ -522,7 +524,8 @@ fn check_open_map(field: &Field<'_>, keys: &[Key], out: &mut Validation) {
     }
 }
 
-/// Refuses repeated entries of a list. Redacted entries do not count, because they may have been different.
+/// Refuses repeated entries of a list. Redacted entries do not count, because they may have been different. The number `80` and the
+/// text `"80"` are different entries.
 fn check_unique(list: &Field<'_>, out: &mut Validation) {
     let mut seen = BTreeSet::new();
     for item in list.items() {
@@ -608,6 +611,7 @@ fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
         }
         TextOrNumber => is_text || is_plain_number,
         Bool => is_plain_bool || (is_from_variable && converts_to_bool(text)) || is_redacted(text),
+        // `check` passes only the scalar shapes above.
         _ => true,
     };
 
@@ -670,6 +674,7 @@ fn is_integer(text: &str) -> bool {
         Some(("0b", digits)) => (digits, 2),
         _ => (bare.as_str(), 10),
     };
+    // A leading `_` makes a text in YAML. `from_str_radix` would accept a second sign, as in `++1` or `0x+1`.
     !text.starts_with('_') && !digits.starts_with('+') && u64::from_str_radix(digits, radix).is_ok()
 }
 
@@ -684,6 +689,7 @@ pub(super) fn is_number(text: &str) -> bool {
 /// `1h30m`, `10s`, `500ms`, as Go reads durations.
 fn is_duration(text: &str) -> bool {
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
+    // Zero is the only duration that needs no unit.
     if rest == "0" {
         return true;
     }
