@@ -155,7 +155,7 @@ pub struct EngineProcess {
 }
 
 impl EngineProcess {
-    /// The running dockerd; a zombie is not running.
+    /// The running dockerd. A zombie (state `Z`) or a dead process (`X`) is not running.
     pub fn running(&self) -> Option<&Process> {
         self.process
             .as_ref()
@@ -297,6 +297,7 @@ impl EngineService {
         ) && self.short_name() == "docker"
     }
 
+    /// The name without `.service`, or `docker` if the name is empty.
     fn short_name(&self) -> &str {
         let name = self.name.strip_suffix(".service").unwrap_or(&self.name);
         if name.is_empty() { "docker" } else { name }
@@ -325,8 +326,9 @@ impl EngineService {
     /// The command that has to come before this action, so that systemd's start limit does not refuse it.
     fn reset_before(&self, action: EngineAction) -> Option<String> {
         let starts = matches!(action, EngineAction::Start | EngineAction::Restart);
-        let is_limited = self.has_failed && self.manager == ServiceManager::Systemd;
-        (starts && is_limited).then(|| format!("systemctl reset-failed {}", self.short_name()))
+        let may_hit_start_limit = self.has_failed && self.manager == ServiceManager::Systemd;
+        (starts && may_hit_start_limit)
+            .then(|| format!("systemctl reset-failed {}", self.short_name()))
     }
 
     /// All commands for an action, in order.
@@ -393,7 +395,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// The value of a flag in the forms `--name=value`, `--name value` and, for a switch, `--name`.
+    /// The value of a flag in the form `--name=value` or `--name value`. For a switch, `--name` is also found, but the result is
+    /// then the next argument or empty; [`Self::switched_on`] reads the state of a switch.
     pub fn flag(&self, name: &str) -> Option<&str> {
         let long = format!("--{name}");
         let mut args = self.args.iter().skip(1);

@@ -23,7 +23,7 @@ pub struct Usage {
     /// Whether the kernel is dropping new connections because the program does not accept them fast enough.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_overloaded: bool,
-    /// Its processes; only if the user asks about it, or a request fails.
+    /// Its processes; collected only if the user asks about this task, or a request fails.
     pub processes: Vec<Processes>,
     /// Its open TCP connections. Collected only together with `processes`.
     pub connections: Vec<Connections>,
@@ -65,10 +65,14 @@ impl Gauge {
             Resource::Cpu => self.hits >= MIN_THROTTLED_PERIODS && self.used >= THROTTLED_PERCENT,
             // Memory counts only once a process was killed, which `was_reached` reports.
             Resource::Memory => false,
+            // Being at the limit does no harm until the kernel has refused a new process.
             Resource::Processes => self.used >= self.limit && self.hits > 0,
             Resource::Files => self.used >= self.limit,
-            // A tmpfs counts as full at 98 %.
-            Resource::Space(_) => self.used >= self.limit - self.limit / 50,
+            Resource::Space(_) => {
+                // A tmpfs counts as full at 98 %.
+                let two_percent = self.limit / 50;
+                self.used >= self.limit - two_percent
+            }
         }
     }
 

@@ -9,7 +9,9 @@ use x509_parser::pem::Pem;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::AttributeTypeAndValue;
 
-/// The first certificate of the file: a node's own comes before those that issued it.
+/// Parses the first certificate of the file, because a node's own certificate comes before those of its issuers.
+///
+/// The fact is `None` if the file does not exist.
 pub(crate) fn parse_certificate(file: RawArtifact<'_>) -> Fact<Option<Certificate>> {
     file.content().try_map(|pem| {
         let Some(pem) = pem else { return Ok(None) };

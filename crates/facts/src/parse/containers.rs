@@ -120,7 +120,8 @@ pub(crate) fn parse_containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
 }
 
 fn parse_container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
-    let bytes = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
+    let inspection_path = member(list.path, id.as_str());
+    let bytes = list.bundle.artifacts.get(&inspection_path)?;
     let inspected: Inspected = serde_json::from_str(&super::lossy(bytes)).ok()?;
     let label = |name: &str| {
         inspected
@@ -130,7 +131,7 @@ fn parse_container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> 
             .cloned()
             .unwrap_or_default()
     };
-    let [netns, hosts, resolv_conf] =
+    let [netns_path, hosts_path, resolv_conf_path] =
         ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
     let task_artifact = |path| RawArtifact {
         need: FactGroup::TaskNetns,
@@ -167,17 +168,18 @@ fn parse_container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> 
             .iter()
             .filter_map(|server| server.parse().ok())
             .collect(),
-        netns: task_artifact(&netns).json(),
-        hosts: task_artifact(&hosts)
+        netns: task_artifact(&netns_path).json(),
+        hosts: task_artifact(&hosts_path)
             .text()
             .map(|text| super::hosts::hosts_file(&text)),
-        resolv_conf: task_artifact(&resolv_conf)
+        resolv_conf: task_artifact(&resolv_conf_path)
             .text()
             .map(|text| super::resolv_conf::resolv_conf(&text)),
         id,
     })
 }
 
+/// Returns `None` for a container without a health check.
 fn parse_health(container: &Inspected) -> Option<Health> {
     let state = container.state.health.as_ref()?;
     let failed_run = state
@@ -191,6 +193,8 @@ fn parse_health(container: &Inspected) -> Option<Health> {
     })
 }
 
+/// Parses an entry of `Ports`, such as `"80/tcp": [{"HostPort": "8080"}]`. Returns `None` for another protocol, and for a port that
+/// is not published.
 fn parse_tcp_port(target: &str, bindings: &[Binding]) -> Option<PublishedPort> {
     Some(PublishedPort {
         protocol: Some(Protocol::Tcp),

@@ -6,9 +6,10 @@ use crate::util::encoding::{Encoding, decode, undecoded_line};
 use crate::{Fact, GapReason, Text};
 use serde_json::Value;
 
-/// The most keys of a file and of its groups. dockerd has about a hundred options.
+/// A file with more keys than this is not examined. Keys in a group such as `log-opts` count too. dockerd has about a hundred options.
 const MAX_KEYS: usize = 500;
 
+/// The fact is `None` if the file does not exist.
 pub(crate) fn parse_daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
     let entry = file.bundle.entries(file.need).next();
     let path = entry.map(|entry| entry.origin.clone()).unwrap_or_default();

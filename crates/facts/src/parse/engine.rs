@@ -80,6 +80,7 @@ struct ClusterAnswer {
     id: String,
 }
 
+/// A manager as `GET /info` lists it. The aliases are the spelling in swarm's `state.json`.
 #[derive(Deserialize)]
 pub(crate) struct RemoteAnswer {
     #[serde(
@@ -98,7 +99,7 @@ pub(crate) struct RemoteAnswer {
     addr: String,
 }
 
-/// Managers from `GET /info` or from `state.json`, whose keys are spelled differently.
+/// The managers that have a valid address, sorted.
 pub(crate) fn remote_managers(answers: Vec<RemoteAnswer>) -> Vec<RemoteManager> {
     let mut managers = Vec::new();
     for RemoteAnswer { node_id, addr } in answers {
@@ -168,6 +169,7 @@ struct ComponentAnswer {
 }
 
 pub(crate) fn parse_version(answer: VersionAnswer) -> Version {
+    // The first component is the program that answers, such as `Engine` or `Podman Engine`.
     let program = answer
         .components
         .into_iter()

@@ -53,20 +53,29 @@ pub(crate) fn parse_engine_log(log: RawArtifact<'_>) -> Fact<Log> {
         .filter_map(|entry| describe_unread_lines(entry, &logs))
         .collect();
 
-    let mut log = merge(logs);
-    log.lost.extend(unread);
+    let mut merged = merge(logs);
+    merged.lost.extend(unread);
     // With `--root`, the files are a copy from another machine, so the log is known only up to its last line.
     if bundle.manifest.root.is_some() {
-        log.ends = log.lines.iter().filter_map(|line| line.at).max();
+        merged.ends = merged.lines.iter().filter_map(|line| line.at).max();
     }
-    Fact::Seen(Sourced { value: log, source })
+    Fact::Seen(Sourced {
+        value: merged,
+        source,
+    })
 }
 
+/// The time of the first dated line that was read from `file`.
 fn first_timestamp(file: &str, logs: &[Log]) -> Option<Timestamp> {
     logs.iter()
         .flat_map(|log| &log.lines)
-        .filter(|line| line.file.split(" (").next() == Some(file))
+        .filter(|line| without_note(&line.file) == file)
         .find_map(|line| line.at)
+}
+
+/// Removes the note that the collector appends to a file's name, as in `/var/log/syslog (engine lines only)`.
+fn without_note(origin: &str) -> &str {
+    origin.split_once(" (").map_or(origin, |(file, _note)| file)
 }
 
 /// Describes the lines that are missing because a file could not be read, or could not be read back to its beginning.
@@ -75,7 +84,8 @@ fn describe_unread_lines(entry: &Entry, logs: &[Log]) -> Option<LostLines> {
         return None;
     };
 
-    // Damage may be anywhere in a file. Otherwise, only lines before the first one that was read are missing.
+    // A malformed file may lack lines anywhere, so the loss gets no time. After any other failure, only the lines before the
+    // first line that was read are missing.
     let at = if matches!(why, GapReason::Malformed { .. }) {
         None
     } else {

@@ -47,6 +47,7 @@ pub use token::parse_join_token;
 #[derive(Clone, Copy)]
 pub(crate) struct RawArtifact<'a> {
     bundle: &'a Bundle,
+    /// The group of facts that the artifact is collected for.
     need: FactGroup,
     path: &'a str,
 }
@@ -76,7 +77,8 @@ impl<'a> RawArtifact<'a> {
         Fact::new(source, Err(GapReason::NotAsked { reason }))
     }
 
-    /// A group that failed as a whole has a single entry, under another path.
+    /// The manifest entry of a failure in this artifact's group. If collecting a whole group failed, the manifest has one entry for
+    /// the group and none for this artifact.
     fn failure_of_group(self) -> Option<&'a Entry> {
         self.bundle
             .entries(self.need)

@@ -133,7 +133,7 @@ fn prefer_inspection(list: RawArtifact<'_>, listed: Answer) -> Answer {
         .and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok());
 
     match inspection {
-        // Only an inspection has peers, and null there means that there are none.
+        // An overlay whose inspection has null for its peers has none. The empty list records that, because `None` means unknown.
         Some(Answer {
             peers: None,
             driver,
@@ -156,8 +156,8 @@ fn convert_network(answer: Answer) -> Network {
     let vnis = parse_vnis(&answer);
 
     let mut endpoints = Vec::new();
-    for (key, endpoint) in answer.containers {
-        endpoints.push(non_empty(endpoint.name).unwrap_or(key));
+    for (container_id, endpoint) in answer.containers {
+        endpoints.push(non_empty(endpoint.name).unwrap_or(container_id));
     }
     endpoints.sort();
 
@@ -170,6 +170,7 @@ fn convert_network(answer: Answer) -> Network {
 
     let ingress = is_ingress(answer.ingress, &answer.name, &answer.driver);
     let peers = answer.peers.map(sorted_peers);
+    // Only an inspection has peers, so they show that the services and their tasks are known too.
     let is_inspected_overlay = peers.is_some() && answer.driver == "overlay";
     let records = is_inspected_overlay.then(|| endpoint_records(&answer.services));
 
@@ -226,7 +227,8 @@ fn sorted_peers(answers: Vec<PeerAnswer>) -> Vec<Peer> {
     peers
 }
 
-/// The interface of a bridge network. Its default name is made of the id (libnetwork `drivers/bridge/bridge.go`).
+/// The interface of a bridge network. Its default name is `br-` and the first 12 characters of the ID
+/// (libnetwork `drivers/bridge/bridge.go`).
 fn bridge_name(answer: &Answer) -> Option<String> {
     if answer.driver != "bridge" {
         return None;
@@ -237,6 +239,7 @@ fn bridge_name(answer: &Answer) -> Option<String> {
     })
 }
 
+/// The VXLAN network identifiers of an overlay, from an option such as `4097,4098`.
 fn parse_vnis(answer: &Answer) -> Vec<u32> {
     let Some(list) = answer
         .options
@@ -249,6 +252,7 @@ fn parse_vnis(answer: &Answer) -> Vec<u32> {
         .collect()
 }
 
+/// Returns `None` for a service without a virtual IP, as with DNS round-robin.
 fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer> {
     let mut tasks: Vec<_> = answer
         .tasks

@@ -25,6 +25,7 @@ pub(crate) fn parse_services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
 }
 
 fn convert_service(mut answer: ServiceAnswer) -> Service {
+    // The template is parsed separately, so that a malformed one is empty instead of failing the whole list of services.
     let template: TaskTemplate =
         serde_json::from_value(answer.spec.fields.task_template.take()).unwrap_or_default();
     let last_update = match answer.previous_spec {
@@ -36,6 +37,7 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
 
     let mut networks = Vec::new();
     let mut network_aliases = Vec::new();
+    // The API has two places for the networks: the task template, and the older `Spec.Networks`.
     for attachment in template.networks.into_iter().chain(spec.networks) {
         for alias in attachment.aliases {
             network_aliases.push((attachment.target.clone(), alias));
@@ -46,6 +48,7 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
 
     let (env, duplicate_variables) = parse_environment(&container.env);
     let mut flaws = visible_flaws(&env, &spec.labels);
+    // The flaws of redacted values were noted before their redaction.
     flaws.extend(answer.hidden.flaws);
 
     Service {
@@ -121,6 +124,7 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
         reserved: template.resources.reservations.into(),
         limits: template.resources.limits.into(),
         restart_attempts: template.restart_policy.max_attempts,
+        // A window of 0 means no time limit.
         restart_window: template
             .restart_policy
             .window
@@ -167,7 +171,7 @@ fn parse_environment(variables: &[String]) -> (BTreeMap<String, String>, Vec<Str
     (values, duplicates)
 }
 
-/// The flaws of the variables and of Traefik's labels, as far as their values were collected.
+/// The flaws in the values of variables and of Traefik's labels. Flaws of values that redaction has removed cannot be seen here.
 fn visible_flaws(
     env: &BTreeMap<String, String>,
     labels: &BTreeMap<String, String>,

@@ -37,6 +37,7 @@ const PARTS: [(SpecPart, &[&str]); 13] = [
 pub(super) struct Digested<T> {
     pub(super) fields: T,
     pub(super) template: Template,
+    /// The digest of each part in the order of [`PARTS`], or `None` if the part is not set.
     parts: [Option<u64>; PARTS.len()],
 }
 
@@ -76,6 +77,7 @@ fn normalised_digest(value: &Value) -> u64 {
                 (key, normalised_digest(entry)).hash(&mut hasher);
             }
         }
+        // The sum of the digests is the same in any order.
         Value::Array(items) => items
             .iter()
             .map(normalised_digest)

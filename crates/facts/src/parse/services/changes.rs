@@ -80,7 +80,8 @@ fn removed_configs(before: &[Reference], now: &[Reference]) -> Vec<ConfigFile> {
 }
 
 impl ContainerSpec {
-    /// The settings whose values are worth showing.
+    /// The values that a report of the update shows, by name: the labels other than Docker's own, the variables, the image, and the
+    /// settings that differ from their defaults.
     fn displayed_values(
         &self,
         labels: &BTreeMap<String, String>,
@@ -89,10 +90,8 @@ impl ContainerSpec {
         let mut values = labels.clone();
         values.retain(|name, _| !name.starts_with("com.docker."));
         values.extend(self.env.iter().map(|variable| split_variable(variable)));
-        values.insert(
-            "image".to_owned(),
-            self.image.split('@').next().unwrap_or_default().to_owned(),
-        );
+        let image_without_digest = self.image.split('@').next().unwrap_or_default();
+        values.insert("image".to_owned(), image_without_digest.to_owned());
         values.extend(self.overrides(limits));
         values
     }
@@ -100,6 +99,7 @@ impl ContainerSpec {
     fn changed_since(&self, previous: &Self) -> Vec<Changed> {
         let now = self.compared_settings();
         let before = previous.compared_settings();
+        // A changed setting differs twice, with its old and its new value. The set lists it once.
         let changed: BTreeSet<_> = now
             .symmetric_difference(&before)
             .map(|(setting, _)| setting.clone())
@@ -107,7 +107,7 @@ impl ContainerSpec {
         changed.into_iter().collect()
     }
 
-    /// The settings that a program depends on, each with its value.
+    /// The settings that the program in the container depends on. Each value is a text that serves only for comparison.
     fn compared_settings(&self) -> BTreeSet<(Changed, String)> {
         let mut settings = BTreeSet::from([
             (Changed::Image, self.image.clone()),

@@ -5,7 +5,8 @@ use super::{convert_service, split_variable};
 use crate::cluster::hidden::{Hidden, password_in};
 use std::collections::BTreeMap;
 
-/// Takes the notes for each service in the unredacted response to `GET /services`.
+/// Records what checks need to know about the secret values of each service, without the values themselves. `list` is the unredacted
+/// response to `GET /services`.
 pub fn note_hidden_values(list: &str) -> Vec<Hidden> {
     let answers: Vec<ServiceAnswer> = serde_json::from_str(list).unwrap_or_default();
     let mut password_ids = BTreeMap::new();

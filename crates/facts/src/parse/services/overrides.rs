@@ -6,7 +6,7 @@ use crate::parse::values::is_set;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The keys of `ContainerSpec` that have one key in a stack file.
+/// Keys of the API's `ContainerSpec`, each with the name of the same setting in a stack file.
 const STACK_KEYS: [(&str, &str); 14] = [
     ("CapabilityAdd", "cap_add"),
     ("CapabilityDrop", "cap_drop"),
@@ -33,7 +33,7 @@ pub fn stack_key(key: &str) -> Option<&'static str> {
 }
 
 impl ContainerSpec {
-    /// The values by their keys in a stack file.
+    /// The settings that differ from their defaults, by their keys in a stack file, such as `cap_add` or `ulimits.nofile`.
     pub(super) fn overrides(&self, limits: &Amount) -> BTreeMap<String, String> {
         let mut values = BTreeMap::new();
         for (key, value) in self.other_settings() {
@@ -56,14 +56,16 @@ impl ContainerSpec {
                     }
                 }
                 // The engine writes `default` for an `Isolation` that is not set.
-                Some(key) if value != "default" => {
+                Some(_) if value == "default" => {}
+                Some(key) => {
                     values.insert(key.to_owned(), format_value(&value));
                 }
-                _ => {}
+                None => {}
             }
         }
         values.insert("user".to_owned(), self.user.clone());
 
+        // The limits are shown in CPUs and MiB. A limit of 0 is not set.
         for (name, amount, unit) in [
             ("cpus", limits.nano_cpus as f64 / 1e9, ""),
             ("memory", (limits.memory_bytes >> 20) as f64, "M"),
@@ -80,6 +82,7 @@ impl ContainerSpec {
 
     /// The settings other than the image, the command, the user, the health check, variables and files.
     pub(super) fn other_settings(&self) -> impl Iterator<Item = (&str, Value)> {
+        // These settings have their own fields, so they are missing from `rest`.
         let typed = [
             ("CapabilityAdd", json!(self.capabilities)),
             ("Hostname", json!(self.hostname)),

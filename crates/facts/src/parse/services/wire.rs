@@ -26,6 +26,7 @@ pub(crate) struct ServiceAnswer {
     pub(super) update_status: Option<Update>,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) updated_at: String,
+    /// Not part of the engine's API: the notes about secret values that were taken before redaction.
     #[serde(default, deserialize_with = "or_default")]
     pub(super) hidden: Hidden,
 }
@@ -64,6 +65,7 @@ pub(super) struct Spec {
     pub(super) name: String,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) labels: BTreeMap<String, String>,
+    /// Parsed later, as a [`TaskTemplate`].
     #[serde(default)]
     pub(super) task_template: Value,
     #[serde(default, deserialize_with = "or_default")]
@@ -224,6 +226,7 @@ pub(super) struct FileTarget {
 pub(super) struct HealthCheck {
     #[serde(rename = "Test", default, deserialize_with = "or_default")]
     pub(super) test: Vec<String>,
+    /// `Interval`, `Timeout` and `StartPeriod` in nanoseconds, `Retries`, and any other key.
     #[serde(flatten)]
     pub(super) timing: BTreeMap<String, Value>,
 }
@@ -339,15 +342,23 @@ pub(super) struct Port {
 }
 
 impl HealthCheck {
-    /// The duration of the start period and all retries, in seconds. Docker treats 0 as the default.
+    /// The longest time in seconds until the health check has decided about a new task: the start period, one try, and the retries.
     pub(super) fn deadline(&self) -> i64 {
+        const DEFAULT_INTERVAL_SECONDS: i64 = 30;
+        const DEFAULT_TIMEOUT_SECONDS: i64 = 30;
+        const DEFAULT_RETRIES: i64 = 3;
+
+        // Docker uses the default for a value of 0.
         let number = |key: &str| self.timing.get(key)?.as_i64().filter(|value| *value > 0);
         let seconds = |key: &str, default: i64| {
             number(key).map_or(default, |nanoseconds| nanoseconds / 1_000_000_000)
         };
 
-        let one_try = seconds("Interval", 30) + seconds("Timeout", 30);
-        let tries = number("Retries").unwrap_or(3).saturating_add(1);
+        let one_try = seconds("Interval", DEFAULT_INTERVAL_SECONDS)
+            + seconds("Timeout", DEFAULT_TIMEOUT_SECONDS);
+        let tries = number("Retries")
+            .unwrap_or(DEFAULT_RETRIES)
+            .saturating_add(1);
         one_try
             .saturating_mul(tries)
             .saturating_add(seconds("StartPeriod", 0))
