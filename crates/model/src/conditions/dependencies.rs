@@ -23,15 +23,15 @@ impl<'m> Dependencies<'m> {
 
             let networks = client.networks();
             for dependency in &client.dependencies {
+                // `tasks.db` is the name of the tasks of the service `db`.
+                let server_name = dependency.host.trim_start_matches("tasks.");
                 // Each stack may have its own `db`, so pick the one that shares a network with the client.
-                let server = ctx
-                    .services_called(dependency.host.trim_start_matches("tasks."))
-                    .find(|service| {
-                        service
-                            .networks
-                            .iter()
-                            .any(|id| networks.contains(&id.as_str()))
-                    });
+                let server = ctx.services_called(server_name).find(|service| {
+                    service
+                        .networks
+                        .iter()
+                        .any(|id| networks.contains(&id.as_str()))
+                });
                 if let Some(server) = server.filter(|server| server.name != client.name) {
                     graph
                         .servers_by_client

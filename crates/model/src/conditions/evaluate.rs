@@ -83,6 +83,7 @@ impl<'m> Model<'m> {
     }
 
     /// Turns a finding into an observation. Only an error counts as broken, because a lesser finding may not matter.
+    /// [`Self::evaluate`] is stricter: there a warning breaks its condition, too.
     pub fn reported_by(
         self,
         finding: &Finding,

@@ -60,6 +60,7 @@ impl Hop {
     /// Summarizes observations that have the same state. Returns `None` if there are none.
     pub fn summing_up(what: impl Into<Statement>, observations: Vec<Observation>) -> Option<Self> {
         let first = observations.first()?;
+        // One piece of evidence is enough to show that a hop is broken or unknown. If the hop holds, all of them are summed up.
         let detail = if first.state != State::Holds || observations.len() == 1 {
             first.evidence.clone()
         } else if first.basis == Basis::Probe {

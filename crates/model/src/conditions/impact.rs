@@ -73,6 +73,7 @@ fn impact_by_service<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
     let mut unvisited = exposed_workloads(ctx);
     while let Some(name) = unvisited.pop() {
         impacts.insert(name, Impact::Site);
+        // Removing the entry visits each client only once, even if services need each other in a ring.
         unvisited.extend(servers_by_client.remove(name).unwrap_or_default());
     }
     impacts

@@ -55,14 +55,15 @@ impl Role {
 
     /// Whether findings with this role can follow from those of `cause`, if the conditions between them are unknown.
     pub fn can_follow_from(self, cause: Self) -> bool {
-        if cause
+        let explains_what_is_shown = cause
             .explains
             .iter()
-            .any(|explained| self.shows.contains(explained))
-        {
+            .any(|explained| self.shows.contains(explained));
+        if explains_what_is_shown {
             return true;
         }
 
+        // Mark all that the shown conditions need, directly or indirectly.
         let mut is_needed = [false; Condition::ALL.len()];
         let mut unvisited = self.shows.to_vec();
         while let Some(condition) = unvisited.pop() {

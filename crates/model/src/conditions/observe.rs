@@ -100,7 +100,7 @@ impl Observer {
         )
     }
 
-    /// Records the conditions that a check leaves unknown.
+    /// Records the conditions that a check leaves unknown. A fact that was not asked for, or does not apply, leaves none unknown.
     pub fn misses(&self, check: &Findings<'_>) -> Vec<Observation> {
         let gaps = check
             .unknown
@@ -173,6 +173,7 @@ fn read_engine(host: &Host) -> Reading {
 }
 
 fn read_free_space(host: &Host) -> Reading {
+    // Whether the space is too little is for a check to decide. Its finding then overrules this observation.
     let disk = host.disk.get()?;
     Ok((
         State::Holds,

@@ -114,6 +114,7 @@ impl Model<'_> {
         let mut causes = self.group_by_root(&parents, is_counted);
 
         let impacts = Impacts::new(self.ctx);
+        // A single cause needs no ranking, which saves working out the impact of every service.
         if causes.len() > 1 {
             causes.sort_by_cached_key(|cause| {
                 (
@@ -129,6 +130,7 @@ impl Model<'_> {
                 .sort_by_cached_key(|finding| checks.sort_key(finding));
 
             let root = &mut cause.finding;
+            // No other finding explains a root cause, so its own guess is shown. A possible hidden cause lowers its confidence.
             root.reveal_suspicion();
             root.unsettled = self.hint_at_hidden_cause(root);
             if root.unsettled.is_some() {
@@ -160,6 +162,7 @@ impl Model<'_> {
         parents
     }
 
+    /// Puts each counted finding under the last counted one in its chain of causes.
     fn group_by_root(self, parents: &[Option<usize>], is_counted: &[bool]) -> Vec<Cause> {
         let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
         for index in (0..self.found.len()).filter(|index| is_counted[*index]) {
@@ -217,13 +220,15 @@ impl Model<'_> {
         // Advice breaks no condition and so has no layer. `None` sorts first, so advice is included.
         let is_at_most_engine_layer = cause.finding.role.layer() <= Some(Layer::Engine);
 
+        // A built-in check that raises errors always has grounds, and a user's rule has neither grounds nor a role.
+        let is_error_of_user_rule = severity == Severity::Error
+            && cause.finding.grounds.is_none()
+            && cause.finding.role == super::Role::NONE;
+
         Priority {
             severity: Reverse(severity),
             fails_no_request: cause.findings().all(|finding| finding.urls.is_empty()),
-            only_breaks_user_rule: has_no_consequence
-                && severity == Severity::Error
-                && cause.finding.grounds.is_none()
-                && cause.finding.role == super::Role::NONE,
+            only_breaks_user_rule: has_no_consequence && is_error_of_user_rule,
             is_past: has_no_consequence && cause.finding.is_past(self.ctx.snapshot.taken),
             is_risk: has_no_consequence && severity < Severity::Error && is_at_most_engine_layer,
             impact: cause
@@ -248,6 +253,7 @@ impl Model<'_> {
             .flat_map(|shown| shown.needs())
             .copied()
             .collect();
+        // The failure may come from the engine of that node, and only a run on the node can look at it.
         if let Subject::Node(node) = &root.subject
             && needs.contains(&Condition::Engine)
             && !self.ctx.is_examined(node)

@@ -157,6 +157,8 @@ impl<'a> Spread<'a> {
             .into_iter()
             .any(|condition| effect.shows(condition));
         let errors = self.found.iter().enumerate().filter(|(_, cause)| {
+            // A request also fails if its backend runs and only the route to it is broken. Findings of one check never explain
+            // each other.
             if is_on_route {
                 cause.check != effect.check && cause.cuts_off(needed)
             } else {
@@ -195,10 +197,11 @@ impl<'a> Spread<'a> {
         }
 
         let mut requests = self.broken.get(&Condition::Request)?.values().flatten();
-        let same = requests.find(|(_, request)| {
+        // A cause has to be at least as severe as its effect.
+        let to_same_workload = requests.find(|(_, request)| {
             request.severity >= effect.severity && request.subject == effect.subject
         });
-        same.map(|(index, _)| *index)
+        to_same_workload.map(|(index, _)| *index)
     }
 
     /// Finds a cause among the findings of the checks that a user's rule lists in `caused_by`.
@@ -214,9 +217,12 @@ impl<'a> Spread<'a> {
 
     /// Finds a better report of the same broken paths, usually from the node at their other end.
     pub(super) fn other_end(&self, finding: &Finding) -> Option<usize> {
-        let (node, peers) = finding
-            .ends()
-            .filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
+        let (node, peers) = finding.ends()?;
+        // With a single examined host, no other end reports anything. A report about all peers is already the best kind.
+        let is_about_all_peers = peers.is_empty();
+        if !self.has_several_hosts || is_about_all_peers {
+            return None;
+        }
 
         let mut reports = Vec::new();
         for (index, other) in self.by_check.get(&*finding.check)? {
@@ -267,10 +273,12 @@ impl<'a> Spread<'a> {
 
     /// The greatest distance at which `cause` can still explain `effect`. A mere risk, or a failure in the past, does not spread far.
     fn max_distance(&self, cause: &Finding, effect: &Finding) -> usize {
+        let is_older_than_effect = || cause.is_past(self.now) && !effect.is_past(self.now);
         match cause.severity {
-            Severity::Error if !cause.is_past(self.now) || effect.is_past(self.now) => usize::MAX,
+            Severity::Error if is_older_than_effect() => 1,
+            Severity::Error => usize::MAX,
+            Severity::Warning => 1,
             Severity::Info => 0,
-            _ => 1,
         }
     }
 }
@@ -315,11 +323,11 @@ fn needs_by_distance(
     works: &dyn Fn(Condition) -> bool,
 ) -> BTreeMap<Condition, usize> {
     let mut distances = BTreeMap::new();
-    let rests_on = edges::extra_causes_of(check).chain(rests_on.iter().copied());
+    let extra_needs = edges::extra_causes_of(check).chain(rests_on.iter().copied());
     let mut unvisited: VecDeque<_> = shown
         .iter()
         .map(|condition| (*condition, 0))
-        .chain(rests_on.map(|condition| (condition, 1)))
+        .chain(extra_needs.map(|condition| (condition, 1)))
         .collect();
 
     while let Some((condition, distance)) = unvisited.pop_front() {
@@ -327,6 +335,7 @@ fn needs_by_distance(
             continue;
         }
         distances.insert(condition, distance);
+        // A condition at distance 0 is seen to be broken, so it has not survived, and the search always goes on to its needs.
         let passes_failures_on = distance == 0 || (!condition.may_survive() && !works(condition));
         if passes_failures_on {
             unvisited.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
@@ -355,6 +364,7 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
 
     let mut causes: Vec<&str> = check.caused_by.iter().map(AsRef::as_ref).collect();
     for other in all.filter(|other| other.id != check.id) {
+        // A check that only shows the same condition (distance 0) is no cause. One that explains that condition is.
         let shows_need = other
             .role
             .shows
@@ -375,6 +385,7 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
 
 /// The condition that a flow between nodes belongs to.
 pub fn condition_of_flow(flow: Flow) -> Condition {
+    // The ports of the managers and of the data path can be changed, so these two are recognised by their protocol.
     match (flow.protocol, flow.port) {
         (_, GOSSIP_PORT) => Condition::GossipPort,
         (Protocol::Tcp, _) => Condition::ManagerPort,
@@ -410,6 +421,7 @@ impl Finding {
     fn stops(&self, service: &Subject) -> bool {
         let is_reason =
             !self.role.explains.is_empty() && self.places().any(|place| place == service);
+        // Failing requests are what a stopped service leads to, so they do not count as what stops it.
         let is_symptom = self.shows(Condition::Serving) || self.shows(Condition::Request);
         self.severity == Severity::Error && !is_symptom && (self.subject == *service || is_reason)
     }
@@ -420,17 +432,19 @@ impl Finding {
 
     /// Whether the finding keeps requests from a workload. A fault of one route does not affect the proxy's other routes.
     pub fn cuts_off(&self, workload: &Subject) -> bool {
+        // A failed request is the result of being cut off, and never the reason.
         if self.shows(Condition::Request) {
             return false;
         }
+        // A route that the proxy has not loaded gets no requests, whatever the severity of the finding.
+        let is_route_not_loaded = self.shows(Condition::Loaded);
 
         // Without `leads_to`, the finding is not limited to particular routes of a proxy.
         if self.leads_to.is_empty() {
-            return self.stops(workload)
-                || (self.shows(Condition::Loaded) && self.subject == *workload);
+            return self.stops(workload) || (is_route_not_loaded && self.subject == *workload);
         }
         self.leads_to.contains(workload)
-            && (self.severity == Severity::Error || self.shows(Condition::Loaded))
+            && (self.severity == Severity::Error || is_route_not_loaded)
     }
 
     /// The node at which the broken paths begin, and the peers at which they end. An empty list means all peers.
@@ -494,6 +508,7 @@ impl Finding {
                 self.has_any_flow(&[Flow::tcp(GOSSIP_PORT)])
                     || effect.flows_of(Condition::DataPort).is_empty()
             }
+            // A fault of one published port does not explain why clients cannot reach another.
             Condition::ForwardRules | Condition::Entrance if effect.shows(Condition::Entrance) => {
                 self.has_any_flow(&effect.flows)
             }
@@ -506,10 +521,12 @@ impl Finding {
         let runs_on = |node: &NodeName| effect.on_nodes.contains(node);
         match &self.subject {
             Subject::Node(node) => runs_on(node),
+            // If the effect shows on a single node, any path of that node counts. Otherwise the path has to join two of its nodes.
             Subject::Link { from, to } if effect.on_nodes.len() == 1 => {
                 runs_on(from) || runs_on(to)
             }
             Subject::Link { from, to } => runs_on(from) && runs_on(to),
+            // The other way round: this finding shows on the node that the effect is about.
             _ => matches!(&effect.subject, Subject::Node(node) if self.on_nodes.contains(node)),
         }
     }

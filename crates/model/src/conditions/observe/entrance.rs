@@ -74,6 +74,7 @@ pub struct DeclaredRoute<'a> {
 type RouteLookup<'a> = Result<Vec<DeclaredRoute<'a>>, &'static str>;
 
 /// The routes of a proxy that match a URL. If none is known, returns one entry without backends that gives the reason.
+/// The list is empty only if there is no route table and the files of an examined container name no upstream server.
 pub fn declared_routes<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
@@ -114,6 +115,7 @@ fn find_in_table<'a>(
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {
+    // The routes name the ports inside the container, while the URL has the published port.
     let container_port = proxy
         .published()
         .into_iter()
@@ -127,7 +129,9 @@ fn find_in_table<'a>(
     let matching_routes = table.taking(&url);
     let mut routes = Vec::new();
     for route in matching_routes {
-        let state = if route.is_loaded == Some(false) {
+        // A proxy that does not say which routes it has loaded is taken to serve all of them.
+        let is_reported_as_not_loaded = route.is_loaded == Some(false);
+        let state = if is_reported_as_not_loaded {
             State::Unknown
         } else {
             State::Holds
@@ -179,6 +183,7 @@ fn find_in_files<'a>(
     let mut for_any_site: Vec<&Dependency> = Vec::new();
     let mut has_other_sites = false;
     for upstream in &proxy.dependencies {
+        // Only the backends in a proxy's configuration file count, and not, for example, a database in a variable.
         if let Origin::File {
             proxy: Some(_),
             sites,

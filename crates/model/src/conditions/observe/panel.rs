@@ -48,6 +48,7 @@ fn assess_socket(service: &Service, socket_path: &str, ctx: &CheckContext<'_>) -
         .hosts
         .iter()
         .any(|host| host.name == *node && host.is_manager() == Ok(true));
+    // Only the ends are compared, because `/var/run` is usually a link, so `/var/run/docker.sock` is mounted at `/run/docker.sock`.
     let is_socket_stale = container
         .replaced_mounts
         .iter()
