@@ -20,11 +20,13 @@ pub fn report_blocked_port(
     add_follow_up: impl Fn(Remedy) -> Remedy,
     out: &mut Findings<'_>,
 ) {
+    // The blocked peers come from the probes, so without probes there is nothing to report.
     let Ok(probes) = host.probes.get() else {
         return;
     };
     let here = &host.name;
     let port = Flow::tcp(number);
+    // With a single peer, nothing shows which end is at fault, so the finding is about the path.
     let affects_all_peers = blocked.len() > 1 && blocked.len() == probed_count;
 
     for (&(reach, outcome), group) in group_paths(blocked, affects_all_peers) {
@@ -59,12 +61,13 @@ pub fn report_blocked_port(
             continue;
         };
 
-        let was_not_sent = group
+        let is_stopped_by_own_kernel = group
             .iter()
             .any(|(_, outcome)| matches!(outcome, Outcome::NotSent { .. }));
-        // If this host's rules were read, `host/firewall-drops-swarm` reports any that block the port, so there is no need to guess.
+        // If all peers are blocked, this host is suspected, unless its rules were read: `host/firewall-drops-swarm` then reports
+        // any that block the port.
         let suspects_this_host =
-            was_not_sent || (affects_all_peers && host.firewall.get().is_err());
+            is_stopped_by_own_kernel || (affects_all_peers && host.firewall.get().is_err());
         let remedy = if suspects_this_host {
             open_port(here.clone(), port, Direction::Out, host)
         } else if affects_all_peers {
@@ -76,6 +79,8 @@ pub fn report_blocked_port(
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
 
+        // The finding is certain only for a single path whose outcome points to a firewall. A refusal does not, because a port
+        // on which nothing listens refuses connections, too.
         let confidence = if !affects_all_peers && reach.is_blocked(outcome) {
             Confidence::High
         } else {
@@ -90,14 +95,13 @@ pub fn report_blocked_port(
 
 /// Whether a peer is known only from the command of an unfinished join, where its address may have been mistyped.
 pub fn is_assumed_manager(reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
-    let is_examined = ctx.roster.is_some_and(|roster| {
+    let is_known_member = ctx.roster.is_some_and(|roster| {
         roster
             .nodes()
             .iter()
             .any(|node| node.id.is_some() && node.joined == Some(reach.peer.addr))
     });
-    reach.peer.manager_port.is_some()
-        && reach.peer.node_id.is_none()
-        && !reach.engine_answers()
-        && !is_examined
+    // The managers of a swarm are known with their IDs, whereas the command of a join has only an address.
+    let is_manager_without_id = reach.peer.manager_port.is_some() && reach.peer.node_id.is_none();
+    is_manager_without_id && !reach.engine_answers() && !is_known_member
 }

@@ -57,6 +57,7 @@ pub fn report_affected_paths(
     out: &mut Findings<'_>,
 ) {
     let here = &host.name;
+    // With a single peer, nothing shows which end is at fault, so the finding is about the path.
     let affects_all_peers = affected.len() > 1 && affected.len() == probed_count;
 
     for (first, group) in group_paths(affected, affects_all_peers) {

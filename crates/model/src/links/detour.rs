@@ -32,6 +32,7 @@ impl Detour {
                 format!("{node} has the address {addr} itself, on {name}"),
                 format!("ip addr del {addr}/32 dev {}", shell_quote(name)),
             ),
+            // Otherwise the detour has to be a /32 route by another interface than `home`.
             None => {
                 let route = Route::to(addr, host.routes.peek()?)
                     .filter(|route| route.prefix == single_address.prefix)?;

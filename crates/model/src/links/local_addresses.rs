@@ -69,6 +69,7 @@ fn is_in_advertised_subnet(
 
 /// Whether the interface is a bridge that the engine creates with the same address on every host.
 pub fn is_docker_bridge(interface: &Interface) -> bool {
+    // The bridge of a user's network is named after the short ID of the network, as in `br-3a5f0c2b7d11`.
     let is_network_id =
         |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     matches!(interface.name.as_str(), "docker0" | "docker_gwbridge")
@@ -143,8 +144,8 @@ pub fn is_public(addr: IpAddr) -> bool {
     match addr {
         IpAddr::V4(v4) => is_routable(addr) && !is_private(addr) && !v4.is_documentation(),
         IpAddr::V6(addr) => {
-            let is_global_unicast = addr.segments()[0] & 0xe000 == 0x2000;
-            let is_documentation = addr.segments()[..2] == [0x2001, 0x0db8];
+            let is_global_unicast = addr.segments()[0] & 0xe000 == 0x2000; // 2000::/3
+            let is_documentation = addr.segments()[..2] == [0x2001, 0x0db8]; // 2001:db8::/32
             is_global_unicast && !is_documentation
         }
     }

@@ -77,11 +77,11 @@ impl Frontend {
         let chains = tables.iter().flat_map(|table| &table.chains);
         let has_chain = |prefix| chains.clone().any(|chain| chain.name.starts_with(prefix));
 
-        if tables
+        // With nftables, firewalld has a table of its own. With iptables, it names chains after zones, and `public` is the default.
+        let has_firewalld_table = tables
             .iter()
-            .any(|table| table.name.starts_with("firewalld"))
-            || has_chain("IN_public")
-        {
+            .any(|table| table.name.starts_with("firewalld"));
+        if has_firewalld_table || has_chain("IN_public") {
             Some(Self::Firewalld)
         } else if has_chain("ufw-user-input") {
             Some(Self::Ufw)

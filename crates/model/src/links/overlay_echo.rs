@@ -213,6 +213,7 @@ fn describe_echo(echo: &Echo, text_if_lost: &str) -> String {
     match echo {
         Echo::Answered { took_us } => format!("answered in {took_us} us"),
         Echo::Lost => text_if_lost.into(),
+        // An MTU of 0 means that none was reported.
         Echo::TooBig { mtu: 0 } => "too big".into(),
         Echo::TooBig { mtu } => format!("too big, path MTU {mtu}"),
         Echo::NotSent { errno } => format!("not sent (errno {errno})"),

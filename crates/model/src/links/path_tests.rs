@@ -135,10 +135,12 @@ fn probe_cell(probes: &[Probe], attempt: Attempt) -> Result<Cell, Untested> {
         (Outcome::Open, _) => (Proven, "open"),
         // An echo that this node may not send shows nothing about the peer.
         (Outcome::NotSent { .. }, Attempt::Echo) => (Unknown, "not sent"),
+        // This node lacked a resource for the connection, such as a source port.
         (outcome, _) if outcome.is_untested() => (Unknown, "not sent"),
         (Outcome::Refused { .. }, _) => (Refuted, "refused"),
         (Outcome::Filtered, _) => (Refuted, "silent"),
         (Outcome::Unreachable { .. }, _) => (Refuted, "rejected"),
+        // A firewall rule or a route of this node has stopped the connection.
         (Outcome::NotSent { .. }, _) => (Refuted, "not sent"),
     };
     Ok(Cell::new(
@@ -239,6 +241,7 @@ fn shared_echoes<'a>(
 
 fn overlay_cell(host: &Host, path: &crate::Path<'_>, kind: OverlayKind) -> Result<Cell, Untested> {
     let shared = shared_echoes(host, path, kind)?;
+    // One overlay that answers proves the path. If none does, the first one is described.
     let OverlayEcho {
         overlay,
         plane,
@@ -317,6 +320,7 @@ fn captured_esp(host: &Host, peer: &Peer) -> Option<String> {
 /// The packet loss over an overlay or on the underlay, whichever is higher.
 fn loss_cell(path: &crate::Path<'_>, thresholds: Thresholds) -> Result<Cell, Untested> {
     let untested = absent("not probed: no echo was answered, or the bundle is of an older version");
+    // Unlike `max_by_key`, this picks the first of equals, which is the burst over an overlay.
     let (overlay, burst) = path
         .bursts()
         .min_by_key(|(_, burst)| Reverse(burst.loss_percent()))
@@ -342,6 +346,7 @@ fn mtu_cell(host: &Host, path: &crate::Path<'_>) -> Result<Cell, Untested> {
     let shared = shared_echoes(host, path, OverlayKind::Plain)
         .or_else(|_| shared_echoes(host, path, OverlayKind::Encrypted))?;
 
+    // One overlay on which small packets pass and full-size ones do not refutes the path. The label is the size that passes.
     for echo in &shared {
         let mtu = echo.plane.mtu;
         if let Some(limit) = echo.peer.limit(mtu) {

@@ -186,6 +186,8 @@ fn worker_runs_by_gossip_log(
         .any(|network| network.ingress && network.peers.is_none());
     if let Ok(log) = host.log.get() {
         let now = log.now(ctx.snapshot.taken);
+        // The last event about the peer decides. After a join that is no longer recent, the networks would list the peer, so an
+        // old join counts only if their lists are unknown.
         for line in since_gossip_start(log).iter().rev() {
             if let Some(event) = gossip_members::parse_gossip_event(&line.message)
                 && event.addr == reach.peer.addr
@@ -237,11 +239,13 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bo
         .filter(|peer| peer.node == reach.peer.addr)
         .map(|peer| &peer.small)
         .collect();
-    if echoes.is_empty() || echoes.iter().any(|echo| **echo != Echo::Lost) {
+    let are_overlays_gone = !echoes.is_empty() && echoes.iter().all(|echo| **echo == Echo::Lost);
+    if !are_overlays_gone {
         return false;
     }
 
     let gossip_port = SocketAddr::new(reach.peer.addr, GOSSIP_PORT);
+    // A peer that has not been in gossip since this engine started has no reboot that gossip could have missed.
     let Some(joined_at) = gossip_since_start(log)
         .get(&reach.peer.addr)
         .map(|history| history.joined)

@@ -32,12 +32,13 @@ impl fmt::Display for Sender {
 
 impl Sender {
     /// The narrowest private subnet that these interfaces share with the node, or else the node's address alone.
+    /// A public subnet is never allowed as a whole, because it may contain the hosts of strangers.
     pub fn of(node: IpAddr, interfaces: &[Interface]) -> Self {
         if is_public(node) {
             return Self::Node(node);
         }
 
-        // The widest private ranges are 10.0.0.0/8 and fd00::/8.
+        // A prefix below 8 is wider than any private range (10.0.0.0/8, fd00::/8), and a /32 or /128 is no subnet.
         let host_prefix = if node.is_ipv4() { 32 } else { 128 };
         let subnet_prefixes = 8..host_prefix;
         let narrowest = interfaces
@@ -65,6 +66,7 @@ impl Sender {
             .map(|peer| Self::of(peer, interfaces))
             .collect();
 
+        // A host that is yet to join advertises no address. Its uplink stands in, unless a shared subnet already covers the host.
         let mut own_addr = host.info.peek().and_then(|info| info.swarm.node_addr);
         if own_addr.is_none() && !senders.iter().any(Self::is_subnet) {
             own_addr = uplink_address(interfaces).map(|(_, address)| address.addr);

@@ -15,6 +15,7 @@ pub struct Path<'a> {
 
 /// The paths to all nodes that were probed.
 pub fn paths(host: &Host) -> Result<Vec<Path<'_>>, Gap> {
+    // The underlay probes are of use even if the overlays could not be read. The nodes are sorted by address.
     let nodes = host
         .overlays
         .get()

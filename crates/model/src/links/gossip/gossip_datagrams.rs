@@ -72,11 +72,12 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
 
     let probed_peers = probes_by_peer(host.probes.items());
     let logged_members = log.and_then(|log| members_by_log(log)).unwrap_or_default();
-    let window_secs = counting_window_secs(logged_members.max(probed_peers.len() + 1));
-    let losses = find_losses(host, &probed_peers, window_secs, ctx);
+    let probed_members = probed_peers.len() + 1; // The peers and this node.
+    let window_secs = counting_window_secs(logged_members.max(probed_members));
+    let suspected_losses = find_losses(host, &probed_peers, window_secs, ctx);
 
     // A single complaint proves nothing. Report it as inconclusive, so that `--wait` runs again.
-    let (uncertain, losses): (Vec<_>, Vec<_>) = losses
+    let (uncertain, losses): (Vec<_>, Vec<_>) = suspected_losses
         .iter()
         .partition(|(_, loss)| loss.is_single_complaint());
     if let Some(log) = log {
@@ -89,6 +90,7 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
 
     let here = &host.name;
     let port = Flow::udp(GOSSIP_PORT);
+    // With a single peer, nothing shows which end is at fault. The log may name more peers than were probed.
     let affects_all_peers = losses.len() > 1 && losses.len() >= probed_peers.len();
     for (&(to, loss), group) in group_paths(&losses, affects_all_peers) {
         let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
@@ -122,6 +124,7 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
     }
 }
 
+/// How far back complaints count. A round of probes takes one second for each member.
 fn counting_window_secs(members: usize) -> i64 {
     let round_secs = i64::try_from(members).unwrap_or(i64::MAX);
     round_secs
@@ -142,6 +145,7 @@ fn find_losses<'a>(
             let peer = match addr_of(log, &member) {
                 Some(addr) if is_ruled_out(addr, host, probed_peers) => continue,
                 Some(addr) => ctx.name_of(addr),
+                // The log has no address for this member, so its name in gossip has to do.
                 None => member.as_str().into(),
             };
             losses.entry(peer).or_default().lines.extend(lines);
@@ -212,6 +216,7 @@ fn open_path(host: &Host, to: &NodeName, loss: &UdpLoss<'_>) -> Remedy {
     let here = &host.name;
     let port = Flow::udp(GOSSIP_PORT);
     let open_here = open_port(here.clone(), port, Direction::In, host);
+    // If the peer has this node's own name, there is no other firewall to name.
     if to == here {
         return open_here;
     }

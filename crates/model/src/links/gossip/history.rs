@@ -83,6 +83,7 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
             history.note_silence(at);
         }
 
+        // Besides the gossip port, an engine dials only the manager port of another node.
         if line.level >= Level::Error
             && let Some((manager, _)) = line.dialled().filter(|(to, _)| to.port() != GOSSIP_PORT)
             && let Some(history) = by_address.get_mut(&manager.ip())

@@ -61,6 +61,7 @@ impl<'a> Joins<'a> {
             }
 
             if let Some(event) = gossip_members::parse_gossip_event(&line.message) {
+                // A node that had left needs longer, because its endpoints were forgotten.
                 let grace = if departed.contains(&event.addr) {
                     rejoin_grace
                 } else {

@@ -157,7 +157,7 @@ impl<'a> Expected<'a> {
     }
 }
 
-/// The addresses of a node in the node list.
+/// The addresses of a node in the node list, without `0.0.0.0` and loopback, which identify no node.
 pub fn listed_addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
     let manager = node
         .manager
