@@ -36,7 +36,9 @@ impl<'a> Departure<'a> {
             .rev()
             .take_while(|line| !line.is_engine_start());
         let was_manager = line.fields.get("node.role")? == "swarm-manager";
-        if !was_manager || earlier.clone().any(Line::is_stop_signal) {
+        // The swarm component also ends when the engine stops, which is no departure.
+        let was_engine_stopped = earlier.clone().any(Line::is_stop_signal);
+        if !was_manager || was_engine_stopped {
             return None;
         }
 
@@ -45,6 +47,7 @@ impl<'a> Departure<'a> {
             return None;
         }
 
+        // Raft logs the IDs of all managers, which it calls voters, separated by spaces.
         let voters_line = earlier.find_map(|line| match_signature(Kind::Voters, &line.message));
         let managers =
             voters_line.and_then(|found| Some(found.value("voters")?.split(' ').count()));

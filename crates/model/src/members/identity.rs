@@ -74,6 +74,7 @@ impl Identity {
             joined,
             present: uplink.as_ref().map(|uplink| uplink.address.addr),
             uplink,
+            // Swarm writes the role of a node into the organizational unit of its certificate.
             is_manager: certificate
                 .into_iter()
                 .flatten()
@@ -106,6 +107,7 @@ impl Identity {
 fn find_uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
     let interfaces = host.interfaces.peek()?;
     for interface in interfaces {
+        // A Docker bridge has the same address on every host, so it does not show that this host still has its own.
         if !is_docker_bridge(interface)
             && let Some(address) = interface
                 .addresses
@@ -219,6 +221,7 @@ impl Roster {
         let mut seen_ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
         // If several hosts know a node, keep an account that has its present address.
         known.sort_by_key(|node| node.present.is_none());
+        // `insert` fails for an ID that is already there, so this drops the examined nodes and all repeats.
         known.retain(|node| seen_ids.insert(node.id.clone()));
 
         let mut nodes = [examined, known].concat();
@@ -330,12 +333,12 @@ impl Roster {
             .iter()
             .filter_map(|node| node.uplink.as_ref())
             .collect();
+        let present_subnet = uplinks.first()?.address;
         // The old addresses can work again only among hosts that still share a link.
-        let link = uplinks.first()?.address;
-        let have_moved_together = !link.overlaps(&network)
+        let have_moved_together = !present_subnet.overlaps(&network)
             && uplinks
                 .iter()
-                .all(|uplink| link.covers(uplink.address.addr));
+                .all(|uplink| present_subnet.covers(uplink.address.addr));
         have_moved_together.then_some(Address {
             addr: network.network(),
             ..network

@@ -7,6 +7,7 @@ use swarm_facts::log::{Line, Log};
 
 /// Adds the log lines that show the progress, and the line that is missing.
 pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut Finding) {
+    // The finding already quotes the error, or else the last step. So that step has to be added only if there is an error.
     if join.error.is_some()
         && let Some((_, line)) = join.reached
     {
@@ -32,6 +33,7 @@ pub fn describe_join_progress(join: &JoinProgress<'_>) -> &'static str {
 
     let reached = join.reached.map(|(step, _)| step);
     let missing = join.missing.map(|(step, _)| step);
+    // `reached` is the last step in the log, and `missing` the step that should have followed, if any.
     match (reached, missing) {
         (None | Some(Started), Some(_)) => "the node started to join but received no certificate",
         (Some(CertificateRequested), Some(_)) => {

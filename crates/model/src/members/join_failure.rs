@@ -33,7 +33,8 @@ impl JoinFailure {
     /// Switches to the catalogue's explanation for a special circumstance, if that circumstance `holds`.
     pub fn when(self, when: When, holds: bool) -> Self {
         let error = self.error.clone().when(when, holds);
-        if error.row.when != Some(when) {
+        let is_about_circumstance = error.row.when == Some(when);
+        if !is_about_circumstance {
             return self;
         }
 
@@ -67,6 +68,7 @@ pub fn desktop_manager(addr: SocketAddr) -> Option<JoinFailure> {
 
 /// The generic failure for a join error that the catalogue does not know.
 pub fn unknown_failure(reason: &str, errors: KnownErrors) -> Option<JoinFailure> {
+    // The catalogue's generic row matches the log line of any refused join, so the reason is put into that form.
     let error = errors.find(
         ErrorSource::Join,
         &format!("POST /swarm/join returned error: {reason}"),
@@ -112,13 +114,14 @@ pub fn join_failure(
             failure.unreached = addr.parse().ok();
             failure.story += &format!(", {addr}");
         } else if reason.contains("connection refused") && !as_manager && !addr.ends_with(":2377") {
+            // The port may be mistyped. A node that joins raft already has its certificate, so its port was right.
             failure.story += "; the default manager port is 2377";
         }
     }
     Some(failure)
 }
 
-/// Extracts `HOST:PORT` from Go's `dial tcp HOST:PORT: ...`.
+/// Extracts `HOST:PORT` from Go's `dial tcp HOST:PORT: ...`. Skips any other text that follows `dial tcp`.
 fn dialled_address(reason: &str) -> Option<&str> {
     reason.split("dial tcp ").skip(1).find_map(|rest| {
         let (addr, _) = rest.split_once(": ")?;

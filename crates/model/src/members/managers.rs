@@ -238,6 +238,7 @@ pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
         .peek()
         .into_iter()
         .flat_map(|info| &info.swarm.managers);
+    // An entry without an ID, or with the address 0.0.0.0, identifies no manager and so cannot be a repeat.
     let known = listed.filter(|manager| {
         !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified()
     });

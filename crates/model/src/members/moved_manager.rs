@@ -34,6 +34,7 @@ fn detect_move<'a>(host: &Host, node: &'a Node) -> Option<MovedManager<'a>> {
 
     let raft_addr = unreachable_at(node)?;
     let session_addr = session_address(node)?;
+    // If a host still answers at the address that raft dials, the manager may simply have two addresses.
     let has_moved = session_addr != raft_addr.ip() && !host_answers_at(host, raft_addr.ip());
     has_moved.then_some(MovedManager {
         node,
@@ -100,6 +101,7 @@ pub fn unlisted_caller(
     let [raft_addr] = unreachable_addrs.as_slice() else {
         return Ok(None);
     };
+    // A host still answers at the old address, so nothing suggests that the manager has moved.
     if host_answers_at(host, raft_addr.ip()) {
         return Ok(None);
     }

@@ -81,6 +81,7 @@ pub fn moved_workers<'a>(
 
     let mut moved = Vec::new();
     for (node, present) in missing_workers {
+        // A moved worker accepts gossip connections at its present address, although it is no member of gossip there.
         // If gossip ever knew the present address, that must have ended before the last event of the old address.
         let is_absent_since_loss = events
             .iter()

@@ -30,6 +30,7 @@ pub fn is_former_self(manager: &RemoteManager, host: &Host) -> Result<bool, Gap>
     let is_on_bridge = interfaces
         .iter()
         .any(|interface| interface.holds(addr) && is_docker_bridge(interface));
+    // Every host has loopback and the addresses of Docker's bridges, so these do not show that the entry is this host's.
     let is_on_every_host = addr.is_loopback() || is_on_bridge;
     let is_worker = swarm.state == LocalState::Active && !swarm.control_available;
     let has_our_address = swarm.node_addr == Some(addr) && manager.node_id != swarm.node_id;

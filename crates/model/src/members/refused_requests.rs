@@ -51,6 +51,7 @@ pub fn request_and_reason(line: &Line) -> Option<(String, &str)> {
     Some((without_version(method, path), reason))
 }
 
+/// Turns `POST` and `/v1.41/swarm/join` into `POST /swarm/join`. The test for a digit keeps `/volumes/create` whole.
 fn without_version(method: &str, path: &str) -> String {
     let rest = path
         .strip_prefix("/v")

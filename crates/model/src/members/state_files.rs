@@ -62,6 +62,7 @@ impl StateFile {
 
 /// Finds the file that the swarm component's error is about, and describes the damage.
 pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, String)>, Gap> {
+    // Go joins wrapped errors with ": ", and the last one is the reason. An error of the raft log is kept whole from "wal: " on.
     let innermost = match error.split_once("wal: ") {
         Some((_, why)) => why,
         None => error.rsplit(": ").next().unwrap_or(error),
@@ -116,6 +117,7 @@ pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line
         .iter()
         .rev()
         .filter(|line| line.program == Program::Engine)
+        // Keep warnings and worse, and also the lines without a level, which the engine writes when it crashes.
         .filter(|line| !(Level::Trace..=Level::Info).contains(&line.level))
         .find_map(|line| {
             let (_, file) = signatures
@@ -170,6 +172,7 @@ fn is_engine_crash(line: &Line) -> bool {
     (is_panic && !is_exhaustion(line)) || asks_impossible_size(line)
 }
 
+/// The frames of the goroutine that crashed. Go prints it first, after a header such as `goroutine 1 [running]:`.
 fn first_stack_trace(lines: &[Line]) -> Vec<&str> {
     const HEADER: &str = "goroutine ";
 

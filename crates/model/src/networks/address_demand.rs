@@ -36,12 +36,13 @@ impl<'a> Demand<'a> {
             .iter()
             .filter(|service| uses_network(service, network))
             .collect();
+        // A global service has no number of replicas, and runs one task on each node.
         let tasks = services
             .iter()
             .map(|service| service.replicas.unwrap_or(node_count))
             .sum();
         let vips = services.iter().filter(|service| !service.dnsrr).count() as u64;
-        // Every node has a load balancer on the ingress network.
+        // Every node has a load balancer on the ingress network. On another overlay, only the nodes with one of its tasks have one.
         let balancers = if network.ingress {
             node_count
         } else {

@@ -42,6 +42,7 @@ pub fn ensure_set_up(
     networks: &Sourced<Vec<Network>>,
     ctx: &CheckContext<'_>,
 ) -> Result<(), Gap> {
+    // If the time of creation is unknown, the network counts as set up.
     if network.created.is_none() || ctx.age_of(network.created) >= SET_UP_GRACE {
         return Ok(());
     }

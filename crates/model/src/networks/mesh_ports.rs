@@ -44,6 +44,7 @@ impl PortInMesh<'_> {
     }
 
     /// Whether the node's load balancer lacks the rule that the engine writes after it has published the port.
+    /// If the load balancer was not examined, the port counts as published.
     pub fn is_unpublished(&self, host: &Host) -> bool {
         let Some(sandbox) = ingress_sandbox(host) else {
             return false;
@@ -157,9 +158,12 @@ fn infer_protocols(
     let tcp_and_udp_count = records.len() - usize::from(has_sctp);
     let protocols = protocols_on_node(host, published, tcp_and_udp_count);
 
-    if protocols.is_empty() && !has_sctp {
+    let shows_no_protocol = protocols.is_empty() && !has_sctp;
+    // If the records differ in their service or target, the node does not show which protocol belongs to which.
+    let are_records_equal = records.iter().all(|record| *record == records[0]);
+    if shows_no_protocol {
         (vec![Protocol::Tcp], Certainty::Assumed)
-    } else if records.iter().all(|record| *record == records[0]) {
+    } else if are_records_equal {
         (protocols, Certainty::Known)
     } else {
         (protocols, Certainty::Shared)

@@ -26,11 +26,16 @@ pub(super) fn find_shadowing_bridge<'a>(
 ) -> Option<PathFailure<'a>> {
     let host = client_host(trace, ctx)?;
     let probe = trace.connects().next()?;
-    // An address that only the log names is not trusted, and a refusal shows that the packets did arrive somewhere.
-    if is_container_address(probe.addr, host)
-        || trace.dependency.origin == Origin::Output
-        || matches!(probe.outcome, Outcome::Refused { .. })
-    {
+    // The address of a local container belongs on the bridge.
+    if is_container_address(probe.addr, host) {
+        return None;
+    }
+    // Visitors may be able to write to the client's log, so an address that only the log names is not trusted.
+    if trace.dependency.origin == Origin::Output {
+        return None;
+    }
+    // A refusal shows that the packets did arrive somewhere.
+    if matches!(probe.outcome, Outcome::Refused { .. }) {
         return None;
     }
 
@@ -84,7 +89,8 @@ pub(super) fn move_bridge(
         ));
     }
 
-    // The network called "bridge" is docker0, whose address is set by `bip` in daemon.json.
+    // The network called "bridge" is docker0, whose address is set by `bip` in daemon.json. That is the bridge's own address,
+    // such as `10.201.0.1/24` for the subnet `10.201.0.0/24`.
     let bip = subnet.replace(".0/", ".1/");
     let edit = Step::EditJson {
         node: host.into(),

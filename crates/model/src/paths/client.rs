@@ -82,8 +82,8 @@ impl<'a> ClientService<'a> {
             .collect()
     }
 
-    /// The most informative dependency on a host: one that was probed, then one with a port, then one that the client has itself.
-    /// That beats one that the user only asked about, because a remedy can change a client's setting.
+    /// The most informative dependency on a host. A probed dependency is preferred, and then one with a port. Among equals, the
+    /// client's own dependency beats one that the user only asked about, because a remedy can change a client's setting.
     pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
         let matching = self.dependencies.iter().filter(|dependency| {
             dependency.host.eq_ignore_ascii_case(host)
@@ -161,6 +161,7 @@ impl<'a> ClientService<'a> {
             return true;
         }
 
+        // Look for a port to which another container connects. It may be a UDP port, which `sockets` above leaves out.
         ctx.snapshot
             .hosts
             .iter()
@@ -366,6 +367,7 @@ fn report_unread_parts(workload: &ClientService<'_>, report_gap: &mut dyn FnMut(
 }
 
 fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &CheckContext<'a>) {
+    // Only a manager lists the services.
     let Ok(services) = ctx.snapshot.services.get() else {
         return;
     };
@@ -429,12 +431,12 @@ fn note_exits<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
                 && !has_recovered(service, ctx)
             {
                 workload.exits = true;
-                let lines = exited
+                let newest_first = exited
                     .lines
                     .iter()
                     .rev()
                     .map(|text| Line { at: None, text });
-                add_failures(&mut workload.dependencies, lines, |host| {
+                add_failures(&mut workload.dependencies, newest_first, |host| {
                     addresses_behind(host, ctx)
                 });
             }
