@@ -137,7 +137,10 @@ impl Check for BuiltIn {
                 }
                 Err(gap) => out.inconclusive(Subject::Cluster, gap),
             },
-            Run::Remaining(_) => self.judge_after(ctx, &[], out),
+            Run::Remaining(_) => {
+                let no_earlier_findings = &[];
+                self.judge_after(ctx, no_earlier_findings, out);
+            }
         }
 
         // A check that found nothing in an incomplete log has not passed, because the problem may be in the missing lines.

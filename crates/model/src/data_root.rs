@@ -2,7 +2,7 @@
 
 use swarm_facts::{Fact, Host};
 
-/// The data root, from the path of the state file.
+/// The data root, from the path at which the state file was read or looked for. Falls back on Docker's default.
 pub fn data_root_of(host: &Host) -> String {
     let source = match &host.swarm_state {
         Fact::Seen(seen) => &seen.source,

@@ -36,6 +36,7 @@ pub fn is_history(line: &Line) -> bool {
         || is_of_swarm_component(line)
 }
 
+/// The swarm component adds the field `node.id` to its lines. Debug lines do not count.
 fn is_of_swarm_component(line: &Line) -> bool {
     line.level >= Level::Info && line.fields.contains_key("node.id")
 }
@@ -48,6 +49,7 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
 
     for line in &log.lines {
         if line.is_stop_signal() {
+            // If the engine got several signals, its stop began with the first.
             stopped = stopped.or(line.at);
         } else if line.is_engine_start()
             && let Some(started) = line.at
@@ -82,6 +84,7 @@ pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
     (!was_tried).then_some(booted)
 }
 
+/// Whether the line shows that dockerd has run, or that systemd has failed to start it, since the boot.
 fn shows_start_attempt(line: &Line, booted: Timestamp) -> bool {
     const FAILURES: [Kind; 3] = [
         Kind::UnitRefused,
@@ -90,13 +93,15 @@ fn shows_start_attempt(line: &Line, booted: Timestamp) -> bool {
     ];
 
     let seconds_after_boot = -line.age(booted);
+    // This also skips a line without a timestamp, whose age is the highest possible.
     if seconds_after_boot <= 0 {
         return false;
     }
 
     match line.program {
         Program::Engine if seconds_after_boot > BOOT_TIME_TOLERANCE.as_secs() => true,
-        // An engine that fails at once writes its error without a level.
+        // So soon after the boot, the line may still be from the previous engine. Only a start counts then, or a line without a
+        // level, which is how an engine that fails at once writes its error.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
         Program::Systemd => FAILURES.iter().any(|kind| shows(*kind, &line.message)),
         Program::Containerd | Program::Kernel => false,

@@ -249,6 +249,7 @@ fn quote_argument(arg: &str) -> String {
 
     match arg.split_once('=') {
         Some((flag, value)) => format!("{flag}={}", shell_quote(value)),
+        // A plain option such as `--permanent` needs no quotes.
         None if arg.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => arg.to_owned(),
         None => shell_quote(arg),
     }

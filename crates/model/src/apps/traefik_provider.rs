@@ -31,6 +31,7 @@ pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
     words.push(quote_word(switch));
 
     let mut options = ServiceValue::Arguments.option(proxy, &words.join(" "))?;
+    // Only the engine of a manager lists services, so a Traefik that uses the local socket has to run on one.
     let has_role_constraint = proxy
         .placement
         .constraints
@@ -49,7 +50,8 @@ fn strip_provider(arg: &str) -> Option<&str> {
         .find_map(|provider| arg.strip_prefix(provider))
 }
 
-/// Whether the argument only turns the provider or its swarm mode on or off.
+/// Whether an argument only turns the provider or its swarm mode on or off. `suffix` is what follows the provider's name:
+/// nothing, `=true` or `.swarmMode=true` for a switch, and for example `.network=a` for a setting.
 fn is_switch(suffix: &str) -> bool {
     !suffix.starts_with('.') || suffix.to_ascii_lowercase().starts_with(".swarmmode")
 }

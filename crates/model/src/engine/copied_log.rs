@@ -9,6 +9,7 @@ use swarm_facts::{Gap, GapReason, Host};
 
 /// Whether an answer of the engine is missing because the host is a copy.
 pub fn is_copy(host: &Host, gap: &Gap) -> bool {
+    // Only a copied log records when it ends. The log of a live host is complete up to the examination.
     matches!(gap.why, GapReason::NotApplicable { .. })
         || host.log.get().is_ok_and(|log| log.ends.is_some())
 }

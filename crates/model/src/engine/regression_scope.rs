@@ -7,7 +7,7 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::engine::Info;
 use swarm_facts::host::Protocol;
 use swarm_facts::network::Network;
-use swarm_facts::swarm::{LocalState, Node, NodeState};
+use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, Node, NodeState};
 use swarm_facts::{Gap, Host, Snapshot};
 
 /// A regression that concerns a host.
@@ -134,6 +134,7 @@ fn find_affected_version(
             format!("engine {}", version.engine),
         )));
     }
+    // This regression breaks the traffic between affected and unaffected engines, so it also concerns an unaffected host.
     if row.condition == Condition::EncryptedOverlayOfMixedVersions {
         return find_affected_peer(row, host, snapshot);
     }
@@ -207,11 +208,12 @@ fn meets_condition(
             has_encrypted_overlay(host)? && affects_only_some(row, snapshot.nodes.get()?)
         }
         Condition::EncryptedOverlayOnCustomPort => {
-            // 0 stands for the default port, which is 4789.
+            // 0 stands for the default port.
             has_encrypted_overlay(host)?
-                && !matches!(snapshot.cluster.get()?.data_path_port, 0 | 4789)
+                && !matches!(snapshot.cluster.get()?.data_path_port, 0 | DATA_PATH_PORT)
         }
         Condition::Ipv6Address => info.swarm.node_addr.is_some_and(|addr| addr.is_ipv6()),
+        // The engine creates the networks `bridge` and `docker_gwbridge` itself, so only others are a user's.
         Condition::LocalNetwork => host.networks.get()?.iter().any(|network| {
             network.driver == "bridge" && !["bridge", GATEWAY].contains(&network.name.as_str())
         }),
@@ -228,6 +230,7 @@ fn meets_condition(
             .get()?
             .iter()
             .any(|service| !service.placement.spread_over.is_empty()),
+        // Every service is taken to get its image from a registry.
         Condition::RegistryImage => !snapshot.services.get()?.is_empty(),
         Condition::ProxyForManagers => reaches_manager_through_proxy(info),
         // Such a regression is reported only after the engine has crashed.

@@ -39,6 +39,7 @@ pub fn is_older_than_tested(host: &swarm_facts::Host) -> bool {
         .version
         .peek()
         .and_then(|version| version_order(&version.engine));
+    // An unknown version is `None`, which would compare as older than any other.
     installed.is_some() && installed < version_order(OLDEST)
 }
 

@@ -5,6 +5,8 @@ use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
 use swarm_facts::connection::traefik_arguments;
 
+// Each list has the names of one option, the newest first: `providers.swarm` is Traefik 3, `providers.docker` is Traefik 2 and 3,
+// and `docker` is Traefik 1.
 const SWARM_MODE_OPTIONS: [&str; 2] = ["providers.docker.swarmmode", "docker.swarmmode"];
 const NETWORK_OPTIONS: [&str; 3] = [
     "providers.swarm.network",
@@ -68,7 +70,9 @@ pub fn docker_provider<'a>(
     let reads_forwarded_addresses = settings
         .iter()
         .any(|(name, _)| name.contains("proxyprotocol") || name.contains("forwardedheaders"));
-    let version = if has_section("core.defaultrulesyntax") {
+    // With this option, the version of the image no longer shows which syntax the rules have.
+    let overrides_rule_syntax = has_section("core.defaultrulesyntax");
+    let version = if overrides_rule_syntax {
         None
     } else {
         version(image).map(|(major, _)| major)
@@ -91,6 +95,7 @@ fn is_in_section(name: &str, section: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
+/// Whether the tag of the image, as in `traefik:v3.1@sha256:...`, names a version before 3.2.2.
 fn predates_swarm_labels(image: &str) -> bool {
     let without_digest = image.split('@').next().unwrap_or_default();
     let Some((_, tag)) = without_digest.rsplit_once(':') else {
@@ -161,7 +166,7 @@ pub fn wrong_option<'a>(
         // A tag that names no version is taken for `latest`, which is Traefik 3.
         None | Some(3..) => find_removed_option(&settings, major),
         Some(2) => find_option_of_version_3(&settings),
-        Some(_) => None,
+        Some(0 | 1) => None,
     };
     rejected.or_else(|| find_wrong_endpoint(&settings))
 }
@@ -195,6 +200,7 @@ fn find_option_of_version_3(settings: &[(String, String)]) -> Option<WrongOption
     })
 }
 
+/// Whether an endpoint, such as `tcp://127.0.0.1:2375`, is Traefik's own container or the port of the managers. Neither has the API.
 fn is_loopback_or_manager_port(endpoint: &str) -> bool {
     let address = endpoint.split_once("://").map_or("", |(_, rest)| rest);
     address.starts_with("127.") || address.starts_with("localhost") || address.ends_with(":2377")
