@@ -18,7 +18,9 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long another host may take to show that it holds the address.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The port to probe. A refused connection also shows that a host has the address.
-const PORT: u16 = 2377;
+const PROBE_PORT: u16 = 2377;
+/// A neighbour (ARP) entry that was confirmed within this time counts as an answer to the probe.
+const RECENT_ANSWER: Duration = PROBE_TIMEOUT.saturating_mul(2);
 
 /// Adds an address to an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +69,7 @@ pub(super) fn is_local_only(addr: IpAddr) -> bool {
 }
 
 async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
-    let target = SocketAddr::from((addr, PORT));
+    let target = SocketAddr::from((addr, PROBE_PORT));
     match context.system.connect(target, PROBE_TIMEOUT).await {
         Ok(()) => return true,
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => return true,
@@ -78,7 +80,7 @@ async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
     let Ok(Some(neighbour)) = context.system.neighbour(addr) else {
         return false;
     };
-    let has_just_answered = neighbour.confirmed < PROBE_TIMEOUT * 2;
+    let has_just_answered = neighbour.confirmed < RECENT_ANSWER;
     !neighbour.failed && has_just_answered
 }
 

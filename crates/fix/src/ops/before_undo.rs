@@ -40,6 +40,7 @@ pub(crate) async fn check_undo(operations: &[&Operation], context: &FixContext<'
                 }
             }
             Operation::IngressCreate(_) => {
+                // The undo removes this network. It has taken the ports from the services above by then, so only others block it.
                 ingress::ensure_unused(&checked_services, context).await?
             }
             _ => {}

@@ -60,6 +60,7 @@ fn run(words: &[&str], context: &FixContext<'_>) -> Result<String> {
 fn network_file(device: &str, context: &FixContext<'_>) -> Option<String> {
     let path = networkd_files(device, context)?.pop()?;
     let all_paths = networkd_files("--all", context)?;
+    // A drop-in for a file that matches several interfaces would give the address to all of them.
     let interface_count = all_paths.iter().filter(|other| **other == path).count();
     if interface_count != 1 {
         return None;
@@ -100,18 +101,24 @@ fn active_profile(device: &str, context: &FixContext<'_>) -> Option<String> {
     )
     .ok()?;
 
+    // A line looks like `eth0:yes:UUID:/etc/NetworkManager/system-connections/eth0.nmconnection`.
     let (uuid, file) = active
         .lines()
         .find_map(|line| line.strip_prefix(&format!("{device}:yes:")))?
         .split_once(':')?;
-    file.starts_with("/etc/").then(|| uuid.to_owned())
+    let survives_reboot = file.starts_with("/etc/");
+    survives_reboot.then(|| uuid.to_owned())
 }
 
 /// The routes that make the address the source of packets. They cover the two halves of its subnet, because a more
-/// specific route wins over the subnet's own route, whatever their order.
+/// specific route wins over the subnet's own route, whatever their order: 10.0.0.0/24 gives 10.0.0.0/25 and 10.0.0.128/25.
+///
+/// Empty for IPv6.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
     let AddressAdd { addr, prefix, .. } = *address;
-    if !address.as_source || !(1..31).contains(&prefix) {
+    // A /0 is not a subnet, and a /31 or /32 is too small to have two networks in it.
+    let can_be_halved = (1..31).contains(&prefix);
+    if !address.as_source || !can_be_halved {
         return Vec::new();
     }
     let subnet = Address { addr, prefix };
@@ -120,9 +127,10 @@ fn source_routes(address: &AddressAdd) -> Vec<String> {
     };
 
     let network = network.to_bits();
-    let addresses_per_half = 1 << (31 - prefix);
+    let half_prefix = prefix + 1;
+    let addresses_per_half = 1 << (32 - half_prefix);
     [network, network + addresses_per_half]
-        .map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1))
+        .map(|start| format!("{}/{half_prefix}", Ipv4Addr::from_bits(start)))
         .to_vec()
 }
 

@@ -156,7 +156,7 @@ fn iptables_insertion(
     })
 }
 
-/// The lines of a table in the format of `iptables-save`.
+/// The lines of a table in the format of `iptables-save`: from its header, such as `*filter`, up to `COMMIT`.
 fn find_iptables_table(lines: &[&str], table: &str) -> Option<Range<usize>> {
     let start = lines
         .iter()
@@ -176,10 +176,11 @@ fn find_iptables_rule(lines: &[&str], table: &str, chain: &str, rule: &[String])
 ///
 /// `None` if the chain blocks nothing in this file, because the blocking rule then comes from elsewhere.
 fn find_iptables_chain_start(lines: &[&str], table: &str, chain: &str) -> Option<usize> {
-    let mut table = find_iptables_table(lines, table)?;
-    let table_lines = &lines[table.clone()];
+    let mut table_range = find_iptables_table(lines, table)?;
+    let table_lines = &lines[table_range.clone()];
     let append = format!("-A {chain} ");
 
+    // A chain is declared with its policy, as in `:INPUT DROP [0:0]`.
     let drop_policy = format!(":{chain} DROP");
     let has_drop_policy = table_lines
         .iter()
@@ -192,7 +193,8 @@ fn find_iptables_chain_start(lines: &[&str], table: &str, chain: &str) -> Option
         return None;
     }
 
-    // Give up if a line starts with counters, is indented or inserts a rule. The first `-A` line may then not be the first rule.
+    // Give up if a line starts with counters (`[0:0] -A ...`), is indented or inserts a rule. The first `-A` line may then not
+    // be the first rule.
     if table_lines
         .iter()
         .any(|line| line.starts_with(['[', ' ']) || line.starts_with("-I"))
@@ -200,8 +202,8 @@ fn find_iptables_chain_start(lines: &[&str], table: &str, chain: &str) -> Option
         return None;
     }
 
-    let first_rule = table.find(|index| lines[*index].starts_with(&append));
-    Some(first_rule.unwrap_or(table.end))
+    let first_rule = table_range.find(|index| lines[*index].starts_with(&append));
+    Some(first_rule.unwrap_or(table_range.end))
 }
 
 /// Inserts `rule` before the rule with `next_handle`, or else at the top of the chain.
@@ -243,14 +245,15 @@ fn nft_words(line: &str) -> Vec<&str> {
 
 /// The lines between the braces of a chain, if the table and the chain each begin on a line of their own.
 fn find_nft_chain(lines: &[&str], [family, table, chain]: &[String; 3]) -> Option<Range<usize>> {
-    let table = find_nft_block(lines, 0..lines.len(), &["table", family, table, "{"])?;
-    find_nft_block(lines, table, &["chain", chain, "{"])
+    let table_range = find_nft_block(lines, 0..lines.len(), &["table", family, table, "{"])?;
+    find_nft_block(lines, table_range, &["chain", chain, "{"])
 }
 
 /// The lines inside the block that begins with the words `head`.
 fn find_nft_block(lines: &[&str], mut range: Range<usize>, head: &[&str]) -> Option<Range<usize>> {
     let start = range.find(|index| nft_words(lines[*index]) == head)? + 1;
 
+    // `find` has consumed the range up to and including the head, whose brace is still open.
     let mut depth = 1_usize;
     for index in range {
         let code = nft_words(lines[index]).concat();

@@ -171,7 +171,8 @@ impl Change for ConfigSwap {
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(service) = self.service_with_config(&self.new, context).await? {
             replace_config(&service, &self.new, &self.old, context).await?;
-            // A placement constraint of this fix may be reverted next, so wait until it has placed the new tasks.
+            // A placement constraint of this fix may be reverted next, so wait until the new tasks are placed under it. The
+            // revert goes on even if they fail.
             let _ = wait_for_rollout(&self.service, context).await;
         }
 

@@ -51,11 +51,13 @@ impl Validation {
             return write();
         }
 
-        let old: Value = serde_json::from_slice(&old.unwrap_or_default()).unwrap_or_default();
-        self.ensure_keys_are_rejected(&old, path, receipt_dir, context)?;
+        let old_options: Value =
+            serde_json::from_slice(&old.unwrap_or_default()).unwrap_or_default();
+        self.ensure_keys_are_rejected(&old_options, path, receipt_dir, context)?;
         write()?;
 
-        let must_be_valid = before == Verdict::Accepted || !self.rejected_keys.is_empty();
+        let is_meant_to_make_valid = !self.rejected_keys.is_empty();
+        let must_be_valid = before == Verdict::Accepted || is_meant_to_make_valid;
         match validate(path, context)? {
             Verdict::Rejected(message) if must_be_valid => Err(FixError::Failed(format!(
                 "dockerd --validate rejects the changed file: {message}"
@@ -117,6 +119,7 @@ fn validate(path: &Path, context: &FixContext<'_>) -> Result<Verdict> {
             failure: CommandFailure::Start(_),
             ..
         }) => Ok(Verdict::Unavailable),
+        // Only an exit status is a verdict. A dockerd that a signal has killed has none.
         Err(FixError::Command {
             failure:
                 CommandFailure::Exit {

@@ -121,8 +121,8 @@ pub(super) async fn restart(context: &FixContext<'_>) -> Result<()> {
     wait_until_answering(context).await
 }
 
-/// Whether dockerd runs, or systemd may start it at any moment: at a connection to its socket, or after it has exited.
-fn may_run(context: &FixContext<'_>) -> bool {
+/// Whether dockerd runs, or may start at any moment because systemd listens on its socket.
+fn runs_or_may_start(context: &FixContext<'_>) -> bool {
     context.system.engine_pid().is_some()
         || matches!(
             context.system.service_manager(),
@@ -135,7 +135,7 @@ fn may_run(context: &FixContext<'_>) -> bool {
 
 /// Stops dockerd, so that it stays stopped.
 pub(crate) fn stop(context: &FixContext<'_>) -> Result<()> {
-    if !may_run(context) {
+    if !runs_or_may_start(context) {
         return Ok(());
     }
     context
@@ -200,7 +200,7 @@ impl Change for EngineAction {
     fn settles_within(&self) -> Duration {
         match self.action {
             Action::Reload => Duration::from_secs(15),
-            _ => Duration::from_secs(90),
+            Action::Start | Action::Restart | Action::Stop => Duration::from_secs(90),
         }
     }
 
@@ -209,7 +209,7 @@ impl Change for EngineAction {
             (Action::Reload, Some(pid)) => context.system.reload_engine(pid),
             // An engine that is not running reads its configuration when it starts.
             (Action::Reload, None) => Ok(()),
-            (Action::Stop, _) if may_run(context) => self.run_command(context),
+            (Action::Stop, _) if runs_or_may_start(context) => self.run_command(context),
             (Action::Stop, _) => Ok(()),
             (Action::Start, Some(_)) => wait_until_answering(context).await,
             (Action::Start, None) | (Action::Restart, _) => {

@@ -38,8 +38,10 @@ pub(super) fn plan_edit(
         })
     })?;
 
+    // No edit is planned if the file already has the wanted content.
     if let Some(edit) = find_planned_edit(planned, path) {
         let validation = edit.validation.get_or_insert_default();
+        // dockerd is asked about the top-level key, such as `log-opts` for `/log-opts/max-size`.
         if dockerd_rejects_key && let Some(key) = json::pointer_keys(pointer).next() {
             validation.rejected_keys.insert(key);
         }
@@ -60,6 +62,7 @@ pub(super) fn plan_repair(
         context,
         |text| match swarm_facts::repair_json(text) {
             Some((repaired, found)) if found == *repairs => Ok(repaired),
+            // The file no longer has the syntax errors that the finding names.
             _ => Err(FixError::Changed {
                 what: path.display().to_string(),
             }),

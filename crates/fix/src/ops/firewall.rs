@@ -76,6 +76,7 @@ pub(super) fn plan(
             planned.push(Operation::Firewall(edit));
             boot_rules::plan(planned, &change, context);
         } else if is_deletion {
+            // A deletion is "in effect" if its rule does not exist. Any other change that is in effect is skipped.
             return Err(rule_is_gone(&change));
         }
     }
@@ -117,8 +118,10 @@ impl FirewallEdit {
 
 impl Inverse {
     fn for_change(change: &FirewallChange, query: &Query, context: &FixContext<'_>) -> Self {
+        // nft has no fixed inverse command, because the handles of its rules have to be looked up at that time.
         if let Query::Nft { rule, listed } = query {
-            return if *listed {
+            let is_insertion = *listed;
+            return if is_insertion {
                 Self::NftDelete(rule.clone())
             } else {
                 Self::NftInsert(rule.clone())
@@ -336,6 +339,7 @@ pub(super) fn normalize_rule(rule: &[String]) -> Vec<&str> {
     while let Some(word) = rest.next() {
         match word {
             "-m" | "--comment" => {
+                // Skip the argument of the option too.
                 rest.next();
             }
             "--reject-with" => {
@@ -343,6 +347,7 @@ pub(super) fn normalize_rule(rule: &[String]) -> Vec<&str> {
                 let answer = rest.next();
                 words.extend(answer.filter(|kind| !kind.ends_with("port-unreachable")));
             }
+            // iptables lists the single address `192.0.2.1` as `192.0.2.1/32`.
             _ => words.push(word.strip_suffix("/32").unwrap_or(word)),
         }
     }

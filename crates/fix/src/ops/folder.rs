@@ -9,6 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_options::Level;
 
+/// A reboot may remove everything below these folders.
+const VOLATILE_FOLDERS: [&str; 4] = ["/tmp", "/run", "/var/run", "/dev"];
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A new folder whose parent exists.
@@ -27,6 +29,7 @@ pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_
         let operation = Operation::Folder(FolderCreate {
             path: folder.to_owned(),
         });
+        // Another folder of this plan may have the same missing parent.
         if !planned.operations.contains(&operation) {
             planned.push(operation);
         }
@@ -41,7 +44,7 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
         path.display()
     ));
 
-    if ["/tmp", "/run", "/var/run", "/dev"]
+    if VOLATILE_FOLDERS
         .iter()
         .any(|volatile| path.starts_with(volatile))
     {

@@ -25,6 +25,7 @@ pub(super) async fn plan(
     subnet: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
+    // The bridge was missing when the node was examined.
     if context.find(&api_path()).await?.is_some() {
         return Err(FixError::Changed {
             what: format!("the network {GATEWAY}"),
@@ -56,7 +57,7 @@ impl Change for GatewayBridge {
         Level::Safe
     }
 
-    /// The engine tries again with the next task that swarm gives to this node.
+    /// The effect shows only when swarm gives this node its next task.
     fn settles_within(&self) -> Duration {
         Duration::from_secs(90)
     }

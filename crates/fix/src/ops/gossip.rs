@@ -63,6 +63,8 @@ fn has_listener(table: &str, port: u16) -> bool {
 
     let port_suffix = format!(":{port:04X}");
     table.lines().any(|line| {
+        // The first four columns are the row number, the local and the remote address, and the state, as in
+        // `0: 00000000:1F0A 00000000:0000 0A`. Ports are hexadecimal.
         let fields: Vec<&str> = line.split_whitespace().take(4).collect();
         matches!(fields.as_slice(), [_, local, _, LISTEN] if local.ends_with(&port_suffix))
     })

@@ -115,6 +115,7 @@ impl Operation {
                 )
                 .await?
             }
+            // These replace the tasks of the service in either direction.
             Self::Config(_) | Self::MeshPorts(_) => self.impacts(context).await?,
 
             Self::NodeLabel(label) => vec![Impact::LabelNode {
@@ -212,7 +213,7 @@ pub(super) async fn update_impacts(
     })])
 }
 
-/// The paths of the `VOLUME` lines of an image, if this node has it.
+/// The paths of the `VOLUME` lines of an image. `None` if this node does not have the image, so that they are unknown.
 async fn declared_volumes(image: &str, context: &FixContext<'_>) -> Option<Vec<String>> {
     let image = context.get(&format!("/images/{image}/json")).await.ok()?;
     match image["Config"]["Volumes"].as_object() {

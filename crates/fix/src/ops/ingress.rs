@@ -161,7 +161,7 @@ impl Change for IngressCreate {
     }
 }
 
-/// Whether a network is the one that a request creates.
+/// Whether a network is the one that a request creates. A request without a subnet lets swarm choose, so any subnet matches.
 fn matches_request(network: &Value, request: &Value) -> bool {
     let subnet = &request["IPAM"]["Config"][0]["Subnet"];
     network["Name"] == request["Name"]
@@ -180,7 +180,8 @@ pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
             // The manager refuses until the last task that used the network is gone, so try again. Give up at once if a
             // service has published a new port in the meantime.
             Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
-                ensure_unused(&BTreeSet::new(), context).await?;
+                let no_exceptions = BTreeSet::new();
+                ensure_unused(&no_exceptions, context).await?;
             }
             Err(error) => return Err(error),
             Ok(()) => break,
@@ -242,7 +243,7 @@ fn creation_request(network: &Value) -> Value {
     })
 }
 
-/// Refuses while a service publishes a port through the network, other than those with these ids.
+/// Refuses while a service publishes a port through the network. The services whose IDs are in `except` do not count.
 pub(super) async fn ensure_unused(except: &BTreeSet<&str>, context: &FixContext<'_>) -> Result<()> {
     let services = context.get("/services").await?;
     // `removal` returns `Some` for exactly those services that have ports in the routing mesh.

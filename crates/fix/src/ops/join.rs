@@ -85,7 +85,8 @@ impl Planned {
         context: &FixContext<'_>,
     ) -> Result<()> {
         let info = context.get("/info").await?;
-        // An engine that has not reached a manager since its start reports no ID.
+        // An engine that has not reached a manager since its start reports no ID, so we read it from the node's certificate.
+        // There, the common name is the node ID, and the organisational unit is the role.
         let certificate = context
             .system
             .read(&swarm_state(&info).join(CERTIFICATE))?

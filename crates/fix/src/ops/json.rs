@@ -26,14 +26,14 @@ pub(super) fn set_or_remove(text: &str, pointer: &str, to: Option<&str>) -> Resu
         let Some(to) = to else {
             return Ok(text.to_owned());
         };
-        let head = &text[..bom_length];
-        let tail = if body.ends_with('\n') || body.is_empty() {
+        let bom = &text[..bom_length];
+        let final_newline = if body.ends_with('\n') || body.is_empty() {
             "\n"
         } else {
             ""
         };
         return Ok(format!(
-            "{head}{{\n  {}: {to}\n}}{tail}",
+            "{bom}{{\n  {}: {to}\n}}{final_newline}",
             Value::from(last.as_str())
         ));
     }
@@ -101,7 +101,7 @@ fn expected_value(
     Ok(root)
 }
 
-/// The keys in a JSON pointer, the outermost first.
+/// The keys in a JSON pointer, the outermost first. A pointer begins with `/`, and writes `/` in a key as `~1` and `~` as `~0`.
 pub(super) fn pointer_keys(pointer: &str) -> impl Iterator<Item = String> {
     pointer
         .split('/')
@@ -216,6 +216,7 @@ fn value_end(text: &str, start: usize) -> usize {
         }
         offset += 1;
 
+        // A string, an object or an array ends after its closing character.
         if depth == 0 && matches!(byte, b'"' | b'}' | b']') {
             return offset;
         }

@@ -100,7 +100,8 @@ impl Leave {
             TASK_DATABASE,
         ] {
             let path = self.state.join(file);
-            if context.system.size(&path).is_some() {
+            let exists = context.system.size(&path).is_some();
+            if exists {
                 context.system.remove_file(&path)?;
             }
         }
@@ -137,6 +138,7 @@ impl Change for Leave {
         let path = format!("/swarm/leave?force={}", self.force);
         match context.change(Method::POST, &path, &Value::Null).await {
             Ok(()) => wait_for_gossip_port(context).await,
+            // Deleting the files works only for a worker, which is a node without a raft log.
             Err(error) if error.is_engine_timeout() && !self.has_raft_log(context) => {
                 self.leave_while_stopped(context).await
             }
@@ -175,7 +177,7 @@ impl Change for Forget {
     }
 
     async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {
-        // The engine writes the file again as soon as it is in a swarm.
+        // The file is not checked, because the engine writes it again as soon as a later operation puts it in a swarm.
         Ok(true)
     }
 

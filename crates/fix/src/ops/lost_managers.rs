@@ -181,7 +181,8 @@ async fn find_sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option
     }
 }
 
-/// The organisation in the certificate of a manager is the ID of its swarm.
+/// Whether the manager's certificate, whose organisation is the ID of its swarm, proves that it is in another swarm. False if
+/// either ID is unknown.
 async fn is_of_other_swarm(addr: SocketAddr, context: &FixContext<'_>) -> bool {
     let TlsHandshake::Tls(answer) = context.system.greet(addr, CONNECT_TIMEOUT).await else {
         return false;
@@ -209,7 +210,8 @@ pub(super) async fn ensure_none_promoted(
         .buffered(CONCURRENT_HANDSHAKES);
 
     while let Some((ip, greeting)) = greetings.next().await {
-        // The address may belong to another swarm by now, which its certificate shows.
+        // A worker does not listen on the manager port, so an answer comes from a manager. That manager counts as ours
+        // unless it shows the certificate of another swarm.
         if let TlsHandshake::Tls(answer) = greeting
             && answer
                 .certificate

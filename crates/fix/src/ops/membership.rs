@@ -42,6 +42,7 @@ pub(super) fn known_managers(info: &Value, context: &FixContext<'_>) -> Vec<Stri
         .filter_map(|manager| manager["Addr"].as_str().map(str::to_owned))
         .collect();
 
+    // The engine keeps the managers that it knows in state.json, as `[{"node_id": ..., "addr": ...}]`.
     let remembered = read_json_file(&swarm_state(info).join("state.json"), context);
     for manager in items(&remembered) {
         if manager["node_id"] != *own_id
@@ -56,6 +57,7 @@ pub(super) fn known_managers(info: &Value, context: &FixContext<'_>) -> Vec<Stri
 
 /// Refuses an advertise address that no other node can reach.
 pub(super) fn ensure_advertisable(advertise: &str, context: &FixContext<'_>) -> Result<()> {
+    // The name of an interface is left for the engine to resolve.
     let Some(addr) = address_of(advertise) else {
         return Ok(());
     };

@@ -54,10 +54,10 @@ impl MeshPorts {
     /// Describes the side effects of taking the ports and giving them back.
     pub(super) fn side_effects(&self) -> String {
         let mut note = side_effects(&self.name, self.job, UpdatePurpose::RepublishPorts);
-        if self
+        let has_port_chosen_by_swarm = self
             .mesh_ports()
-            .any(|port| port["PublishedPort"].is_null())
-        {
+            .any(|port| port["PublishedPort"].is_null());
+        if has_port_chosen_by_swarm {
             note += " The published port that swarm chose for it may change.";
         }
         note
@@ -105,6 +105,7 @@ impl MeshPorts {
         Ok(host_mode_ports(present))
     }
 
+    /// The `present` ports, plus each recorded mesh port whose place no newer port has taken.
     fn with_mesh_ports(&self, present: &[Value]) -> Vec<Value> {
         // If the other ports are unchanged, the recorded list also restores the order.
         if present == host_mode_ports(&self.ports) {
@@ -197,6 +198,7 @@ impl Change for MeshPorts {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        // A service that was removed has no ports to change.
         let Some(service) = find(&self.id, context).await? else {
             return Ok(true);
         };

@@ -202,6 +202,7 @@ operations! {
 impl Operation {
     /// Whether applying or reverting it may stop dockerd, and plain containers with it.
     pub(super) fn may_stop_engine(&self) -> bool {
+        // Leaving restarts dockerd if it hangs, and an operation from an old journal may restore the swarm state.
         self.cycles_engine() || matches!(self, Self::Leave(_) | Self::Unversioned(_))
     }
 

@@ -18,7 +18,7 @@ pub(crate) struct ModuleLoad {
 }
 
 pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>) -> Result<()> {
-    if context.system.module_users(module).is_none() {
+    if !is_loaded(module, context) {
         planned.push(Operation::Module(ModuleLoad {
             name: module.into(),
         }));
@@ -28,6 +28,10 @@ pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>
     file::edit(planned, Path::new(&path), context, |_| {
         Ok(format!("{module}\n"))
     })
+}
+
+fn is_loaded(module: &str, context: &FixContext<'_>) -> bool {
+    context.system.module_users(module).is_some()
 }
 
 impl Change for ModuleLoad {
@@ -53,12 +57,13 @@ impl Change for ModuleLoad {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(context.system.module_users(&self.name).is_some())
+        Ok(is_loaded(&self.name, context))
     }
 
     /// A module that is in use stays loaded.
     async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
-        if context.system.module_users(&self.name) != Some(0) {
+        let is_loaded_and_unused = context.system.module_users(&self.name) == Some(0);
+        if !is_loaded_and_unused {
             return Ok(());
         }
 

@@ -79,6 +79,7 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
 /// Plans to let the only manager, whose swarm component does not run, accept its expired certificate and renew it.
 pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     let info = context.get("/info").await?;
+    // An expired certificate keeps the swarm component from starting, which the engine reports as the state `error`.
     if info["Swarm"]["LocalNodeState"] != "error" {
         return Err(FixError::Refused(
             "the swarm component of this engine runs".into(),
@@ -104,7 +105,8 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
 
     let request = init_request(&info, context)?;
     planned.notes.extend(root_ca_warning(&info, context));
-    plan_backup(planned, &info, Some(forget_swarm(&info)), context)?;
+    let while_stopped = Some(forget_swarm(&info));
+    plan_backup(planned, &info, while_stopped, context)?;
     planned.push(Operation::Init(Init { request }));
     Ok(())
 }
@@ -227,8 +229,10 @@ impl Change for NewCluster {
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        // An engine that does not answer is an error here, because it does not show whether the cluster exists.
         context.system.ping().await?;
-        Ok(context.get("/nodes").await.is_ok())
+        let has_leader = context.get("/nodes").await.is_ok();
+        Ok(has_leader)
     }
 
     /// Called only if no new cluster exists. A failed request can leave the engine outside its swarm.
@@ -259,7 +263,8 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
 
     // A restored manager with autolock starts locked.
     let unlock = Unlock {};
-    if context.key.is_some() && !unlock.is_applied(context).await.map_err(failed)? {
+    let has_unlock_key = context.key.is_some();
+    if has_unlock_key && !unlock.is_applied(context).await.map_err(failed)? {
         let unused_receipt_dir = Path::new("");
         unlock
             .apply(unused_receipt_dir, context)
@@ -274,6 +279,7 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
 async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + ELECTION_TIMEOUT;
     loop {
+        // A manager lists the services only while the swarm has a leader.
         match context.get("/services").await {
             Ok(_) => return Ok(()),
             Err(error) if context.system.uptime() >= deadline => {

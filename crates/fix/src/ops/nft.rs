@@ -99,6 +99,7 @@ pub(super) fn nft_rules(
     Ok(text.lines().filter_map(parse_nft_rule).collect())
 }
 
+/// Splits a line such as `tcp dport 2377 accept # handle 7` into the rule and its handle.
 fn parse_nft_rule(line: &str) -> Option<(String, u64)> {
     let (rule, handle) = line.trim().rsplit_once(" # handle ")?;
     // The lines that open the table and the chain have handles too.

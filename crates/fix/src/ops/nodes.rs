@@ -27,6 +27,7 @@ pub(crate) struct Availability {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeRemove {
     pub(super) id: String,
+    /// The node is a manager, so it has to be demoted before it can be removed.
     pub(super) manager: bool,
 }
 
@@ -224,6 +225,7 @@ impl Change for NodeRemove {
 
     async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let node = inspect_node(&self.id, context).await?;
+        // The node may have come back since it was examined.
         if node["Status"]["State"] != "down" {
             let state = text(&node["Status"]["State"]);
             return Err(FixError::Refused(format!(

@@ -110,6 +110,7 @@ impl Planned {
                 _ => None,
             };
             match diff {
+                // An edit that changes no setting only forces new tasks.
                 Some(diff) if diff.settings.is_empty() => {
                     lines.push(format!("replace the tasks of {}", diff.service))
                 }
@@ -201,6 +202,7 @@ impl Planned {
             Step::Init { advertise, .. } => join::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
             Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,
+            // A step for the user can come with repairs, which are the changes that a fix can make in the user's place.
             Step::Manual(_) | Step::Alternative(_) if !step.repairs().is_empty() => {
                 for repair in step.repairs() {
                     self.add_repair(&repair, context).await?;

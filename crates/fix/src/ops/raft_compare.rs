@@ -16,13 +16,13 @@ use swarm_facts::{Fact, Host};
 /// If another manager's log is newer, or the log here cannot be read.
 pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Result<String> {
     let state = swarm_state(info);
-    let id = info["Swarm"]["NodeID"].as_str().unwrap_or_default();
+    let own_id = info["Swarm"]["NodeID"].as_str().unwrap_or_default();
     let local_end = context.system.raft_log(&state)?;
     let local_end = local_end
         .ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
     let cluster_id = read_cluster_id(&state, context)?;
 
-    let mut compared_ids = vec![id.to_owned()];
+    let mut compared_ids = vec![own_id.to_owned()];
     let bundles = members(&context.bundles_to_compare)
         .map_err(|error| FixError::Refused(error.to_string()))?;
     for bundle in bundles {
@@ -33,7 +33,7 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
         }
     }
     if let Some(log) = context.system.engine_log().await {
-        for other_end in vote_requests(&log, id) {
+        for other_end in vote_requests(&log, own_id) {
             ensure_not_newer(
                 "a manager that asked this one for its vote",
                 other_end,
@@ -119,10 +119,10 @@ fn read_manager_bundle<'a>(host: &'a Host, cluster_id: &str) -> Result<(&'a Cert
 }
 
 /// The ends of the raft logs of candidates, as this manager logged them.
-fn vote_requests(log: &Log, id: &str) -> Vec<RaftLog> {
+fn vote_requests(log: &Log, own_id: &str) -> Vec<RaftLog> {
     log.lines
         .iter()
-        .filter(|line| has_field(line, "module", "raft") && has_field(line, "node.id", id))
+        .filter(|line| has_field(line, "module", "raft") && has_field(line, "node.id", own_id))
         .filter_map(|line| parse_vote_request(&line.message))
         .collect()
 }
@@ -135,6 +135,7 @@ fn has_field(line: &Line, name: &str, value: &str) -> bool {
 /// `1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4` (etcd `raft/raft.go`).
 fn parse_vote_request(message: &str) -> Option<RaftLog> {
     let (_, answer) = message.split_once("] ")?;
+    // Only this manager's answers to a vote request count. Its own requests say `sent`, and describe its own log.
     if !["cast ", "rejected ", "ignored "]
         .iter()
         .any(|word| answer.starts_with(word))

@@ -49,6 +49,7 @@ impl Revive {
     async fn verify(&self, context: &FixContext<'_>) -> Result<()> {
         match &self.expected {
             Some(expected) => expected.verify(context).await,
+            // With nothing to compare, it is enough that the swarm has a leader, which the node list needs.
             None => context.get("/nodes").await.map(drop),
         }
     }
@@ -125,7 +126,8 @@ impl Change for Revive {
             expected.ensure_same_state_folder(context).await?;
         }
 
-        // The request can fail or time out after the manager has started. Then the comparison with the backup decides.
+        // The request can fail or time out after the manager has started. So its error counts only if no manager runs here
+        // (`ControlAvailable`). Otherwise the comparison with the backup decides.
         let created = context
             .change(Method::POST, "/swarm/init", &self.request)
             .await;

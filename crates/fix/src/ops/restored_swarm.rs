@@ -70,6 +70,7 @@ impl RestoredSwarm {
             )));
         }
 
+        // If the backup was taken during a rotation, the new swarm may go on with it or have finished it, so either CA is right.
         let root_ca = Some(sha256::of(text(&swarm["TLSInfo"]["TrustRoot"]).as_bytes()));
         let has_other_root_ca = root_ca != self.root_ca && root_ca != self.next_root_ca;
         let began_rotation = swarm["RootRotationInProgress"] == true && self.next_root_ca.is_none();
@@ -84,6 +85,7 @@ impl RestoredSwarm {
 }
 
 fn compare_objects(kind: ObjectKind, saved: &BTreeMap<String, u64>, listed: &Value) -> Result<()> {
+    // The engine's API spells this key differently for networks.
     let id_key = if kind == ObjectKind::Network {
         "Id"
     } else {

@@ -40,6 +40,11 @@ fn saved_managers(state: &Path, saved: &SavedManager, context: &FixContext<'_>) 
     managers
 }
 
+/// Whether the swarm is in FIPS mode. Its cipher is not supported, so such a backup has no decrypted store.
+fn is_fips(saved: &SavedManager) -> bool {
+    saved.store.is_none()
+}
+
 struct ManagerAddress {
     advertise: SocketAddr,
     /// Whether this address replaces the one in the raft log.
@@ -93,6 +98,7 @@ fn init_request(
     saved: &SavedManager,
     context: &FixContext<'_>,
 ) -> Value {
+    // Keep the old listen address only if the manager stays at its address. Otherwise listen on all addresses.
     let listen = match address_if_held(&settings["ListenAddr"], context) {
         Some(old) if !address.is_move => old.to_owned(),
         _ => SocketAddr::from((Ipv4Addr::UNSPECIFIED, address.advertise.port())).to_string(),
@@ -101,6 +107,7 @@ fn init_request(
         .store
         .as_ref()
         .map_or(0, |store| store.root_ca.last_forced_rotation);
+    let has_autolock = context.key.is_some();
 
     json!({
         "ForceNewCluster": true,
@@ -108,9 +115,9 @@ fn init_request(
         "ListenAddr": listen,
         "DataPathAddr": address_if_held(&settings["DataPathAddr"], context).unwrap_or_default(),
         "DataPathPort": settings["DataPathPort"].as_u64().unwrap_or(0),
-        // The engine keeps the other settings of the swarm, and takes these two from the request even if they are absent.
+        // The engine keeps the other settings of the swarm, but resets these two unless the request repeats them.
         "Spec": {
-            "EncryptionConfig": {"AutoLockManagers": context.key.is_some()},
+            "EncryptionConfig": {"AutoLockManagers": has_autolock},
             "CAConfig": {"ForceRotate": rotations},
         },
     })
@@ -139,7 +146,8 @@ impl RestorePlanner {
 
         let address = choose_address(&settings, raft_addr, context)?;
         ensure_advertisable(&address.advertise.to_string(), context)?;
-        if address.is_move && saved.store.is_none() {
+        // A move rewrites entries of the raft log, which cannot be decrypted in FIPS mode.
+        if address.is_move && is_fips(&saved) {
             return Err(FixError::Refused(
                 "a swarm in FIPS mode can only be restored at the address of the saved manager"
                     .into(),
@@ -183,7 +191,7 @@ impl RestorePlanner {
         }));
         engine::plan_start_after_stop(&mut planned, context)?;
 
-        // The other nodes still find the manager if it takes the address of another former manager.
+        // The manager counts as moved only at an address that no former manager had, because the other nodes know all those.
         let moved = self
             .moves_to
             .is_some_and(|addr| self.managers.values().all(|known| *known != addr));
@@ -203,7 +211,7 @@ impl RestorePlanner {
                 "The manager moves to {addr}. Workers that do not know this address have to leave and join again."
             ));
         }
-        if self.saved.store.is_none() {
+        if is_fips(&self.saved) {
             planned.notes.push(
                 "In FIPS mode the root CA and the join tokens change if the CA was ever rotated."
                     .into(),
@@ -253,6 +261,7 @@ impl RestorePlanner {
         );
         let mut worker_addresses = self.possible_manager_addresses(&managers);
 
+        // This host is not probed, because the restore replaces its state. A known manager is probed only as a manager.
         managers.retain(|addr| !context.system.holds(addr.ip()));
         worker_addresses
             .retain(|addr| !context.system.holds(addr.ip()) && !managers.contains(addr));

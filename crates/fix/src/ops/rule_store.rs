@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use swarm_model::FirewallChange;
 
-/// The files in which ufw or firewalld stores its rules. After a revert, the program writes the old rules in another form,
-/// so we put the old files back.
+/// The files in which ufw or firewalld stores its rules. A revert restores the rules, but the program does not write them
+/// byte for byte as they were, so we put the old files back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RuleStore {
     pub(super) files: Vec<(PathBuf, Saved)>,
@@ -77,7 +77,9 @@ impl RuleStore {
             &format!("--zone={zone}"),
             "--list-all",
         ]);
-        let file = |end| Path::new("/etc/firewalld/zones").join(format!("{zone}.{end}"));
+        // firewalld keeps the previous version of a zone's file as `ZONE.xml.old`.
+        let file =
+            |extension| Path::new("/etc/firewalld/zones").join(format!("{zone}.{extension}"));
         Self::new(["xml", "xml.old"].map(file), list, context).map(Some)
     }
 
@@ -91,7 +93,8 @@ impl RuleStore {
         Ok(Self { files, list, rules })
     }
 
-    /// Puts the old files back, unless the rules differ from the old ones.
+    /// Puts the old files back if the program lists the same rules as before the change. Otherwise the old files would undo
+    /// changes that someone has made since then.
     pub(super) fn restore(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if run(&self.list, context)? != self.rules {
             return Ok(());

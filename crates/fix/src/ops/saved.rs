@@ -37,7 +37,7 @@ impl Saved {
         }
     }
 
-    /// Writes the content beside the journal.
+    /// Writes the content beside the journal, unless there is none or it already has a copy there.
     pub(super) fn store(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let (Some(bytes), None) = (&self.bytes, &self.file) {
             // Each backup adds a file to the receipt, so the number of files makes the name unique.
@@ -71,6 +71,7 @@ impl Saved {
         receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<Option<Vec<u8>>> {
+        // Without a digest, the file did not exist.
         let Some(expected) = &self.digest else {
             return Ok(None);
         };

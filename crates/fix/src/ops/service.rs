@@ -122,7 +122,8 @@ async fn plan_spec(
     }
 
     // Force new tasks if the ports change. If the template differs only in its placement, swarm keeps a task without
-    // comparing its ports (`IsTaskDirty`).
+    // comparing its ports (`IsTaskDirty`). A rollback is exempt, because swarm's own rollback can be used only while
+    // the specification equals the previous one.
     if !is_rollback && !after.has_endpoint_of(&before) {
         after.apply(&ServiceChange::Force)?;
     }
@@ -135,6 +136,7 @@ async fn plan_spec(
         Owner::find(&before, &services, &networks),
         &networks,
     );
+    // Warn if the update has a side effect: it runs a job again, or replaces the target of `docker service rollback`.
     let overwrites_previous_spec = previous.is_some_and(|previous| previous != after);
     if before.is_job() || overwrites_previous_spec {
         planned.notes.push(side_effects(
@@ -265,6 +267,7 @@ impl ServiceEdit {
 
         let body = to.load(receipt_dir, context)?.unwrap_or_default();
         let body = ServiceSpec::from_bytes(&body)?;
+        // Reverting a rollback is an ordinary update.
         let is_rolling_back = self.is_rollback && *to == self.after;
         let extra_query = if !is_rolling_back {
             ""
@@ -379,6 +382,7 @@ async fn wait_for_tasks(id: &str, rollout: Rollout, context: &FixContext<'_>) ->
             }
             // The manager clears the status when it accepts an update, and sets no new one if no task is replaced.
             "" if context.system.uptime() >= began + UPDATE_START_TIMEOUT => return Ok(()),
+            // A slow update has not failed. It continues without us.
             _ if context.system.uptime() >= began + ROLLOUT_TIMEOUT => return Ok(()),
             _ => context.system.sleep(Duration::from_millis(500)).await,
         }
@@ -422,12 +426,15 @@ impl Change for ServiceEdit {
             return Ok(());
         }
 
-        let kind = if self.is_rollback && self.pinned.is_none() {
+        // With a pin, the specification is not the previous one, so swarm runs an ordinary update.
+        let is_swarms_own_rollback = self.is_rollback && self.pinned.is_none();
+        let kind = if is_swarms_own_rollback {
             Rollout::Rollback
         } else {
             Rollout::Update
         };
         let rollout = wait_for_tasks(&self.id, kind, context).await;
+        // If the service still has the new specification, swarm has paused the update and has not rolled it back.
         let was_paused_by_cancelled_task = rollout.is_err()
             && self.is_applied(context).await?
             && self.was_task_cancelled(context).await;

@@ -45,7 +45,8 @@ pub(super) fn state_copy(info: &Value) -> Operation {
     })
 }
 
-/// A copy that is made while dockerd runs.
+/// A copy that is made while dockerd runs. It leaves out the task database, which the engine writes all the time and creates
+/// if it is missing.
 pub(super) fn live_state_copy(info: &Value) -> Operation {
     Operation::StateCopy(StateCopy {
         from: swarm_state(info),

@@ -71,7 +71,7 @@ fn is_overridden_at_boot(key: &str, wanted: &str, context: &FixContext<'_>) -> R
         .any(|value| value != wanted))
 }
 
-/// The value that a line of a sysctl file gives to a parameter.
+/// The value that a line of a sysctl file gives to a parameter. `net/ipv4/ip_forward` is the same as `net.ipv4.ip_forward`.
 fn value_in<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     let (name, value) = line.split_once('=')?;
     (name.trim().replace('/', ".") == key).then(|| value.trim())

@@ -292,14 +292,9 @@ impl Change for Unversioned {
                 revert_firewall(Some(applied), inverse, None, receipt_dir, context).await
             }
             Undo::NftTake(rule) => {
-                revert_firewall(
-                    None,
-                    Inverse::NftDelete(rule.clone()),
-                    None,
-                    receipt_dir,
-                    context,
-                )
-                .await
+                // No query is needed, because deleting a rule that is gone does nothing.
+                let inverse = Inverse::NftDelete(rule.clone());
+                revert_firewall(None, inverse, None, receipt_dir, context).await
             }
             Undo::Running => engine::start(context).await,
             Undo::Address(add) => add.revert(receipt_dir, context).await,
