@@ -140,7 +140,7 @@ impl Log {
     /// Writes all entries into a single segment.
     fn write_segment(&self, state: &Path) -> io::Result<()> {
         let RaftLog { term, index } = self.snapshot_end();
-        // The name of a segment is its sequence number and its first index.
+        // The name of a segment is its sequence number and its first index. Both are 0 for the first segment of a log.
         let path = state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0));
         let mut out = BufWriter::new(File::create(path)?);
         let mut crc = 0;
@@ -212,7 +212,7 @@ impl Log {
     }
 
     fn push(&mut self, entry: Entry) -> io::Result<()> {
-        // Encryption gives even an empty entry some data.
+        // Encryption gives even an empty entry some data, so a record without any is not an entry.
         if entry.data.is_empty() {
             return Err(damaged(WRONG_TYPE));
         }
@@ -242,7 +242,8 @@ fn with_path(path: &Path, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// The checksum does not cover the type of a record. Fields that are left over show that the type is damaged.
+/// Decodes a message, and fails if that leaves fields over. The checksum does not cover the type of a record, so such fields
+/// show that the type is damaged.
 fn decode_whole<M: Message + Default>(data: &[u8]) -> io::Result<M> {
     let message = M::decode(data)?;
     if message.encoded_len() < data.len() {
@@ -252,7 +253,7 @@ fn decode_whole<M: Message + Default>(data: &[u8]) -> io::Result<M> {
     }
 }
 
-/// The files `NUMBER-INDEX.suffix` of a folder in their order, each with its raft index.
+/// The files `NUMBER-INDEX.suffix` of a folder in their order, each with its raft index. Both numbers are hexadecimal.
 fn numbered_files(state: &Path, folder: &str, suffix: &str) -> io::Result<Vec<(PathBuf, u64)>> {
     let entries = match fs::read_dir(state.join(folder)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -20,6 +20,7 @@ impl SavedManager {
     pub(crate) fn read(state: &Path, key_file: &[u8]) -> io::Result<Self> {
         // The root certificate is read only to verify it.
         read_certificate(state, "swarm-root-ca.crt")?;
+        // The organisation in a node's certificate is the ID of its swarm.
         let cluster_id = read_certificate(state, "swarm-node.crt")?.organisation;
         let keys = node_key::raft_keys(key_file)?;
 

@@ -27,13 +27,14 @@ pub(crate) fn read(state: &Path) -> io::Result<Vec<u8>> {
     file.map_err(|error| damaged(format!("{PATH}: {error}")))
 }
 
-/// Whether the file needs the unlock key.
+/// Whether the file needs the unlock key. It then has a PEM label or header such as `ENCRYPTED PRIVATE KEY`.
 pub(crate) fn is_locked(file: &[u8]) -> bool {
     String::from_utf8_lossy(file).contains("ENCRYPTED")
 }
 
 /// Decrypts a key file into the form that it has without autolock. `None` for a wrong unlock key, and in FIPS mode.
 pub(crate) fn decrypt(file: &[u8], unlock_key: &str) -> Option<String> {
+    // An unlock key is `SWMKEY-1-` followed by the secret in Base64.
     let secret = BASE64_STANDARD_NO_PAD
         .decode(unlock_key.trim().strip_prefix("SWMKEY-1-")?)
         .ok()?;
@@ -46,7 +47,7 @@ pub(crate) fn decrypt(file: &[u8], unlock_key: &str) -> Option<String> {
     let mut decrypted = Pem::new("PRIVATE KEY", key.as_bytes());
     for (name, value) in locked.headers().iter() {
         let value = match name {
-            // With version 0, the engine treats the swarm's unlock key as newer.
+            // This is the version of the unlock key. With 0, the engine treats the swarm's key as newer, and encrypts the file.
             "kek-version" => "0".to_owned(),
             RAFT_KEY | NEXT_RAFT_KEY => decrypt_header(value, &secret)?,
             _ => value.to_owned(),

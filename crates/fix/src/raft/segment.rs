@@ -76,13 +76,14 @@ fn strip_frame(bytes: &[u8]) -> Option<&[u8]> {
     let (head, rest) = bytes.split_first_chunk::<FRAME>()?;
     let frame = Frame(*head);
     let length = usize::try_from(frame.length()).ok()?;
-    let fits = length > 0
-        && frame == Frame::for_length(length)
-        && length.next_multiple_of(FRAME) <= rest.len();
+    // A frame also states the padding, which has to be the one that its length implies.
+    let is_valid_frame = length > 0 && frame == Frame::for_length(length);
+    let fits = is_valid_frame && length.next_multiple_of(FRAME) <= rest.len();
     fits.then(|| &rest[..length])
 }
 
 fn length_without_trailing_zeros(mut bytes: &[u8]) -> usize {
+    // Most of a file can be zeros, so skip whole blocks before looking at single bytes.
     while let Some(shorter) = bytes.strip_suffix(&[0; 4096]) {
         bytes = shorter;
     }

@@ -109,6 +109,7 @@ impl Store {
         for task in saved.tasks {
             self.tasks.insert(task.id.clone(), task);
         }
+        // A swarm has only one cluster object.
         self.root_ca = saved.clusters.pop().unwrap_or_default().root_ca;
         Ok(())
     }

@@ -86,6 +86,12 @@ struct Driver {
     options: BTreeMap<String, String>,
 }
 
+impl Task {
+    fn is_replicated(&self) -> bool {
+        self.slot > 0
+    }
+}
+
 impl Mount {
     /// Describes the data that a task writes to its node's disks through this mount, if any.
     fn local_data(&self) -> Option<String> {
@@ -93,6 +99,7 @@ impl Mount {
             return None;
         }
         let kind = match self.kind {
+            // An anonymous volume has no name, so it is described by its path in the container.
             VOLUME if self.source.is_empty() => {
                 return Some(LocalData::Path(&self.target).to_string());
             }
@@ -117,7 +124,9 @@ impl Store {
     pub(super) fn data_on_managers_except(&self, own_id: &str) -> Vec<StrandedData> {
         self.tasks
             .values()
-            .filter(|task| task.status.state == RUNNING && task.slot > 0 && task.node_id != own_id)
+            .filter(|task| {
+                task.status.state == RUNNING && task.is_replicated() && task.node_id != own_id
+            })
             .filter_map(|task| self.data_on_manager(task))
             .collect()
     }
@@ -142,9 +151,11 @@ impl Store {
 /// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
 /// the record will do, and the pages of the database need not be read.
 pub(crate) fn is_always_restarted(task_id: &str, database: &[u8]) -> bool {
+    // prost encodes a bare string as field 1, which gives the same bytes as the ID at the start of a task.
     let encoded_id = task_id.to_owned().encode_to_vec();
     let spec = memchr::memmem::find_iter(database, &encoded_id)
         .find_map(|offset| spec_after_id(&database[offset + encoded_id.len()..]));
+    // Without a policy, swarm always restarts a task. 0 attempts means that there is no limit.
     spec.is_some_and(|spec| {
         spec.restart
             .is_none_or(|policy| policy.condition != RESTART_NEVER && policy.max_attempts == 0)

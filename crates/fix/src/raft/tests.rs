@@ -83,6 +83,7 @@ fn a_flipped_bit_is_found_or_changes_nothing() {
         let bytes = fs::read(&path).unwrap();
 
         // Samples of the whole file, and each bit of the last records, where damage resembles a torn write.
+        // The step is a prime number, so the samples hit every position within a byte.
         let bits = (0..length * 8)
             .step_by(1009)
             .chain((length - 256) * 8..length * 8);
@@ -110,11 +111,13 @@ fn a_torn_last_record_is_dropped_but_a_hole_or_a_cut_is_damage() {
     }
     assert_eq!(count_records(&bytes), Some(3));
 
-    let cut_file = &bytes[..2560];
+    // Each record takes about two sectors of 512 bytes, so the sixth sector begins in the middle of the last record.
+    let sixth_sector = 5 * 512;
+    let cut_file = &bytes[..sixth_sector];
     assert_eq!(count_records(cut_file), None);
 
     // A torn write leaves zeros from the start of a sector to the end of the file.
-    bytes[2560..].fill(0);
+    bytes[sixth_sector..].fill(0);
     assert_eq!(count_records(&bytes), Some(2));
 
     let hole = 1024..1536;
