@@ -66,8 +66,9 @@ fn images_without_digest(containers: &Value) -> Vec<RunningImage<'_>> {
     let mut images = BTreeMap::new();
     for container in items(containers) {
         let name = text(&container["Image"]);
+        let has_digest = name.contains('@');
         if let Some(service) = container["Labels"]["com.docker.swarm.service.name"].as_str()
-            && !name.contains('@')
+            && !has_digest
         {
             let id = text(&container["ImageID"]);
             images.insert(service, RunningImage { service, name, id });
@@ -89,6 +90,7 @@ async fn impact_of_pull(image: &RunningImage<'_>, context: &FixContext<'_>) -> O
 
 /// Whether the registry now offers another image under `name` than the local image `id`. The engine makes the request.
 async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result<bool> {
+    // The name and the ID go into request paths unescaped, so an image with any other character in them is not looked up.
     let is_safe_in_path = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
     if !name.chars().chain(id.chars()).all(is_safe_in_path) {
         return Ok(false);
@@ -123,12 +125,16 @@ async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result
 /// that was built or loaded here, but that digest equals the image's ID.
 fn was_pulled(image: &Value, name: &str) -> bool {
     let id = text(&image["Id"]);
-    let has_foreign_digest = items(&image["RepoDigests"]).any(|digest| !text(digest).ends_with(id));
+    let has_registry_digest =
+        items(&image["RepoDigests"]).any(|digest| !text(digest).ends_with(id));
+    // `registry.example.com/app` and `localhost:5000/app` begin with a host, and `team/app` does not.
     let names_registry = name
         .split_once('/')
         .is_some_and(|(host, _)| host.contains(['.', ':']));
+    // Newer engines record the repositories that an image was pulled from.
+    let has_record_of_pull = image["Identity"]["Pull"].is_array();
 
-    has_foreign_digest || names_registry || image["Identity"]["Pull"].is_array()
+    has_registry_digest || names_registry || has_record_of_pull
 }
 
 /// Whether a task's pull would fail in the same way as our lookup. A refused login does not count, because a task may have

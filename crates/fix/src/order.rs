@@ -59,7 +59,7 @@ pub(crate) enum Order {
     },
     /// The answer is the names of the plain containers that have finished since that time.
     FinishedContainers(swarm_facts::Timestamp),
-    /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
+    /// The answer is what the user was shown for the fix in the newest receipt. Only 1.0.0 asks for it.
     Recall,
 }
 
@@ -232,8 +232,9 @@ async fn plan_work(mut work: Work, executor: &LocalExecutor<'_>, run: &Run) -> R
     executor.plan(&work).await
 }
 
-/// Examines this node, and takes the steps from its own remedy.
+/// Examines this node, and takes the steps from its own remedy, so that it does not have to trust the sender of the order.
 async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
+    // The order names its check, so `for_one` makes sure that none of its findings is ignored.
     let policy = Policy::of(&run.gate, &[]).map_err(failed)?.for_one();
     let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default())
         .await
@@ -245,10 +246,12 @@ async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
         Level::Safe
     };
 
+    // An order without an object is about any finding of its check.
     let found = diagnosis.all_findings().filter(|finding| {
         finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
     });
     let mut plans = found.map(|finding| Plan::of(finding, here).within(level));
+    // `within` leaves a plan as it is if no part of it is allowed, so its level has to be checked again.
     let plan = plans.find(|plan| !plan.here.is_empty() && plan.level() <= level);
     plan.map(|plan| plan.here)
         .ok_or_else(|| FixError::Refused(format!("{here} does not find this problem by itself")))

@@ -28,7 +28,8 @@ pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> us
         let mut open = plan.open_steps();
         // A step that this plan left to another node may have been applied there by another plan.
         open.retain(|step| !applied.iter().any(|other| other.here.contains(step)));
-        if !open.is_empty() && Problem::of(&plan.finding).find(diagnosis).is_none() {
+        let is_finding_gone = Problem::of(&plan.finding).find(diagnosis).is_none();
+        if !open.is_empty() && is_finding_gone {
             diagnosis.open_steps.extend(open);
             unfinished += 1;
         }
@@ -62,7 +63,7 @@ impl Plan {
         }
 
         // The remedy's title describes the gentler steps before the forced cluster, so it is replaced.
-        if plan.lost_managers().is_some()
+        if plan.is_forced_cluster()
             && let Some(remedy) = &mut plan.finding.remedy
         {
             let forced = forced_cluster(here);
@@ -88,8 +89,12 @@ impl Plan {
         }
     }
 
+    fn is_forced_cluster(&self) -> bool {
+        self.lost_managers().is_some()
+    }
+
     fn why_too_weak(&self) -> Option<&'static str> {
-        if self.lost_managers().is_some() && self.finding.confidence < Confidence::High {
+        if self.is_forced_cluster() && self.finding.confidence < Confidence::High {
             return Some(
                 "the engine has not confirmed yet that there is no leader; try again in a minute",
             );
@@ -173,14 +178,16 @@ impl Plan {
             .fold(self.minimum_level(), Level::max)
     }
 
-    /// Leaves the first step above `level`, and all later ones, to others. If no step would remain, the plan stays as it is.
+    /// Leaves the first step above `level`, and all later ones, to others. The plan stays as it is if no step would remain, or
+    /// if its remedy may not even be begun at that level.
     pub fn within(mut self, level: Level) -> Self {
         let count = self
             .here
             .iter()
             .take_while(|step| Level::of(step) <= level)
             .count();
-        if count > 0 && self.minimum_level() <= level {
+        let may_begin = self.minimum_level() <= level;
+        if count > 0 && may_begin {
             let left = self.here.split_off(count);
             self.rest = [left, self.rest].concat();
         }
@@ -198,7 +205,7 @@ impl Plan {
     /// The changes that someone still has to make after the steps here.
     pub(super) fn open_steps(&self) -> Vec<Step> {
         // A forced cluster takes the place of the other steps.
-        if self.lost_managers().is_some() {
+        if self.is_forced_cluster() {
             return Vec::new();
         }
         self.rest

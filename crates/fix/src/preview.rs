@@ -106,6 +106,7 @@ impl Preview {
     fn with_impacts(planned: &Planned, impacts: Vec<Impact>) -> Self {
         let operations = || planned.operations.iter();
         let undo = operations().map(|operation| match operation.reversal() {
+            // `RevertLast` only starts dockerd again, and a finished fix has already done that.
             Reversal::Unneeded | Reversal::RevertLast => Undo::Unneeded,
             Reversal::Revert => Undo::Possible,
             Reversal::Impossible(_) => Undo::Impossible,
@@ -140,5 +141,7 @@ fn only_unpins(impact: &Impact, earlier: &[Impact]) -> bool {
         Impact::UpdateService(first) => first.service == update.service,
         _ => false,
     });
-    was_updated && matches!(update.edit, SpecEdit::Whole(_))
+    // A pin is reverted by restoring a whole specification. The revert of a config or of ports has none.
+    let restores_whole_spec = matches!(update.edit, SpecEdit::Whole(_));
+    was_updated && restores_whole_spec
 }

@@ -46,9 +46,8 @@ impl Problem {
         else {
             return Some(format!("{check} did not run"));
         };
-        let (_, gap) = verdict
-            .open()
-            .find(|(subject, _)| subject.overlaps(&self.subject))?;
+        let mut unjudged_subjects = verdict.open();
+        let (_, gap) = unjudged_subjects.find(|(subject, _)| subject.overlaps(&self.subject))?;
         Some(format!("{check} could not decide afterwards: {}", gap.why))
     }
 }
@@ -59,7 +58,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Parses a subject as a receipt records it.
+/// Parses a subject as a receipt records it, such as `node1`, `node1 -> node2`, `service web` or `network ingress`.
 fn parse_subject(text: &str) -> Subject {
     if text == Subject::Cluster.to_string() {
         return Subject::Cluster;

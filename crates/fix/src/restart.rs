@@ -19,10 +19,15 @@ const MAX_STOPPED: usize = 500;
 
 /// If `impacts` include a restart of dockerd, adds its consequences on this host.
 pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
-    if !impacts.contains(&Impact::RestartEngine) || context.system.engine_pid().is_none() {
+    if !impacts.contains(&Impact::RestartEngine) {
+        return;
+    }
+    // A request would start a stopped engine through its socket.
+    if context.system.engine_pid().is_none() {
         return;
     }
 
+    // The fix itself starts the plain containers again that ran before.
     impacts.push(Impact::StartContainers);
     if read_node_key(context)
         .await
@@ -30,7 +35,8 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     {
         impacts.push(Impact::Lock);
     }
-    if context.restart_key.get().is_some() {
+    let has_unlock_key = context.restart_key.get().is_some();
+    if has_unlock_key {
         impacts.push(Impact::Unlock);
     }
 
@@ -43,7 +49,8 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 }
 
-/// Whether dockerd starts this stopped container when it starts. Only the policy `unless-stopped` remembers a manual stop.
+/// Whether dockerd starts this stopped container when it starts. `always` and `on-failure` do so even after a manual stop,
+/// which only the policy `unless-stopped` remembers.
 ///
 /// Source: moby `daemon/internal/restartmanager/restartmanager.go`, `ShouldRestart`.
 fn is_started_with_engine(stopped: &Value) -> bool {
@@ -108,6 +115,7 @@ fn has_finished(container: &Value, since: Timestamp) -> bool {
     state["ExitCode"] == 0 && started.is_ok_and(|started| started > since)
 }
 
+/// Inspects the plain containers that have exited. A container that is removed meanwhile is left out.
 async fn stopped_containers(context: &FixContext<'_>) -> Result<Vec<Value>> {
     let query = swarm_collect::filters(&[("is-task", &["false"]), ("status", &["exited"])]);
     let listed = context

@@ -89,7 +89,10 @@ pub(super) async fn revert_all(
             Reversal::Impossible(why) if took_effect(step, context).await => {
                 Err(FixError::Refused(why.to_owned()))
             }
-            _ => step.operation.revert(&receipt.directory, context).await,
+            // An irreversible operation that has not taken effect may have left a part of its work, which is reverted too.
+            Reversal::Revert | Reversal::RevertLast | Reversal::Impossible(_) => {
+                step.operation.revert(&receipt.directory, context).await
+            }
         };
         engine_started |= reversal == Reversal::RevertLast;
 
@@ -127,6 +130,7 @@ fn revert_order(record: &Record) -> Vec<(usize, &RecordedStep)> {
 /// Says what is still down. A rollback restores files and settings, but not the tasks that were stopped.
 async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Console) {
     let operations = || record.unreverted_steps().map(|step| &step.operation);
+    // After a restart of the engine, the tasks need time to start again. Safe operations stop no task.
     let outage = if operations().any(Operation::cycles_engine) {
         console.say(MessageKind::Plain, "... wait for the tasks");
         workload::wait(context).await
@@ -178,11 +182,13 @@ impl Record {
 
     /// Whether all planned operations took effect, although the fix was interrupted.
     pub async fn is_complete(&self, context: &FixContext<'_>) -> bool {
+        // An unversioned journal does not record how many operations were planned, so it never counts as complete.
         let were_all_begun = self
             .begun
             .operations
             .is_some_and(|planned| self.steps.len() >= planned);
-        if self.is_undo || !were_all_begun {
+        let was_undo_begun = self.is_undo;
+        if was_undo_begun || !were_all_begun {
             return false;
         }
 
@@ -220,6 +226,7 @@ pub(super) async fn recover(
         step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
     };
     let was_creating_cluster = record.steps.iter().any(is_unfinished_new_cluster);
+    // Creating a cluster may restart dockerd, and `RevertLast` marks the operations that stop or restart it.
     let may_have_stopped_engine = was_creating_cluster
         || record
             .steps
@@ -259,7 +266,7 @@ pub(super) async fn close(
         .await
 }
 
-/// Refuses to go on with a fix of another host.
+/// Refuses to go on with a fix of another host. An unversioned journal records no host, so it is accepted.
 pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) -> Result<()> {
     let now = context.system.identity().await;
     if record
@@ -277,6 +284,7 @@ pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) 
 
 /// Refuses to revert on another host or engine, or if the node has changed its swarm since the fix.
 pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>) -> Result<()> {
+    // An unversioned journal records no identity to compare with.
     let Some(recorded) = &record.identity else {
         return Ok(());
     };
@@ -308,7 +316,8 @@ fn find_mismatch(record: &Record, recorded: &Identity, now: &Identity) -> Option
     if now.node_id.is_none() {
         return Some("the engine does not answer, so its swarm membership is unknown");
     }
-    if recorded.node_id.is_some() && recorded.node_id != now.node_id {
+    let was_membership_recorded = recorded.node_id.is_some();
+    if was_membership_recorded && recorded.node_id != now.node_id {
         return Some("this node left or joined a swarm since; its present state would be lost");
     }
     if let (Some(old), Some(new)) = (recorded.known_cluster(), now.known_cluster())
