@@ -17,7 +17,12 @@ impl Thresholds {
 
     /// Whether a path loses so many echoes that it is a problem. Even a healthy path loses some if a host is busy.
     pub fn is_lossy(&self, burst: swarm_facts::link::Burst) -> bool {
-        burst.loss_percent() >= self.packet_loss_percent.map_or(20, u32::from)
+        const DEFAULT_LOSS_PERCENT: u32 = 20;
+
+        let threshold = self
+            .packet_loss_percent
+            .map_or(DEFAULT_LOSS_PERCENT, u32::from);
+        burst.loss_percent() >= threshold
     }
 
     /// Sets the threshold of a check.

@@ -13,7 +13,8 @@ pub struct Instruction {
     /// What to do, as an imperative.
     pub text: String,
     pub commands: Vec<Command>,
-    /// The values in the commands that were read from a message. All others come from the engine's API or from the kernel.
+    /// The values in the commands that were read from an error message or a log line. All others come from the engine's API or
+    /// from the kernel.
     pub logged: Vec<Logged>,
     /// Repairs that do the same as the commands. `--fix` offers them only at a terminal.
     pub repairs: Vec<Repair>,
@@ -49,7 +50,8 @@ impl Step {
 
     /// Turns the step into a manual one, which `--fix` does not apply unattended.
     pub fn by_hand(&self) -> Self {
-        self.clone().edited(|_| ())
+        let change_nothing = |_: &mut Instruction| ();
+        self.clone().edited(change_nothing)
     }
 
     /// Adds commands that a check computes.
@@ -98,7 +100,7 @@ impl Step {
         self.edited(|instruction| instruction.effect = instruction.effect.max(effect))
     }
 
-    /// Declares values of its commands that were read from a message.
+    /// Records which values in its commands were read from an error message or a log line.
     pub fn using(self, values: impl IntoIterator<Item = Logged>) -> Self {
         self.edited(|instruction| instruction.logged.extend(values))
     }

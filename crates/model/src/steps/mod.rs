@@ -543,6 +543,7 @@ fn describe_forced_cluster(lost: &[String]) -> String {
     )
 }
 
+/// One update with all changes, followed by a further update for each change that takes two, such as that of a port.
 fn update_commands(service: &str, changes: &[ServiceChange]) -> Vec<String> {
     let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
     let mut commands = vec![update_command(flags.join(" "), service)];
@@ -580,11 +581,12 @@ fn recreate_ingress_commands(
 
 /// A JSON pointer in readable form: `/log-opts/max-size` is `"log-opts" > "max-size"`.
 fn json_key(pointer: &str) -> String {
-    let name = |name: &str| format!("{:?}", name.replace("~1", "/").replace("~0", "~"));
+    // Within a key, a JSON pointer writes `/` as `~1`, and `~` as `~0`.
+    let quote_key = |key: &str| format!("{:?}", key.replace("~1", "/").replace("~0", "~"));
     pointer
         .split('/')
         .skip(1)
-        .map(name)
+        .map(quote_key)
         .collect::<Vec<_>>()
         .join(" > ")
 }

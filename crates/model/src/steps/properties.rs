@@ -48,6 +48,8 @@ impl Properties {
     }
 
     /// A script for `sed` that comments out the old lines, and appends the new ones. NiFi refuses a name with two values.
+    ///
+    /// To change `a` and add `b`, the script is `s/^a *=/#&/; $a a=1\nb=2`, where `$a` appends after the last line.
     pub(crate) fn sed_script(&self) -> String {
         let mut script = String::new();
         for (name, _) in &self.changed {

@@ -163,6 +163,7 @@ pub struct LineEdit {
 }
 
 impl LineEdit {
+    /// A script such as `7s|\bold\.host\b|new|`, which replaces the whole word `old.host` in line 7.
     pub(crate) fn sed_script(&self) -> String {
         format!(
             "{}s|\\b{}\\b|{}|",

@@ -52,7 +52,9 @@ fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> 
     // The log of an examined node shows exactly when its engine was down.
     if let Some(starts) = &restarts.starts {
         return starts.iter().any(|start| {
-            created < start.started && start.stopped.unwrap_or(start.started) <= ended
+            // A crash or a power failure leaves no time of the stop, so the time of the next start is used.
+            let engine_went_down = start.stopped.unwrap_or(start.started);
+            created < start.started && engine_went_down <= ended
         });
     }
 

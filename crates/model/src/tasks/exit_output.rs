@@ -217,6 +217,7 @@ pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorM
         .check
         .as_deref()
         .and_then(|check| check.split('/').next());
+    // A `pointer` row matches a message that only says that something failed, without the reason.
     let is_vague = row.ambiguous
         || row.pointer
         || row
@@ -246,7 +247,8 @@ pub fn last_error(lines: &[String]) -> Option<String> {
     // That line may itself continue an earlier error, so take the first error that extends to it.
     for (index, line) in lines[..=last].iter().enumerate() {
         let mut parts = continuation_lines(line, lines[index + 1..].iter().map(String::as_str));
-        if index + parts.len() >= last && is_error(line.trim()) {
+        let extends_to_last_error = index + parts.len() >= last;
+        if extends_to_last_error && is_error(line.trim()) {
             parts.insert(0, line.trim());
             return Some(parts.join(" "));
         }
@@ -273,6 +275,7 @@ pub fn exit_output(exited: &Exited) -> String {
 
 /// Whether a line of any program reports an error.
 pub fn is_error(line: &str) -> bool {
+    // Java and Node.js start a stack frame with `at`, and a Python traceback quotes the `raise` statement.
     let is_stack_frame = line.starts_with("at ") || line.starts_with("raise ");
     !is_below_error_level(line) && !is_stack_frame && shows(Kind::AnyError, line)
 }

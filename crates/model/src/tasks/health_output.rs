@@ -76,6 +76,7 @@ impl Cause {
         Some(match error.row.kind {
             Some(Kind::MissingProgram) => Self::Missing(error),
             Some(Kind::TooSlow) => Self::Slow(error),
+            // The only other row for health checks is `health/connection-refused`, which has no kind.
             _ => Self::Refused(error),
         })
     }
@@ -132,7 +133,8 @@ pub fn health_command_line(test: &[String]) -> String {
     }
 }
 
-/// Rewrites a health check for an image that lacks curl or wget. Alpine and busybox have wget, and other images with a shell have bash.
+/// Rewrites a health check for an image that lacks curl or wget. The new check uses the other of the two if the image has it, as
+/// Alpine and busybox have wget. Otherwise it only opens a connection, with bash's `/dev/tcp`.
 fn replace_http_client(missing: &str, line: &str) -> Option<String> {
     let other_client = match missing.rsplit('/').next()? {
         "curl" => "wget -q -O /dev/null",

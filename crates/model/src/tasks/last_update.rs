@@ -32,24 +32,28 @@ impl SuspectUpdate {
             .edits
             .iter()
             .any(|edit| edit.name.starts_with("limits."));
-        if service.changed.is_empty() && !changes_limits {
+        let changes_containers = !service.changed.is_empty() || changes_limits;
+        if !changes_containers {
             return None;
         }
 
         let update = service.update.as_ref()?;
         let state = service.update_state();
         let is_paused = state == UpdateState::Paused;
-        if !is_paused && !matches!(state, UpdateState::Updating | UpdateState::Completed) {
+        let is_new_version_in_force =
+            is_paused || matches!(state, UpdateState::Updating | UpdateState::Completed);
+        if !is_new_version_in_force {
             return None;
         }
 
         let began_with_update = tasks_blame_update(service, ctx)
             .or_else(|| logs_blame_update(service, update.started?, ctx));
-        let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
+        // Swarm pauses an update because a new task has failed, so a paused one stays a suspect at any age.
+        let is_still_suspect = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
         let is_cause = match began_with_update {
             Some(true) => true,
             // Nothing shows when the failures began, so a recent update is only a suspect.
-            None if is_recent => false,
+            None if is_still_suspect => false,
             Some(false) | None => return None,
         };
         Some(Self {
@@ -70,6 +74,7 @@ pub fn changed_files<'a>(
         .iter()
         .flat_map(|host| host.details.items())
         .filter(|detail| detail.service == service.name);
+    // Several examined nodes may have the details of the same service, and each file should be listed once.
     details
         .take(1)
         .flat_map(|detail| &detail.files)
@@ -166,13 +171,16 @@ fn describe_command_change(service: &Service) -> String {
 /// Whether the failures began with the update, according to the task history.
 /// Returns `None` if the history has no task from before the update. A crash loop pushes those out within a minute.
 fn tasks_blame_update(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
+    // `template` is a digest of the specification, so it tells the tasks of the present version from older ones.
     let known = ctx.tasks_of(service).filter(|task| task.template.is_some());
     let (new, old): (Vec<&Task>, Vec<&Task>) =
         known.partition(|task| task.template == service.template);
     let last_old = old.iter().max_by_key(|task| task.created)?;
 
-    let old_version_ran = matches!(last_old.state, TaskState::Running | TaskState::Shutdown)
-        && last_old.exit_code.is_some();
+    let had_container = last_old.exit_code.is_some();
+    let old_version_ran =
+        matches!(last_old.state, TaskState::Running | TaskState::Shutdown) && had_container;
+    // Only a failure shortly before the last old task changed its state counts. Earlier ones are unrelated.
     let old_version_failed = old.iter().any(|task| {
         task.state == TaskState::Failed
             && ctx.age_of(task.since) - ctx.age_of(last_old.since) <= MAX_FAILURE_DELAY

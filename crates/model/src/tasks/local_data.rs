@@ -52,6 +52,7 @@ impl<'a> LocalData<'a> {
             .max()
     }
 
+    /// The data behind a mount. Only bind mounts and volumes of the default driver, `local`, are known to stay on the node.
     pub fn behind(mount: &'a Mount) -> Option<Self> {
         match (mount.kind.as_str(), mount.driver.as_str()) {
             ("bind", _) => Self::in_folder(&mount.source),
@@ -75,6 +76,7 @@ impl<'a> LocalData<'a> {
             return Self::in_folder(device);
         }
 
+        // NFS names its device `host:/path`, and CIFS `//host/share`.
         let names_server = device.contains(":/") || device.starts_with("//");
         let is_remote =
             names_server || matches!(option("type"), "nfs" | "nfs4" | "cifs" | "smb3" | "ceph");
@@ -118,7 +120,7 @@ pub fn holders_before_outage<'a>(service: &'a Service, ctx: &CheckContext<'a>) -
     nodes
 }
 
-/// The entry under which the machine of a down entry has joined again.
+/// A machine that joins the swarm again gets a second entry in the node list, and its `old` one stays down. Finds the new entry.
 pub fn rejoined_entry<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     if old.state != NodeState::Down {
         return None;
@@ -133,7 +135,8 @@ pub fn rejoined_entry<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node
         .iter()
         .filter(|node| node.name == old.name && node.state == NodeState::Ready);
 
-    // A namesake at another address that had tasks at the same time is a different machine.
+    // A node with the same name is the same machine if it has the same address, or if it got its first task only after the old
+    // entry got its last.
     only(namesakes.filter(|node| {
         node.addr == old.addr
             || task_creation_times(node, tasks).all(|created| Some(created) > last_created_on_old)

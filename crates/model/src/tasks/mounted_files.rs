@@ -36,7 +36,8 @@ const SYSTEM_FOLDERS: &[&str] = &[
 /// Where the container of such a command has the mount.
 const MOUNT_POINT: &str = "/mounted";
 
-/// Whether a mount holds only the data of its service. `data_roots` are those of the examined engines.
+/// Whether a mount holds only the data of its service. `data_roots` are the examined engines' own folders, such as
+/// `/var/lib/docker`, which a bind mount must not overlap.
 pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
     if !has_plain_source(mount) {
         return false;
@@ -126,6 +127,7 @@ pub(super) fn chown_command(
         user => shell_quote(user),
     };
     let path = Path::new(MOUNT_POINT).join(folder).display().to_string();
+    // With `-h`, chown changes a symbolic link itself, and not its target.
     let option = match extent {
         Extent::FolderAlone => "-h",
         Extent::WithContents => "-R",

@@ -22,12 +22,14 @@ pub fn starts_tasks_again(host: &Host, error: &Line, ctx: &CheckContext<'_>) -> 
 
     // Without the service list, only the age of the error can tell.
     if ctx.snapshot.services.get().is_err() {
+        // An engine that is down logs no new error either, so it has to answer.
         return is_old && host.info.get().is_ok();
     }
     let Some(service) = ctx.service(&id.as_str().into()) else {
         // The service has been removed.
         return true;
     };
+    // Without the task list a service has no slots, and `all` would hold for lack of any.
     is_old
         && ctx.snapshot.tasks.get().is_ok()
         && wanted_slots(service, ctx)

@@ -109,9 +109,11 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
         task.state == TaskState::Complete && ended_by(task, service, ctx) == EndedBy::Program
     };
     let has_schedule = match exits {
+        // A long restart delay is itself a schedule, so one clean exit is enough.
         [last, ..] if service.restart_delay >= Some(MIN_PERIOD.as_secs().unsigned_abs()) => {
             has_finished(last)
         }
+        // Otherwise the program has to keep the period itself, for example by sleeping before it exits.
         [last, before, ..] => {
             has_finished(last) && has_finished(before) && task_lifetime(last, ctx) >= MIN_PERIOD
         }
@@ -171,6 +173,7 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
 pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     let is_meant_by_policy = match service.restart {
         RestartCondition::None => false,
+        // After a clean exit, a long life or a health check suggests a server. So does an exit at the shutdown of its host.
         RestartCondition::OnFailure => {
             task.state != TaskState::Complete
                 || task_lifetime(task, ctx) >= MIN_SERVER_LIFETIME
@@ -179,5 +182,6 @@ pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>
         }
         RestartCondition::Any => true,
     };
-    is_meant_by_policy || !service.ports.is_empty()
+    let publishes_port = !service.ports.is_empty();
+    is_meant_by_policy || publishes_port
 }

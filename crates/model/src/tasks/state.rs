@@ -103,6 +103,7 @@ impl ServiceState {
         let wanted = match service.replicas {
             _ if service.job => slots.len(),
             Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
+            // A global service wants one task on each eligible node.
             None => nodes
                 .iter()
                 .filter(|node| has_to_run(service, node))
@@ -241,6 +242,7 @@ impl<'a> Tasks<'a, '_> {
         } else if lacks_tasks {
             self.phase_with_missing_tasks()
         } else if self.service.job {
+            // A job whose tasks still run has not completed yet.
             Phase::Starting
         } else {
             running_phase
@@ -281,6 +283,7 @@ impl<'a> Tasks<'a, '_> {
             .running
             .iter()
             .map(|task| self.ctx.age_of(task.since).abs());
+        // Tasks that are all older than `MAX_CRASH_LIFETIME` have outlived any crash at the start.
         let Some(youngest_age) = ages.clone().min().filter(|age| *age < MAX_CRASH_LIFETIME) else {
             return Phase::Running;
         };
@@ -356,6 +359,7 @@ impl<'a> Tasks<'a, '_> {
 
         // Swarm creates the next task at once or never, so a slot that stays without one is stuck at the task that ended last.
         let Some(task) = slot.current() else {
+            // If swarm never restarts a service that publishes a port, there is no next task to wait for.
             let is_unrestarted_server =
                 service.restart == RestartCondition::None && !service.ports.is_empty();
             return last_ended
@@ -379,6 +383,7 @@ impl<'a> Tasks<'a, '_> {
     }
 
     fn is_recent(&self, event: Option<Timestamp>) -> bool {
+        // `age_of` takes an unknown time for now, which must not count as recent.
         event.is_some() && self.ctx.age_of(event).abs() < REACTION_TIME
     }
 }

@@ -146,7 +146,7 @@ impl<'a> Slot<'a> {
             .filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
-    /// Whether the task that ended last was refused, but [`Self::refused`] does not count that as what keeps the slot empty.
+    /// Whether the task that ended last was refused, but the next attempt may succeed or has done so.
     pub fn may_recover(&self, ctx: &CheckContext<'_>) -> bool {
         self.ended().next().is_some_and(never_started) && self.refused(ctx).is_empty()
     }
@@ -218,6 +218,7 @@ impl<'a> Slot<'a> {
     }
 }
 
+/// Whether the task fills its slot now. One whose desired state is `Ready` is waiting for the restart delay.
 fn is_current(task: &Task) -> bool {
     (should_run(task) || task.desired == TaskState::Ready) && !has_failed(task)
 }
@@ -247,8 +248,9 @@ fn makes_progress(task: &Task) -> bool {
 /// Whether the task ran and swarm stopped it, or is stopping it: by an update, a drain or a scale-down.
 fn was_stopped(task: &Task) -> bool {
     let should_stop = matches!(task.desired, TaskState::Shutdown | TaskState::Remove);
-    let has_run = task.state == TaskState::Running
-        || (task.state == TaskState::Shutdown && task.exit_code.is_some());
+    let had_container = task.exit_code.is_some();
+    let has_run =
+        task.state == TaskState::Running || (task.state == TaskState::Shutdown && had_container);
     should_stop && has_run
 }
 

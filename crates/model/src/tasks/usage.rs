@@ -22,6 +22,7 @@ pub fn blocking_gauge<'a>(service: &str, ctx: &CheckContext<'a>) -> Option<&'a G
     usage_of(service, ctx)
         .flat_map(|(_, usage)| &usage.gauges)
         .find(|gauge| match gauge.resource {
+            // A kill at any time since the start counts, whereas CPU throttling counts only if it goes on now.
             Resource::Memory => gauge.was_reached(),
             Resource::Cpu => gauge.is_reached(),
             Resource::Processes | Resource::Files | Resource::Space(_) => false,

@@ -16,12 +16,14 @@ fn is_caddy(workload: &Workload<'_>) -> bool {
     base_name(workload.image) == "caddy-docker-proxy"
 }
 
+/// Matches `caddy.reverse_proxy`, and numbered labels such as `caddy_0.reverse_proxy`.
 fn is_reverse_proxy_label(name: &str) -> bool {
     let prefix = name.split('.').next().unwrap_or_default();
     (prefix == "caddy" || prefix.starts_with("caddy_")) && name.ends_with("reverse_proxy")
 }
 
 fn find_unreachable_route(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Option<Flaw> {
+    // In a value such as `{{upstreams 80}}`, Caddy fills in the service's addresses on the networks that they share.
     let (label, route) = service
         .labels
         .iter()

@@ -27,10 +27,10 @@ pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
 fn find_misplaced_volume(service: &Workload<'_>) -> Option<Flaw> {
     let folder = data_folder_of(service)?;
     let mut mounts = service.mounts.iter();
-    if mounts
+    let is_data_folder_mounted = mounts
         .clone()
-        .any(|mount| target_of(&mount.value) == folder)
-    {
+        .any(|mount| target_of(&mount.value) == folder);
+    if is_data_folder_mounted {
         return None;
     }
     let Setting { line, value: mount } =
@@ -53,6 +53,7 @@ fn find_misplaced_volume(service: &Workload<'_>) -> Option<Flaw> {
                 mount.source
             ),
         }],
+        // The folder depends on the version, which is only a guess for a tag such as `latest`.
         confidence: if version(service.image).is_some() {
             Confidence::High
         } else {
@@ -101,13 +102,14 @@ fn corrected_mount(mount: &Mount<'_>, folder: &str) -> String {
 }
 
 fn is_below(path: &str, folder: &str) -> bool {
+    // The root does not count as a folder above, whether it is written `/` or trimmed to nothing.
     folder.len() > 1
         && path
             .strip_prefix(folder)
             .is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// Where the image of a service stores its data.
+/// Where the image of a service stores its data. Returns `None` if that is unknown, or if a setting names another folder.
 fn data_folder_of(service: &Workload<'_>) -> Option<&'static str> {
     let image = service.image;
     let is_override = |text: &str| FOLDER_OVERRIDES.iter().any(|words| text.starts_with(words));

@@ -103,6 +103,7 @@ fn update_option(service: &Workload<'_>, reference: Reference<'_>) -> Option<Str
         .get(place)
         .is_some_and(|setting| setting.value == format!("{FOLDER}{path}"));
 
+    // A variable that holds nothing but the path can be pointed at the secret with a similar name, or at the only secret.
     if is_whole_variable && let Some(meant) = similar.or(only(service.secret_files.iter())) {
         let assignment = format!("{place}={FOLDER}{meant}");
         return Some(format!("--env-add {}", shell_quote(&assignment)));

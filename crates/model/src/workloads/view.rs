@@ -49,6 +49,7 @@ impl<'a> Workload<'a> {
                 },
             });
         let mut networks: Vec<String> = service.networks().map(str::to_owned).collect();
+        // A service that lists no network is attached to the stack's network `default`.
         if networks.is_empty() {
             networks.push("default".to_owned());
         }

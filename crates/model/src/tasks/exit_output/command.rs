@@ -38,6 +38,8 @@ impl Explained<'_> {
         }
 
         let mut error = self.error.clone().with("service", name);
+        // A value from the line gets into a command only if the service's settings confirm it and the program has exited. While
+        // the program runs, any visitor may have caused the line with a request.
         if let Some(service) = service
             && self.writer == Writer::Exited
         {
@@ -46,7 +48,9 @@ impl Explained<'_> {
 
         let logs = format!("docker service logs --tail 50 {}", shell_quote(name));
         let target = error.target(node);
-        let step = if self.is_general() && !error.row.is_own {
+        let is_from_users_file = error.row.is_own;
+        let step = if self.is_general() && !is_from_users_file {
+            // The built-in commands of such a row were written for pasted text, and not for a service.
             self.advice(name, Target::AnyManager, logs)
         } else if target != Target::AnyManager && !error.row.commands.is_empty() {
             // The step runs on a particular node. That may be a worker, where `docker service logs` does not work.
@@ -72,6 +76,7 @@ impl Explained<'_> {
     /// The text of the catalogue row without its commands, for cases that those do not fit.
     fn advice(&self, name: &str, node: Target, log_command: String) -> Step {
         let error = self.error.clone().with("service", name);
+        // A row whose remedy can lose state or data has a `harmless` one to give in its place.
         let mut text = error
             .row
             .harmless
@@ -118,6 +123,7 @@ impl Explained<'_> {
         let services = ctx.snapshot.services.items();
         let has_exited = self.writer == Writer::Exited;
 
+        // Remedies that change the image or grant access need `has_exited`, because a visitor can make a running program log a line.
         let steps = match self.error.row.kind? {
             Kind::EarlierImage if has_exited => vec![self.return_to_earlier_image(service)?],
             Kind::ReadableSecret if has_exited => vec![self.make_secret_readable(service)?],
@@ -228,8 +234,8 @@ impl Explained<'_> {
         let file = self.claim().in_mount(service)?;
         // A program must not get to pick the file to change in a folder that it may only read, or that it shares.
         let is_shared = !services_sharing(file.mount, service, services).is_empty();
-        let is_picked_by_program =
-            (file.mount.read_only || is_shared) && !file.below().as_os_str().is_empty();
+        let is_below_mount_point = !file.below().as_os_str().is_empty();
+        let is_picked_by_program = (file.mount.read_only || is_shared) && is_below_mount_point;
         if file.mount.kind != "bind" || is_picked_by_program || !is_own_data(file.mount, data_roots)
         {
             return None;
@@ -314,9 +320,8 @@ impl Explained<'_> {
                 .filter(|mount| mount.size_bytes > 0)?,
         };
 
-        let mib = (mount.size_bytes >> 20)
-            .saturating_mul(GROWTH_FACTOR)
-            .max(MIN_SIZE_MIB);
+        let present_mib = mount.size_bytes / (1024 * 1024);
+        let mib = present_mib.saturating_mul(GROWTH_FACTOR).max(MIN_SIZE_MIB);
         let value = format!(
             "type=tmpfs,{},tmpfs-size={mib}m",
             csv_field("target", &mount.target)
@@ -408,6 +413,7 @@ fn known_uid(service: &Service) -> Option<u32> {
         return service.user.split(':').next()?.parse().ok();
     }
     let (name, _) = name_and_tag(&service.image);
+    // The number holds for the Debian variants of these images. An Alpine variant may use another one.
     (IMAGES_WITH_UID_999.contains(&name) && !service.image.contains("alpine")).then_some(999)
 }
 
