@@ -55,6 +55,7 @@ impl<'a> Balancer<'a> {
             format!("VIP {}", server.vip)
         };
 
+        // IPVS sends no new connection to a backend with weight 0.
         let active = self
             .sandbox
             .backends_of(server)

@@ -127,6 +127,7 @@ impl Finding {
     }
 
     fn explains_connection(&self, connection: &Connection) -> bool {
+        // A finding that lists connections explains only those. One that lists none may explain all connections to the server.
         let cuts_off_server =
             self.connections.is_empty() && self.cuts_off(&Subject::workload(&connection.server));
         let breaks_client_lookups = self.role.explains.contains(&Condition::Name)
@@ -171,6 +172,7 @@ impl<'f> FindingIndex<'f> {
                     .or_default()
                     .push((position, finding));
             }
+            // A finding about a node or a network can affect any workload, and one with URLs is matched by those.
             if !matches!(finding.subject, Subject::Service(_)) || !finding.urls.is_empty() {
                 index.wide_reaching.push((position, finding));
             }
@@ -206,7 +208,8 @@ impl<'f> FindingIndex<'f> {
 }
 
 impl Vitals {
-    /// The positions of the findings that explain each broken vital, other than those that only restate one.
+    /// For each broken vital, the positions of the warnings and errors that explain it. A finding that only reports a broken
+    /// vital, without a reason, does not count.
     pub fn explanations(&self, findings: &[&Finding]) -> BTreeMap<&Part, Vec<usize>> {
         let mut broken = self
             .iter()
@@ -259,6 +262,7 @@ impl Vitals {
     }
 
     /// Decides the vitals that the facts alone left open, using the findings that the user does not ignore.
+    /// `has_postponed` says that some findings were held back because of a recent restart.
     pub fn settle(&mut self, findings: &[&Finding], has_postponed: bool) {
         let errors = FindingIndex::new(
             findings

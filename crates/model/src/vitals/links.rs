@@ -114,6 +114,8 @@ fn health_after_lost_probe(
                 Health::Broken
             }
         }
+        // Either the guards above found no proof that the peer is up and blocked, or the channel is UDP gossip, whose silence
+        // is never taken as proof.
         _ => Health::NotTried,
     }
 }

@@ -14,6 +14,7 @@ use swarm_facts::app::{App, HttpProbe};
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     let mut ignore_gap = |_, _| ();
     let mut members = visible_members(ctx, &mut ignore_gap);
+    // NiFi gets a vital even without a cluster, because its web port shows whether it has started.
     members.retain(|member| member.is_nifi() || member.is_clustered());
     members.retain(|member| member.app.is_none_or(|app| app.running));
     members
@@ -99,12 +100,14 @@ fn describe_cluster(app: &App) -> String {
     }
 }
 
+/// The part after the third slash: `nifi-api/flow/about` for `http://nifi1:8080/nifi-api/flow/about`.
 fn url_path(probe: &HttpProbe) -> Option<&str> {
     probe.url.splitn(4, '/').nth(3)
 }
 
 /// Notes at which of its names and addresses the member answers over HTTP.
 fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
+    // To compare the addresses, keep only the probes that ask for the same path and send no other `Host` header.
     let first_path = app.http_probes.first().and_then(url_path);
     let probes = app
         .http_probes

@@ -88,6 +88,7 @@ fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stan
     match is_connected {
         Some(true) => Standing::Joined,
         _ if is_listening == Some(false) => Standing::NotStarted { is_late },
+        // The API gave no answer. That suggests a node that is still joining only if it is new, and if its log and files were read.
         None if is_late || app.unseen.is_some() => Standing::Unknown,
         Some(false) | None => Standing::NotJoined { is_late },
     }
@@ -110,10 +111,13 @@ fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
     }
 
     if message.row.ambiguous {
+        // The message has several possible causes.
         Some(Standing::Unknown)
     } else if is_heartbeat {
+        // The API contradicts the heartbeat, so the log decides nothing.
         None
     } else {
+        // Any message but one about joining reports a problem that waiting will not solve.
         Some(Standing::NotJoined {
             is_late: is_late || !message.is(Kind::Joining),
         })
@@ -215,6 +219,7 @@ pub enum Sign<'a> {
 /// The newest line that shows whether a program has joined its cluster or is alone.
 pub fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<Sign<'a>> {
     let is_for_program = |row: &&Row| row.programs.iter().any(|name| name == program);
+    // A row matches the complaint of a member that is alone, and also lists the messages that end that state.
     for line in log.iter().rev() {
         if let Some(row) = KnownErrors::BUILT_IN
             .matching(ErrorSource::AppCluster, line)

@@ -135,6 +135,7 @@ impl Vitals {
         match outage {
             Outage::Mesh { node, port } => self.trials_through_mesh(node, *port),
             Outage::MeshBypassed { node, port } => {
+                // dockerd's own socket accepts a connection that bypasses the mesh, so only a failed probe says anything.
                 let mut trials = self.trials_through_mesh(node, Some(*port));
                 trials.retain(|(_, health)| *health == Health::Broken);
                 trials
@@ -159,7 +160,8 @@ impl Vitals {
             .collect()
     }
 
-    /// A probe from the node itself says nothing about the way in from outside, unless it fails.
+    /// The ports that were tried on this node. A probe from the node itself says nothing about the way in from outside,
+    /// unless it fails.
     fn trials_through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
         let place = Subject::Node(node.clone());
         let ports = self.ports().filter(|(vital, _, published)| {
@@ -196,6 +198,7 @@ impl Vitals {
                 let is_outbound = from == node && is_affected_peer(to);
                 let is_inbound = to == node && is_affected_peer(from);
                 if is_outbound || is_inbound {
+                    // A lost probe speaks for the outage, even if it was not enough to call the link itself broken.
                     let health = if vital.has_failed_hop() {
                         Health::Broken
                     } else {

@@ -29,6 +29,9 @@ use swarm_facts::{Host, NodeName, ServiceId, Source, TaskState};
 /// These ports are expected to be open. Others are often closed between nodes on purpose.
 const WEB_PORTS: [u16; 2] = [80, 443];
 
+/// More nodes than this are counted instead of named.
+const MAX_NAMED_NODES: usize = 3;
+
 /// A published port, with the probes that failed.
 #[derive(Debug)]
 pub struct TriedPort {
@@ -140,9 +143,11 @@ fn measure_plain_containers(host: &Host, probes: &ProbesByWorkload<'_>) -> Vec<T
     let Ok(clients) = host.clients.get() else {
         return Vec::new();
     };
-    let containers = clients
-        .iter()
-        .filter(|client| client.service.is_empty() && client.unseen.is_none());
+    let containers = clients.iter().filter(|client| {
+        let is_outside_services = client.service.is_empty();
+        let was_examined = client.unseen.is_none();
+        is_outside_services && was_examined
+    });
 
     let mut tried = Vec::new();
     for container in containers {
@@ -311,7 +316,9 @@ impl Publisher<'_, '_> {
             // Neither a probe nor a load balancer was seen, so the vital stays untried.
             0 if port.ingress && self.ingress_balancers.is_empty() => return vital,
             0 => return vital.with_health(Health::NotTried, "no node was probed"),
-            1..=3 => join_names(&Vec::from_iter(probes.iter().map(|probe| &probe.node))),
+            1..=MAX_NAMED_NODES => {
+                join_names(&Vec::from_iter(probes.iter().map(|probe| &probe.node)))
+            }
             many => counted(many, "node"),
         };
         vital.with_health(
@@ -362,6 +369,7 @@ impl Publisher<'_, '_> {
             .instances
             .iter()
             .filter(|task| port.ingress || task.node.as_ref() == Some(node));
+        // In host mode only the tasks on the probed node count. If it has none, the port stays untried.
         let Some(youngest) = tasks.min_by_key(|task| task.age) else {
             return TriedPort::without_failure(vital);
         };
@@ -440,6 +448,7 @@ impl Publisher<'_, '_> {
             SET_UP_TIME
         };
         let is_new = youngest.age.is_none_or(|age| age < grace.as_secs());
+        // A changing swarm excuses the failure only if the program is not known to listen elsewhere or nowhere.
         is_new || (failure.mismatch.is_none() && self.is_swarm_changing(&failure.probes))
     }
 
@@ -489,6 +498,7 @@ impl Publisher<'_, '_> {
             let fails_everywhere = passed.is_empty();
             is_host_mode || fails_everywhere || fails_locally || failure.is_of_web()
         } else {
+            // Silence is what a firewall that drops packets causes, so it needs both signs.
             fails_locally && failure.is_of_web()
         }
     }

@@ -75,6 +75,7 @@ fn unreached_address(failed: &FailedBackend<'_>) -> Option<(String, u16)> {
 
 /// The worst hop decides. Of equally bad hops, the one for the request itself wins, or else the earliest.
 fn conclude_from_hops(vital: Vital) -> Vital {
+    // `max_by_key` returns the last of equal elements, hence `rev`.
     let worst = vital
         .hops
         .iter()
@@ -134,6 +135,7 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
 
 /// Notes what the tasks of a backend answered when they were asked from inside the proxy.
 fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visit<'_>) {
+    // Quote the slowest of the tasks whose answer has this state, or the slowest of all if none has.
     let Some(example) = backend
         .tasks
         .iter()

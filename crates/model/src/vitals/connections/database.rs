@@ -18,6 +18,7 @@ pub(super) fn database_severity(
     client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
+    // `service/crash-loop` explains a client that has just exited with an error.
     if trace.client_service.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
         return None;
     }
@@ -36,6 +37,7 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
 
     let is_database = DATABASE_PORTS.contains(&port);
     let is_data_store = is_database || port == REDIS_PORT;
+    // The database itself, or another member of its cluster, is not an application that depends on it.
     let is_client_a_database_peer = client.id == database.id
         || usual_port(&client.image) == Some(port)
         || (client.image == database.image && is_stateful(&client.image));
@@ -45,6 +47,7 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
         return None;
     }
 
+    // A client that reaches another server at the same port may be using that one, so the failure is only a warning.
     let reaches_other_database = trace.client_service.dependencies.iter().any(|other| {
         other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
     });
@@ -104,8 +107,10 @@ fn severity_if_misdirected(
         .any(|other| names_database(&other.dependencies, database, port));
     let is_database_unused = stack.is_some() && database.stack() == stack && !has_client_in_stack;
 
+    // An unused Redis proves nothing, because many applications never use their setting for it.
     let is_needed = was_right_before_update || (is_database_unused && port != REDIS_PORT);
-    if is_needed && trace.dependency.probe.is_some() {
+    let was_probed = trace.dependency.probe.is_some();
+    if is_needed && was_probed {
         Some(Severity::Error)
     } else if was_right_before_update || is_database_unused {
         Some(Severity::Warning)
@@ -142,6 +147,7 @@ fn servers_before_update(
 
 /// The database that a wrong address stands for, with its port.
 fn intended_database<'a>(trace: &Trace<'a, '_>) -> Option<(&'a Service, u16)> {
+    // `ports` are those that suggest a database: the one in the variable if the host is wrong, or the open ones if the port is.
     let (service, ports) = match trace.fault.as_ref()? {
         PathFailure::Itself(meant) | PathFailure::NoSuchName(meant) => {
             ((*meant)?, trace.dependency.port.as_slice())

@@ -142,10 +142,12 @@ fn note_tasks(vital: &mut Vital, server: &Server<'_>, ctx: &CheckContext<'_>) ->
 /// Whether packets reach the server. Returns `None` if nothing was probed.
 fn assess_delivery(trace: &Trace<'_, '_>) -> Option<(State, String)> {
     match (&trace.fault, &trace.server) {
+        // No workload is known behind the address, so any fault counts as a failed delivery.
         (Some(_), None) => Some((State::Broken, trace.connects().next()?.outcome.to_string())),
         (Some(PathFailure::Unanswered(_)), Some(_)) => {
             Some((State::Broken, "no answer".to_owned()))
         }
+        // Either nothing fails, or a later hop does. Even a refusal shows that packets arrive.
         _ => {
             let fastest = trace.connects().map(|connect| connect.took_us).min()?;
             Some((State::Holds, format_millis(fastest)))

@@ -103,7 +103,7 @@ fn is_of_interest(
     if is_asked(client_service, dependency) {
         return true;
     }
-    // The user's question is already covered by another dependency of this client.
+    // This entry only records the user's question, and another dependency of the client is the better match for it.
     if dependency.origin == Origin::Asked {
         return false;
     }
@@ -170,9 +170,10 @@ fn conclude_without_fault<'a>(
     trace: &Trace<'a, '_>,
     ctx: &CheckContext<'a>,
 ) -> Vital {
-    let has_result =
+    // Without a port there is nothing to connect to, so a successful lookup is all that can be seen.
+    let is_seen_to_work =
         trace.has_connected() || (trace.dependency.port.is_none() && trace.resolved().is_some());
-    vital.is_unused = !leads_to_other_workload(trace) && !has_result;
+    vital.is_unused = !leads_to_other_workload(trace) && !is_seen_to_work;
 
     if let Some(server) = &trace.server
         && !server.are_tasks_known(ctx)

@@ -39,7 +39,8 @@ pub(super) fn route_verdict(
     if trace.dependency.origin == Origin::Label && is_left_to_label_check(trace, fault, service) {
         return RouteVerdict::LeftToLabelCheck;
     }
-    if trace.routes().next().is_none() || trace.target() == trace.client_service.name {
+    let leads_to_proxy_itself = trace.target() == trace.client_service.name;
+    if trace.routes().next().is_none() || leads_to_proxy_itself {
         return RouteVerdict::NoRoute;
     }
     if let Some(verdict) = verdict_by_kind(trace, fault, ctx) {
@@ -47,6 +48,7 @@ pub(super) fn route_verdict(
     }
 
     if may_still_be_starting(trace, fault, ctx) || may_have_just_ended(trace, fault) {
+        // If a probe has reached another task of the backend, the route works and need not be waited for.
         return if trace.has_connected() {
             RouteVerdict::NoRoute
         } else {
@@ -106,6 +108,7 @@ fn may_still_be_starting(
         .map(|(container, _)| ctx.age_of(container.started));
 
     match fault {
+        // The program has opened the port at a wrong address, which waiting will not change.
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => false,
         PathFailure::Refused(..) | PathFailure::Unanswered(_) => is_too_new(trace, fault),
         PathFailure::Stray(_) => trace
@@ -113,6 +116,7 @@ fn may_still_be_starting(
             .is_some_and(|service| ctx.age_of(service.updated) < TRAEFIK_REFRESH_GRACE),
         // The services of a stack are created one after the other, so the backend may not exist yet.
         PathFailure::NoSuchName(_) => proxy_age.is_some_and(|age| age < SET_UP_TIME),
+        // The backend is a program in the proxy's own container, so it has started together with the proxy.
         PathFailure::Itself(None) => {
             let image = proxy.service.map_or("", |service| &service.image);
             proxy_age.is_some_and(|age| age < start_time(image))
@@ -141,6 +145,7 @@ fn may_have_just_ended(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
         )
 }
 
+/// Whether a probe or the task's sockets show the fault, rather than only the proxy's log.
 fn is_directly_observed(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let is_probed = trace.connects().next().is_some();
     match fault {
@@ -160,6 +165,7 @@ fn is_left_to_label_check(
     match fault {
         // Traefik connects to the tasks by their addresses, and drops the route of a service without any.
         PathFailure::Vip | PathFailure::NoTask | PathFailure::NoRecord => true,
+        // That check starts from the service's port label, and compares it with the sockets of examined tasks.
         PathFailure::NoSharedNetwork => has_port_label,
         PathFailure::Refused(task, Some(ListenerMismatch::OtherPorts(_))) => {
             has_port_label && task.netns.is_some() && !is_too_new(trace, fault)
@@ -173,6 +179,7 @@ fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
     if trace.server_service().and_then(|service| service.replicas) != Some(0) {
         return RouteVerdict::NoRoute;
     }
+    // Scaling to 0 is routine under Dokploy or CapRover, and for a service that sleeps until a request wakes it.
     let is_platform_proxy = Platform::with_proxy(trace.client_service.name).is_some();
     if is_platform_proxy || trace.routes().any(|route| route.is_on_demand) {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);

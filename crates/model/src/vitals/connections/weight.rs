@@ -127,14 +127,17 @@ pub(super) fn is_in_question(
         return true;
     }
 
+    if failed_requests.is_empty() {
+        return false;
+    }
+
     // The probes come after the request. A task that a resource limit has killed since then has lost its name and its address,
     // so that fault is not what failed the request.
     let is_task_gone = matches!(
         trace.fault,
         Some(PathFailure::NoRecord | PathFailure::Unanswered(_))
     );
-    if failed_requests.is_empty() || (is_task_gone && blocking_gauge(trace.target(), ctx).is_some())
-    {
+    if is_task_gone && blocking_gauge(trace.target(), ctx).is_some() {
         return false;
     }
 
@@ -223,16 +226,19 @@ fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let is_from_label = trace.dependency.origin == Origin::Label;
 
     match fault {
+        // The server listens on the port at a wrong address. Only a route from a Traefik label needs a sign of use or a probe too.
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
             !is_from_label || is_attempted || trace.connects().next().is_some()
         }
         // `service/traefik-route` compares the labels with what examined tasks listen on.
         PathFailure::Refused(task, _) if is_from_label && task.netns.is_some() => false,
+        // The server may just not listen yet. That matters only to a client that keeps running and needs the connection.
         PathFailure::Refused(_, Some(ListenerMismatch::Silent) | None)
             if client.exits || !(is_attempted || is_from_label) =>
         {
             false
         }
+        // Without a sign of use, the task's age has to be known, to rule out that it is still starting.
         PathFailure::Refused(task, _) | PathFailure::Unanswered(task) => {
             (is_attempted || task.age.is_some()) && !is_too_new(trace, fault)
         }
@@ -241,6 +247,7 @@ fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
         // A proxy's wrong address for a backend is rated by `route_verdict`.
         PathFailure::Stray(_) => false,
 
+        // The other faults of a route from Traefik labels are left to `route_verdict` and `service/traefik-route`.
         _ if is_from_label => false,
         PathFailure::NoSuchName(Some(_))
         | PathFailure::DesktopName
@@ -279,8 +286,10 @@ fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext
     }
 
     match fault {
+        // A host outside the swarm is certainly out of reach only if all networks of the client are internal.
         PathFailure::Outside(_) => is_internal(trace, ctx),
         PathFailure::Itself(None) => false,
+        // The client has certainly given up only if it listens on no port and has stopped writing output.
         PathFailure::GaveUp(_) => trace
             .client_service
             .container
@@ -289,6 +298,7 @@ fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext
         PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => {
             trace.connects().next().is_some()
         }
+        // A name that resembles no service has to come from a setting, and not just from the client's log.
         PathFailure::NoSuchName(None) => trace.dependency.origin != Origin::Output,
         _ => true,
     }
@@ -306,7 +316,8 @@ fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
         .as_ref()
         .is_some_and(|failure| failure.earlier < 2);
     let has_no_socket = client_service.container.is_some_and(|(client, _)| {
-        client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
+        let were_sockets_read = client.unread_inside.is_none();
+        were_sockets_read && sockets(&client.listeners).next().is_none()
     });
     // A proxy's settings have only the name, so an outdated address in its log comes from its cache and not from a visitor.
     let is_cached_address = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
