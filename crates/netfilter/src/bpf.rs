@@ -130,6 +130,7 @@ pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
                     Tristate::Unknown => return Tristate::Unknown,
                 }
             }
+            // A program returns the number of bytes to keep, so 0 means that the packet does not match.
             RETURN => return Tristate::new(k != 0),
             COPY_TO_INDEX => index = accumulator,
             _ => return Tristate::Unknown,

@@ -145,7 +145,7 @@ fn traverse_hooks<'a>(
     let mut rules_left = RULE_LIMIT;
     for base_chain in base_chains {
         packet_state.enter(base_chain.base);
-        // Another chain may or may not have set the mark by now.
+        // If the order of the legacy and nftables chains is unknown, the other one may or may not have set the mark by now.
         if base_chain.has_unknown_order && ruleset.tables.iter().any(sets_marks) {
             packet_state.forget_mark();
         }
@@ -183,6 +183,8 @@ fn traverse_hooks<'a>(
 }
 
 /// The outcome of a chain that neither certainly accepts nor certainly blocks the packet.
+///
+/// It is undetermined at the first of the earlier ends that can change the result. Without one, the final end decides.
 fn combine_ends<'a>(end: End<'a>, earlier_ends: Vec<PossibleEnd<'a>>) -> Outcome<'a> {
     let blocked_at = earlier_ends
         .iter()
@@ -318,6 +320,7 @@ fn chain_sees(base: &Base, packet: &Packet) -> bool {
         return false;
     }
 
+    // An ingress or egress chain is bound to certain devices. If the packet's interface is unknown, it may be one of them.
     let side = if base.hook == Hook::Egress {
         Direction::Out
     } else {

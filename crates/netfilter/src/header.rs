@@ -116,8 +116,21 @@ const IPV6_NEXT_HEADER: usize = 6;
 const IPV6_SOURCE: usize = 8;
 const IPV6_DESTINATION: usize = 24;
 const TCP_FLAGS: usize = 13;
+const SOURCE_PORT: usize = 0;
+const DESTINATION_PORT: usize = 2;
 /// Counted from the start of the UDP header.
 const VXLAN_VNI: usize = 12;
+
+// The lengths of headers without options, in bytes.
+const IPV4_LENGTH: usize = 20;
+const IPV6_LENGTH: usize = 40;
+const TCP_LENGTH: usize = 20;
+const UDP_LENGTH: usize = 8;
+const ESP_LENGTH: usize = 8;
+const VXLAN_LENGTH: usize = 8;
+
+/// The size of an interface's name in the kernel.
+const IFNAMSIZ: usize = 16;
 
 // Values that the kernel loads for `meta` expressions.
 const ARPHRD_ETHER: [u8; 2] = [1, 0];
@@ -212,7 +225,7 @@ impl Packet {
     pub(super) fn network_header(&self) -> Bits {
         match (self.source, self.destination) {
             (IpAddr::V4(source), IpAddr::V4(destination)) => {
-                let mut header = Bits::unknown(20);
+                let mut header = Bits::unknown(IPV4_LENGTH);
                 // Version 4, and a header without options.
                 header.put(0, &Bits::known([0x45]));
                 // The "don't fragment" flag may be set, but the packet is not a fragment.
@@ -223,7 +236,7 @@ impl Packet {
                 header
             }
             (source, destination) => {
-                let mut header = Bits::unknown(40);
+                let mut header = Bits::unknown(IPV6_LENGTH);
                 // The first four bits are the version.
                 header.put(0, &Bits::partly_known([0x60], [0xf0]));
                 header.put(IPV6_NEXT_HEADER, &Bits::known([self.number()]));
@@ -249,26 +262,38 @@ impl Packet {
 
     /// The offset of the payload, if it is the same for all such packets.
     pub(super) fn payload_offset(&self) -> Option<u32> {
-        let header = if self.source.is_ipv4() { 20 } else { 40 };
-        (self.protocol == Protocol::Udp).then_some(header + 8)
+        // A TCP header has options of varying length, and the payload of ESP is encrypted.
+        if self.protocol != Protocol::Udp {
+            return None;
+        }
+        let ip_length = if self.source.is_ipv4() {
+            IPV4_LENGTH
+        } else {
+            IPV6_LENGTH
+        };
+        u32::try_from(ip_length + UDP_LENGTH).ok()
     }
 
     /// The TCP or UDP header and the VXLAN header, as far as they are known.
     pub(super) fn transport_header(&self) -> Bits {
         if self.protocol == Protocol::Esp {
-            return Bits::unknown(8);
+            return Bits::unknown(ESP_LENGTH);
         }
 
         let mut header = Bits::unknown(match (self.protocol, self.vni) {
-            (Protocol::Tcp, _) => 20,
-            (_, None) => 8,
-            (_, Some(_)) => 16,
+            (Protocol::Tcp, _) => TCP_LENGTH,
+            (_, None) => UDP_LENGTH,
+            (_, Some(_)) => UDP_LENGTH + VXLAN_LENGTH,
         });
         if let (Protocol::Udp, Some(vni)) = (self.protocol, self.vni) {
+            // The VNI has three bytes, and a reserved byte follows it.
             header.put(VXLAN_VNI, &Bits::known((vni << 8).to_be_bytes()));
         }
 
-        for (offset, port) in [(0, self.source_port), (2, self.destination_port)] {
+        for (offset, port) in [
+            (SOURCE_PORT, self.source_port),
+            (DESTINATION_PORT, self.destination_port),
+        ] {
             let port = match port {
                 Some(port) => Bits::known(port.to_be_bytes()),
                 // An ephemeral port has its highest bit set.
@@ -323,6 +348,7 @@ impl Packet {
             }),
             Load::CtStatus => self.connection_status(),
             Load::CtDirection => Bits::known([u8::from(self.flow == Flow::Answer)]),
+            // A rule may have marked the connection at an earlier packet.
             Load::CtMark if self.flow != Flow::New => Bits::unknown(4),
             Load::Mark | Load::CtMark => known_u32(0),
             Load::AddressType(which) => known_u32(self.address_type(which)),
@@ -342,6 +368,7 @@ impl Packet {
         }
     }
 
+    /// The bits of `ct status`. Those in `known` are certain, and those that are also in `value` are set.
     fn connection_status(&self) -> Bits {
         let mut value = 0;
         let mut known = EXPECTED | SEEN_REPLY | DESTINATION_NAT;
@@ -396,10 +423,10 @@ impl Packet {
 
     /// The name, padded as in the kernel; empty for the direction in which the packet has no interface.
     pub(super) fn interface_name(&self, direction: Direction) -> Bits {
-        let mut padded = [0; 16];
+        let mut padded = [0; IFNAMSIZ];
         if self.has_interface(direction) {
             let Some(link) = self.link(direction) else {
-                return Bits::unknown(16);
+                return Bits::unknown(IFNAMSIZ);
             };
             for (target, byte) in padded.iter_mut().zip(link.name.bytes()) {
                 *target = byte;

@@ -132,15 +132,15 @@ impl<'a, 'state, 'packet> Walk<'a, 'state, 'packet> {
         }
     }
 
-    /// Returns the certain end in a chain, or `None` if the packet can return from it. `is_certain` says whether the packet
-    /// certainly enters the chain.
+    /// Returns the certain end in a chain, or `None` if the packet can return from it. `certainly_enters` is false if the
+    /// jump to the chain may not happen.
     fn walk_chain(
         &mut self,
         chain: &'a Chain,
         certainly_enters: bool,
         depth: usize,
     ) -> Option<End<'a>> {
-        // Set once a `return` in this chain may have matched. Holds the unknown thing on which that depends.
+        // Set once a `return` in this chain may have matched. Holds what that depends on, in words.
         let mut may_have_returned: Option<String> = None;
         if !self.path.contains(&chain.name.as_str()) {
             self.path.push(&chain.name);
