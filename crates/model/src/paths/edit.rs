@@ -9,6 +9,8 @@ use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
 
+const READABLE_AND_EXECUTABLE: u32 = 0o555;
+
 /// The steps that write `new` in place of the address at `location`, and start the container with the changed file.
 pub fn edit_address_steps(
     workload: &ClientService<'_>,
@@ -16,8 +18,8 @@ pub fn edit_address_steps(
     new: &str,
     ctx: &CheckContext<'_>,
 ) -> Vec<Step> {
-    if let Some(source) = &location.source {
-        return edit_mounted_file(workload, location, source, new);
+    if let Some(path_on_node) = &location.source {
+        return edit_mounted_file(workload, location, path_on_node, new);
     }
 
     let config = workload.service.and_then(|service| {
@@ -113,9 +115,11 @@ fn cover_file_of_image(
     ctx: &CheckContext<'_>,
 ) -> Step {
     let FileLine { path, line, .. } = location;
+    // Only a service can mount a config.
+    let is_service = workload.service.is_some();
     let container_on_manager = workload
         .container
-        .filter(|(_, node)| workload.service.is_some() && ctx.manager().as_ref() == Some(node));
+        .filter(|(_, node)| is_service && ctx.manager().as_ref() == Some(node));
     let Some((container, node)) = container_on_manager else {
         return step!("paths/edit-and-deploy", Target::AnyManager, new, line, path);
     };
@@ -130,7 +134,7 @@ fn cover_file_of_image(
 
     let file = ConfigFile {
         path: path.clone(),
-        mode: 0o555,
+        mode: READABLE_AND_EXECUTABLE,
         ..ConfigFile::default()
     };
     let update = update_command(

@@ -53,14 +53,13 @@ fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
         fault,
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_)))
     );
+    let has_routes = client.routing().is_some();
 
     match (&trace.server, client.log_source) {
         (Some(server), _) if server_binds_wrong_address || client.is_plain() => {
             Subject::workload(server.name)
         }
-        (None, Some((_, node))) if client.is_plain() && client.routing().is_none() => {
-            Subject::Node(node.clone())
-        }
+        (None, Some((_, node))) if client.is_plain() && !has_routes => Subject::Node(node.clone()),
         _ => Subject::workload(client.name),
     }
 }
@@ -89,6 +88,7 @@ fn client_evidence(trace: &Trace<'_, '_>) -> Vec<Evidence> {
     let dependency = trace.dependency;
 
     let mut lines = Vec::new();
+    // The logged error is left out if this fault would have caused a different one.
     if let Some(failure) = &dependency.failure
         && trace.is_tried()
     {
@@ -130,6 +130,7 @@ fn listener_evidence(trace: &Trace<'_, '_>, task: &Instance<'_>) -> Option<Evide
         .as_ref()
         .filter(|server| !server.announced.is_empty())?;
     let sockets = listening::describe_sockets(server.announced);
+    // For a service, `announced` comes from its log. For a plain container, it holds the real sockets.
     Some(trace.client_service.evidence(match server.service {
         Some(_) => format!("the output of {name} says that it listens on {sockets}"),
         None => format!("listening in {name}: {sockets}"),
@@ -202,6 +203,7 @@ fn link_to_causes(
     }
 }
 
+/// Whether the fault shows only that the connection fails, and the reason for that is a guess.
 fn is_uncertain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> bool {
     match fault {
         PathFailure::Refused(_, None | Some(ListenerMismatch::Silent)) | PathFailure::GaveUp(_) => {

@@ -140,12 +140,12 @@ pub fn listen_everywhere(
     let mut change = service.and_then(|service| replace_loopback_setting(service, port));
 
     // If no setting has the loopback address, a line in a configuration file may. The first step edits that line.
-    if let Some(owner) = ClientService::called(name, ctx)
+    if let Some(workload) = ClientService::called(name, ctx)
         && change.is_none()
-        && let Some((container, _)) = owner.log_source
-        && let Some(line) = &container.loopback
+        && let Some((container, _)) = workload.log_source
+        && let Some(loopback_line) = &container.loopback
     {
-        let mut steps = edit_address_steps(&owner, line, "0.0.0.0", ctx).into_iter();
+        let mut steps = edit_address_steps(&workload, loopback_line, "0.0.0.0", ctx).into_iter();
         let file_edit = steps
             .next()
             .map(|step| step.with_effect(Effect::GrantsAccess));
@@ -240,6 +240,7 @@ fn is_bind_option(word: &str) -> bool {
     word.starts_with("--host") || word.starts_with("--bind")
 }
 
+/// Whether the value is a loopback host without a port, as in `localhost` or `--host=127.0.0.1`.
 fn is_bare_loopback(text: &str) -> bool {
     let value = text.rsplit('=').next().unwrap_or(text);
     LOOPBACK_HOSTS.contains(&value)
@@ -269,6 +270,7 @@ fn replace_loopback_setting(service: &Service, port: u16) -> Option<ServiceChang
     only(changes)
 }
 
+/// Turns `--bind 127.0.0.1:80` into `--bind 0.0.0.0:80`. Returns `None` unless the text can be rewritten with certainty.
 fn replace_loopback(text: &str, port: u16) -> Option<String> {
     let (before, after) = LOOPBACK_HOSTS
         .iter()

@@ -49,7 +49,7 @@ impl<'a> NodePort<'a> {
 
         let is_explained = match mismatch {
             Some(ListenerMismatch::Elsewhere(_)) => true,
-            Some(_) => !is_published,
+            Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Silent) => !is_published,
             // A socket listens, so suspect the firewall, unless the connection was refused.
             None => !is_published && !matches!(connect.outcome, Outcome::Refused { .. }),
         };
@@ -134,6 +134,7 @@ impl<'a> NodePort<'a> {
 }
 
 fn is_published_port(port: u16, program: &str, ctx: &CheckContext<'_>) -> bool {
+    // Docker holds a socket for each published port, but the socket for metrics is dockerd's own.
     let is_held_by_docker = ["dockerd", "docker-proxy"].contains(&program) && port != METRICS_PORT;
     let mut service_ports = ctx
         .snapshot

@@ -50,10 +50,9 @@ pub fn readdress(
                     new,
                 )
             });
+            let changes_both = changes.as_ref().is_some_and(|changes| changes.len() > 1);
             let text = match port_variable {
-                Some(port_variable)
-                    if changes.as_ref().is_some_and(|changes| changes.len() > 1) =>
-                {
+                Some(port_variable) if changes_both => {
                     format!("write {new} in {variable} and {port_variable}")
                 }
                 _ => format!("write {new} in {variable}"),
@@ -86,15 +85,15 @@ fn change_variables(
 ) -> Option<Vec<ServiceChange>> {
     let mut port_change = None;
     if let Some(port_variable) = port_variable {
-        let change = new.port.map(|port| ServiceChange::Environment {
+        let set_port = new.port.map(|port| ServiceChange::Environment {
             name: port_variable.to_owned(),
             value: port.to_string(),
         });
         if new.host == old.host {
-            return Some(vec![change?]);
+            return Some(vec![set_port?]);
         }
         if new.port != old.port {
-            port_change = change;
+            port_change = set_port;
         }
         // The host changes, and its variable must not get a port.
         new.port = None;
@@ -205,8 +204,10 @@ fn is_whole_address(before: &str, after: &str) -> bool {
     let is_name_char = |char: char| char.is_ascii_alphanumeric() || "-_.".contains(char);
     let is_in_name = before.ends_with(is_name_char) || after.starts_with(is_name_char);
     let is_in_path = before.ends_with('/') && !before.ends_with("//");
+    // In `pg://db:db@db:5432`, a `:` follows the user and an `@` the password. A host with a port is not whole without that port.
+    let continues = after.starts_with([':', '@']);
 
-    !is_in_name && !is_in_path && !after.starts_with([':', '@'])
+    !is_in_name && !is_in_path && !continues
 }
 
 #[cfg(test)]

@@ -73,6 +73,8 @@ pub(super) fn copied_network<'a>(
         network.driver == "overlay" && client_networks.contains(&network.id.as_str())
     });
     for overlay in client_overlays {
+        // For the network `edge_public` and the stack `shop`, the copy is `shop_edge_public`. If the client is a proxy,
+        // `shop_public` counts too.
         let short_name = key_in_stack_file(overlay).filter(|_| trace.client_service.is_proxy());
         for key in short_name.into_iter().chain([overlay.name.as_str()]) {
             let copy = format!("{stack}_{key}");
@@ -140,6 +142,7 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
     let port = to.port.unwrap_or_default();
 
     match fault {
+        // `localhost` is often written with a published port, but over an overlay the client needs that port's target.
         PathFailure::Itself(Some(intended)) => {
             let target = intended
                 .ports
@@ -149,6 +152,7 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
             readdress(trace, &intended.name, target.or(to.port), ctx)
         }
         PathFailure::NoSuchName(Some(intended)) => correct_name(trace, intended, ctx),
+        // Advise deploying a server only for a name that does not come from the log alone.
         PathFailure::NoSuchName(None) if to.origin != Origin::Output => {
             remedy!(
                 "paths/deploy-server",
@@ -342,6 +346,7 @@ fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
 fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let client = trace.client_service.name;
     let server = trace.server_name();
+    // The table calls the service that joins a network `client`, although here that is the server.
     if let Some((_, network)) = copied_network(trace, ctx) {
         let text = format!("attach the service, and declare {network} with `external: true`");
         let step = Step::update(server, text, [ServiceChange::Network(network.to_owned())]);
@@ -384,7 +389,8 @@ fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
         .then([create, attach_client(trace, network)])
 }
 
-/// A plain container can join an overlay only if that is attachable.
+/// A service can join any overlay, and a plain Traefik the network of its backend container. Any other plain container needs an
+/// attachable network.
 fn can_join(trace: &Trace<'_, '_>, name: &str, ctx: &CheckContext<'_>) -> bool {
     !trace.client_service.is_plain()
         || trace.joins_labelled_container()
@@ -414,12 +420,12 @@ fn find_proxy_for_public_name<'a>(
     let host = &trace.dependency.host;
     let port = trace.dependency.port?;
     let services = ctx.snapshot.services.items();
-    if host.parse::<IpAddr>().is_ok()
-        || !services.iter().any(|service| has_route_for(service, host))
-    {
+    let is_name = host.parse::<IpAddr>().is_err();
+    if !is_name || !services.iter().any(|service| has_route_for(service, host)) {
         return None;
     }
 
+    // The client will keep its port when an alias leads it straight to the proxy, so the published and the target port must be equal.
     services.iter().find(|service| {
         service
             .ports
@@ -428,6 +434,7 @@ fn find_proxy_for_public_name<'a>(
     })
 }
 
+/// Whether a label such as ``Host(`shop.example.com`)``, or the list in nginx-proxy's `VIRTUAL_HOST`, names the host.
 fn has_route_for(service: &Service, host: &str) -> bool {
     service
         .labels
@@ -441,6 +448,7 @@ fn has_route_for(service: &Service, host: &str) -> bool {
 fn add_alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) -> Option<Remedy> {
     let host = trace.wanted_name();
     // A name that is only in the client's log could belong to any other host, whose traffic the server would then get.
+    // The exception is the server's name without its stack, such as `db` for `shop_db`.
     let is_own_name = server.name.ends_with(&format!("_{host}"));
     if trace.dependency.origin == Origin::Output && !is_own_name {
         return None;

@@ -41,6 +41,7 @@ pub fn place_of(route: &Route) -> String {
         (Some(owner), _) => format!("the labels of {owner}"),
         (None, Some(file)) => {
             let path = file.source.as_ref().unwrap_or(&file.path);
+            // Lines count from 1, so 0 means that the line is not known.
             if file.line == 0 {
                 path.clone()
             } else {
@@ -128,6 +129,7 @@ impl<'a> Trace<'a, '_> {
         // Only a connection that some route needs is judged here.
         self.routes().next()?;
 
+        // A probe resolves the name afresh, so it misses only an old address that the proxy has cached.
         if self.dependency.probe.is_some() {
             return self.find_address_cached_by_nginx(ctx);
         }
@@ -137,6 +139,7 @@ impl<'a> Trace<'a, '_> {
                 .then(|| PathFailure::NoSuchName(self.guess_meant_service(ctx)));
         };
 
+        // The sockets of an examined task have been judged already, so guess only for a task whose sockets were not read.
         let task = server.instances.iter().find(|task| task.netns.is_none())?;
         let mismatch = guess_listener_mismatch(server, task, self.dependency.port?)
             .filter(|mismatch| *mismatch != ListenerMismatch::Silent)?;
@@ -157,8 +160,9 @@ impl<'a> Trace<'a, '_> {
                 .all(|id| admits_only_services(id, ctx));
         let is_short_name =
             !self.wanted_name().contains(['.', ':']) && !self.dependency.is_loopback();
+        let was_examined_from_inside = proxy.container.is_some();
 
-        is_short_name && sees_only_services && proxy.container.is_none()
+        is_short_name && sees_only_services && !was_examined_from_inside
     }
 
     /// nginx resolves a name once, when it reads its files. Finds the address that it got, if every task of that time has ended.
@@ -168,6 +172,7 @@ impl<'a> Trace<'a, '_> {
         let loaded_at = self.client_service.routing()?.loaded_at?;
         let host = &self.dependency.host;
 
+        // Any other name of a service resolves to its VIP, which stays when tasks are replaced.
         let is_name = host.parse::<std::net::IpAddr>().is_err();
         let resolves_to_tasks = is_name && (service.dnsrr || host.starts_with("tasks."));
         if !resolves_to_tasks || !self.routes().any(|route| route.resolves_once) {
@@ -192,6 +197,7 @@ impl<'a> Trace<'a, '_> {
             .flat_map(|attachment| &attachment.addresses)
             .copied()
             .collect();
+        // If a new task has got one of those addresses, the cached address may still work.
         let is_reused = self
             .resolved()?
             .iter()

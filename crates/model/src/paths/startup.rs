@@ -41,9 +41,10 @@ fn may_open_later(image: &str, port: u16) -> bool {
         return false;
     }
 
+    let is_slow_program = start_time(image) > START_TIME;
     match usual_port(image) {
         Some(usual) => usual == port,
-        None => start_time(image) > START_TIME,
+        None => is_slow_program,
     }
 }
 

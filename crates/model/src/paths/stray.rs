@@ -34,6 +34,8 @@ impl<'a> Trace<'a, '_> {
         &self,
         ctx: &CheckContext<'a>,
     ) -> Option<(Server<'a>, PathFailure<'a>)> {
+        // Only an address that the proxy has loaded, and at which every probe fails, can be stray. A loopback address is a fault of
+        // its own.
         let has_failed = self.connects().next().is_some() && !self.has_connected();
         if self.dependency.origin != Origin::LoadedRoute
             || !has_failed
@@ -67,7 +69,9 @@ impl<'a> Trace<'a, '_> {
                 return None;
             }
             Some(id) => StrayAddress::OnOtherNetwork(id),
+            // The address cannot have been the workload's, so it is not an outdated one.
             None if !may_be_former_address => return None,
+            // Without the task list, a change a moment ago cannot be ruled out.
             None if has_just_changed || !server.are_tasks_known(ctx) => StrayAddress::JustVacated,
             None => StrayAddress::Vacated,
         };
@@ -91,7 +95,7 @@ impl<'a> Trace<'a, '_> {
             .collect()
     }
 
-    /// The id of the named container's network on which it, or another container on the proxy's node, has the address.
+    /// The id of a network of the container `name` on which the address is in use. Any container on the proxy's node may be using it.
     fn container_network_with(
         &self,
         addr: IpAddr,
@@ -126,15 +130,19 @@ fn has_host_in_label(service: &Service, host: &str) -> bool {
 
 /// Whether the address comes from one of the engine's networks. Traefik can also be given a node's address, or an outside one.
 fn is_assigned_by_engine(addr: IpAddr, server: &Server<'_>, ctx: &CheckContext<'_>) -> bool {
+    // Only overlays count for a service, but a plain container may also be on a bridge.
+    let is_plain_container = server.service.is_none();
     let is_in_network = known_networks(ctx)
-        .filter(|network| network.driver == "overlay" || server.service.is_none())
+        .filter(|network| network.driver == "overlay" || is_plain_container)
         .any(|network| network.subnet_of(addr).is_some());
-    is_in_network
-        && ctx
-            .snapshot
-            .hosts
-            .iter()
-            .all(|host| host.interfaces.lacks(|link| link.holds(addr)))
+    is_in_network && is_on_no_node(addr, ctx)
+}
+
+fn is_on_no_node(addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    ctx.snapshot
+        .hosts
+        .iter()
+        .all(|host| host.interfaces.lacks(|link| link.holds(addr)))
 }
 
 fn is_task_address(addr: IpAddr, server: &Server<'_>, ctx: &CheckContext<'_>) -> bool {
@@ -264,11 +272,12 @@ fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Opti
     let proxy = trace.client_service;
     let client = proxy.name;
     let network = network_name(id, ctx);
-    let details = known_networks(ctx).find(|network| network.id.as_str() == id && !network.ingress);
+    let non_ingress_network =
+        known_networks(ctx).find(|network| network.id.as_str() == id && !network.ingress);
 
     if proxy.is_plain() {
         // A plain container can join the overlay of a service only if that is attachable.
-        if trace.server_service().is_some() && !details?.attachable {
+        if trace.server_service().is_some() && !non_ingress_network?.attachable {
             return None;
         }
         let attach = step!("paths/attach-container", proxy.node(), client, network);
@@ -278,7 +287,7 @@ fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Opti
     }
 
     // The proxy is a service, so only an overlay is offered.
-    if details?.driver != "overlay" {
+    if non_ingress_network?.driver != "overlay" {
         return None;
     }
     let attach = Step::update(

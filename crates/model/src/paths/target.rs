@@ -80,6 +80,7 @@ impl<'a> Server<'a> {
         let client_networks = client.networks();
         let name = without_tasks_prefix(host);
         let addr = host.parse::<IpAddr>().ok();
+        // Only a manager can list the services.
         let Ok(services) = ctx.snapshot.services.get() else {
             return Self::find_in_records(name, addr, &client_networks, ctx);
         };
@@ -119,9 +120,7 @@ impl<'a> Server<'a> {
         let client_networks = client.networks();
         for node in &ctx.snapshot.hosts {
             let containers = node.clients.peek().into_iter().flatten();
-            for container in containers
-                .filter(|container| container.service.is_empty() && container.started.is_some())
-            {
+            for container in containers.filter(|container| is_started_plain_container(container)) {
                 let shared_attachments: Vec<_> = container
                     .attachments
                     .iter()
@@ -132,8 +131,8 @@ impl<'a> Server<'a> {
                     .filter_map(|attachment| attachment.addr)
                     .collect();
 
-                let is_candidate =
-                    !addrs.is_empty() || is_beside_proxy(container, &node.name, client);
+                let shares_network = !addrs.is_empty();
+                let is_candidate = shares_network || is_beside_proxy(container, &node.name, client);
                 let matches_host = container.name == host
                     || resolve(host, client).is_some_and(|addr| addrs.contains(&addr));
                 if is_candidate && matches_host {
@@ -219,6 +218,7 @@ impl<'a> Server<'a> {
             .filter(|network| !network.ingress && client_networks.contains(&network.id.as_str()));
         shared_networks.find_map(|network| {
             let records = network.records.as_ref()?;
+            // A record without a service belongs to a plain container.
             let found = records
                 .iter()
                 .filter(|record| !record.service.is_empty())
@@ -237,6 +237,10 @@ impl<'a> Server<'a> {
             })
         })
     }
+}
+
+fn is_started_plain_container(container: &Client) -> bool {
+    container.service.is_empty() && container.started.is_some()
 }
 
 fn without_tasks_prefix(host: &str) -> &str {
@@ -307,13 +311,15 @@ fn is_beside_proxy(container: &Client, node: &NodeName, proxy: &ClientService<'_
         .attachments
         .iter()
         .any(|attachment| attachment.addr.is_some());
+    let has_routes = proxy.routing().is_some();
+    // A proxy on the host network reaches the containers of its node without sharing a network, so it is left out.
     let proxy_uses_host_network = proxy
         .log_source
         .iter()
         .flat_map(|(proxy, _)| &proxy.attachments)
         .any(|attachment| attachment.name == "host");
 
-    proxy.routing().is_some() && is_on_same_node && has_address && !proxy_uses_host_network
+    has_routes && is_on_same_node && has_address && !proxy_uses_host_network
 }
 
 fn prefer_http_port(ports: &[u16]) -> Option<u16> {

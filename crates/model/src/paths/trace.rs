@@ -83,7 +83,7 @@ impl PathFailure<'_> {
     /// Whether this fault would give the program this error.
     fn fits(&self, error: Error) -> bool {
         match self {
-            // A vague error confirms only a fault that was also seen in another way.
+            // A vague error fits any fault, except these two, for which the log is the main evidence.
             _ if error == Error::Unspecified => !matches!(self, Self::Gone(..) | Self::GaveUp(_)),
             Self::NoSuchName(_)
             | Self::DesktopName
@@ -133,7 +133,7 @@ impl<'a, 't> Trace<'a, 't> {
         }
 
         // If the name resolves although its service shares no network with the client, it belongs to a host outside the swarm.
-        let name_resolves = trace.resolved().is_some() && trace.address().is_none();
+        let name_resolves = trace.resolved().is_some() && !trace.is_address();
         if name_resolves {
             trace.server = trace.server.filter(|server| server.network.is_some());
         }
@@ -199,8 +199,13 @@ impl<'a, 't> Trace<'a, 't> {
         self.dependency.probe.as_ref()
     }
 
+    /// The host, if it is written as an IP address.
     fn address(&self) -> Option<IpAddr> {
         self.dependency.host.parse().ok()
+    }
+
+    fn is_address(&self) -> bool {
+        self.address().is_some()
     }
 
     /// The addresses that the client gets for the host.
@@ -256,7 +261,7 @@ impl<'a, 't> Trace<'a, 't> {
             && relevant_connects.all(|connect| connect.outcome == Outcome::Open)
     }
 
-    /// Whether the program was seen to fail in the way that the fault explains, or is known to try.
+    /// Whether the program has logged an error that fits the fault, or polls the host without logging errors, as Prometheus does.
     pub fn is_tried(&self) -> bool {
         let Some(fault) = &self.fault else {
             return false;
@@ -309,6 +314,7 @@ impl<'a, 't> Trace<'a, 't> {
         let age = seconds_since(Some(self.failure()?.at?), ctx);
 
         let has_stopped_trying = age > MAX_LINE_AGE.as_secs() || container.silent_since.is_some();
+        // An old error alone is harmless. It matters only for a service that is expected to listen, and has opened no port.
         let is_stuck = has_stopped_trying && !client.is_plain() && client.fails_to_listen(ctx);
         is_stuck.then_some(PathFailure::GaveUp(age))
     }

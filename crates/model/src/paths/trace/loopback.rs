@@ -11,6 +11,7 @@ impl<'a> Trace<'a, '_> {
     pub(super) fn find_loopback_fault(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let client = self.client_service;
         let port = self.dependency.port?;
+        // `localhost` is right if the client has the port itself, or if it uses the host network, where that name means the node.
         if self.client_listens_on(port) || self.has_connected() || client.is_on_host(ctx) {
             return None;
         }
@@ -19,7 +20,9 @@ impl<'a> Trace<'a, '_> {
         let meant = self
             .neighbours(ctx)
             .find(|service| serves_port(service, port, &networks, ctx));
-        let is_confirmed = meant.is_some() || client.container.is_some() || self.keeps_failing(ctx);
+        // The address alone proves nothing: a neighbour must have the port, or the client's sockets or log must show the failure.
+        let was_examined_from_inside = client.container.is_some();
+        let is_confirmed = meant.is_some() || was_examined_from_inside || self.keeps_failing(ctx);
         is_confirmed.then_some(PathFailure::Itself(meant))
     }
 

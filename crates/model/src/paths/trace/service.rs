@@ -19,7 +19,8 @@ impl<'a> Trace<'a, '_> {
         server: &Server<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<PathFailure<'a>> {
-        if server.network.is_none() {
+        let shares_network = server.network.is_some();
+        if !shares_network {
             return Some(PathFailure::NoSharedNetwork);
         }
         if server.instances.is_empty() {
@@ -106,6 +107,7 @@ impl<'a> Trace<'a, '_> {
             (None, None) if self.probe().is_none() => {
                 self.infer_fault_from_log(server, task, port, ctx)
             }
+            // The client's probes left this task out, so nothing is known about it.
             (None, None) => None,
         }
     }
@@ -170,6 +172,7 @@ pub fn guess_listener_mismatch(
     task: &Instance<'_>,
     port: u16,
 ) -> Option<ListenerMismatch> {
+    // A log that announces no socket does not show that there is none, so `Silent` does not count.
     if let Some(mismatch) = find_listener_mismatch(server.announced, &task.addrs, port)
         && mismatch != ListenerMismatch::Silent
     {

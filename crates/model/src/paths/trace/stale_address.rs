@@ -45,7 +45,8 @@ impl<'a> Trace<'a, '_> {
                 ..
             }
         );
-        let is_current = failure_age <= MAX_LINE_AGE.as_secs() || (is_nginx && failure.earlier > 0);
+        let is_repeated = failure.earlier > 0;
+        let is_current = failure_age <= MAX_LINE_AGE.as_secs() || (is_nginx && is_repeated);
 
         (is_after_update && is_current).then_some(PathFailure::Gone(service, addr))
     }
@@ -75,6 +76,7 @@ impl<'a> Trace<'a, '_> {
             return false;
         }
 
+        // Without the time of a failure, nothing below can clear the client.
         let Some(failed_at) = failed_at else {
             return true;
         };
@@ -86,15 +88,18 @@ impl<'a> Trace<'a, '_> {
             .tasks_of(service)
             .filter(|task| task.addresses.contains(&addr));
         let Some(task_ended_at) = former_tasks.filter_map(|task| task.since).max() else {
-            // A vacant address does not answer, so a refusal came from a task that still had it.
+            // It is unknown when the address became vacant. A vacant address does not answer, so a refusal came from a task that
+            // still had it, and clears the client.
             return self
                 .failure()
                 .is_some_and(|failure| failure.error != Error::Refused);
         };
 
-        let cache_may_have_expired = settings.into_iter().any(uses_nginx_resolver)
+        // nginx's resolver keeps an answer only for a while, and so may a client whose errors have stopped. For these, a failure counts
+        // only if it came after such a cache would have expired.
+        let may_cache_briefly = settings.into_iter().any(uses_nginx_resolver)
             || ctx.age_of(Some(failed_at)) > MAX_LINE_AGE;
-        let grace = if cache_may_have_expired {
+        let grace = if may_cache_briefly {
             MAX_DNS_CACHE_AGE
         } else {
             PROPAGATION_GRACE
@@ -102,7 +107,7 @@ impl<'a> Trace<'a, '_> {
         failed_at.duration_since(task_ended_at) >= grace
     }
 
-    /// Whether the client's access log shows a later success for each route that failed.
+    /// Whether the client's access log shows a later success, which is a status below 400, for each route that failed.
     fn has_recovered_since(&self, failed_at: Timestamp) -> bool {
         let Some((container, _)) = self.client_service.log_source else {
             return false;
@@ -172,6 +177,7 @@ impl<'a> Trace<'a, '_> {
             .filter(|other| other.port == self.dependency.port)
             .find_map(|other| Server::behind(&other.host, client, ctx)?.service)?;
 
+        // The address is no leftover if a setting names it, or if one of the client's names still resolves to it.
         let is_still_resolved = others
             .filter_map(|other| other.probe.as_ref()?.resolved.as_ref().ok())
             .any(|addresses| addresses.contains(&addr));

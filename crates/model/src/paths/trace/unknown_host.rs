@@ -48,7 +48,7 @@ impl<'a> Trace<'a, '_> {
             return false;
         };
 
-        let is_lookup_error_logged = self.address().is_none()
+        let is_lookup_error_logged = !self.is_address()
             && self
                 .failure()
                 .is_some_and(|failure| failure.error == Error::Unresolved);
@@ -57,7 +57,9 @@ impl<'a> Trace<'a, '_> {
         }
 
         // A manager cannot resolve names for a task on another node, but it knows the names of all services.
-        let should_be_service = self.client_service.container.is_none()
+        // A database with a short name has to be one of those, unless `extra_hosts` defines the name.
+        let was_examined_from_inside = self.client_service.container.is_some();
+        let should_be_service = !was_examined_from_inside
             && self.dependency.is_inner_database()
             && service.hosts.is_empty();
         (is_lookup_error_logged || should_be_service) && self.guess_meant_service(ctx).is_some()
@@ -67,6 +69,7 @@ impl<'a> Trace<'a, '_> {
         if self.dependency.host.ends_with(".docker.internal") {
             PathFailure::DesktopName
         } else if self.wanted_name().contains('.') {
+            // A name with a dot is taken for a host outside the swarm.
             PathFailure::Outside(None)
         } else {
             PathFailure::NoSuchName(self.guess_meant_service(ctx))
@@ -108,6 +111,7 @@ impl<'a> Trace<'a, '_> {
             .or_else(|| last_address_in(&self.failure()?.line))?;
 
         let client_networks = self.client_service.networks();
+        // A port in the routing mesh attaches the task to the ingress network, which the service does not list.
         let is_in_mesh = self
             .client_service
             .service
@@ -127,11 +131,12 @@ impl<'a> Trace<'a, '_> {
             .connects()
             .any(|connect| matches!(connect.outcome, Outcome::Refused { .. }));
         let is_outside = match self.address() {
-            // An address that is in no setting may belong to a task that the managers have forgotten.
+            // Require a setting with the address, because one from the log or a socket may be that of a forgotten task.
             Some(_) => !self.is_only_observed() && !is_endpoint,
             // A dotted name is meant for outside. If an endpoint happens to have the address, only a refusal shows the mix-up.
             None if self.dependency.host.contains('.') => !is_endpoint || is_refused,
-            // A short name may come from a search domain or the hosts file.
+            // A short name can lead outside through a search domain or the hosts file. Require the overlay's records to be known,
+            // since only they show that it is no endpoint.
             None => self.resolved().is_some() && overlay.records.is_some() && !is_endpoint,
         };
         is_outside.then_some(PathFailure::Shadowed(overlay, addr))
