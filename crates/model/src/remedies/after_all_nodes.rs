@@ -13,13 +13,14 @@ pub fn replace_hint(finding: &mut Finding, unreached: &[NodeName]) {
         return;
     };
 
+    // Prefer an unreached node that the finding is about.
     let node = unreached
         .iter()
         .find(|node| finding.on_nodes.contains(node))
         .or(unreached.first());
     let replacement = match node {
         Some(node) => Some(step!("shared/examine-unreached-node", node)),
-        // All nodes were examined. The hint is dropped, unless it is the remedy's first step.
+        // All nodes were examined. A first step becomes the advice to read the timeline, and a later one is dropped.
         None if index == 0 => Some(step!("shared/read-timeline", crate::Target::AnyManager)),
         None => None,
     };

@@ -129,6 +129,7 @@ impl<'a> Renaming<'a> {
             setting.value.contains(&host_setting.host) || setting.value.contains(SERVICE_NAME);
 
         match &setting.origin {
+            // Without the host in the value, it is unknown which part to replace, so the last arm leaves that to the user.
             Origin::Environment if contains_host => self.set_variable(&setting.name, value),
             Origin::Nested { variable } => {
                 self.replace_in_variable(variable, &setting.value, &value)
@@ -190,10 +191,12 @@ impl<'a> Renaming<'a> {
     }
 
     fn add_notes(&mut self, host_settings: &[&HostSetting]) {
+        // Redis Sentinel accepts hostnames only with this line. An edited config gets it from `write_name_into_config`.
         if self.member.config.is_sentinel && !self.manual_instructions.is_empty() {
             self.manual_instructions
                 .push("every Sentinel needs the line sentinel resolve-hostnames yes".into());
         }
+        // The step that edits a config already says what a template needs.
         if self.is_template() && self.file_edits.is_empty() {
             let mut notes: Vec<_> = host_settings
                 .iter()
@@ -225,6 +228,7 @@ impl<'a> Renaming<'a> {
             text.push_str(instruction);
         }
 
+        // A rewritten command line is an option that `--fix` cannot apply, so all changes go into one manual command.
         if let Some(option) = &self.command_option {
             let mut options: Vec<String> = self
                 .service_changes
@@ -285,6 +289,7 @@ fn write_name_into_config(
     }
 
     let mut script = format!("{line}s|{}|{name}|", old.replace('.', "[.]"));
+    // Redis Sentinel accepts hostnames only with this line, which `1i` inserts at the top of the file.
     if member.config.is_sentinel {
         script += "; 1i sentinel resolve-hostnames yes";
     }
@@ -344,7 +349,7 @@ fn use_ip_address(
 ) -> Option<Remedy> {
     let service = member.service;
     let program = member.program.title;
-    let are_all_bound = host_settings
+    let are_all_bind_addresses = host_settings
         .iter()
         .all(|host| member.bound().any(|(_, bound)| bound == *host));
 
@@ -365,7 +370,7 @@ fn use_ip_address(
                 .unwrap_or_else(|| manual_step(member, text, ctx));
             (format!("Let {service} find its own address"), step)
         }
-        Addressing::AdvertisedNames if are_all_bound => {
+        Addressing::AdvertisedNames if are_all_bind_addresses => {
             let step = bind_all_addresses(member, host_settings, ctx);
             (format!("Let {service} listen on all addresses"), step)
         }
@@ -446,7 +451,7 @@ fn use_eth0_address(
         return None;
     }
 
-    // In a script the value would need quotes.
+    // In a script such as `sh -c '...'` the value would need quotes, so only a plain argument is rewritten here.
     let mut words = spec.command.iter().chain(&spec.args);
     let is_in_script =
         words.any(|word| word.contains(' ') && word.contains(&host_setting.setting.value));

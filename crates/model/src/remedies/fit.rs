@@ -160,6 +160,7 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
         has_failed: host.log.peek().is_some_and(has_unit_failed),
         ..host.engine_service()
     };
+    // The steps are written for a `docker` unit of systemd that has not failed, so such a host needs no change.
     if host_service.is_usual() && !host_service.has_failed {
         return;
     }

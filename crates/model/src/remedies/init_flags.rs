@@ -2,6 +2,9 @@
 
 use crate::remedy::shell_quote;
 use swarm_facts::Host;
+use swarm_facts::swarm::DATA_PATH_PORT;
+
+const DEFAULT_LISTEN_ADDR: &str = "0.0.0.0:2377";
 
 /// The addresses and ports that the node wrote down when its swarm was created or joined, as flags of
 /// `docker swarm init`. Flags that are left out get their defaults.
@@ -18,11 +21,12 @@ pub fn init_flags(host: &Host) -> String {
     };
 
     let mut flags = vec![("advertise-addr", state.advertise_addr.clone())];
-    if state.listen_addr != "0.0.0.0:2377" {
+    if state.listen_addr != DEFAULT_LISTEN_ADDR {
         flags.push(("listen-addr", state.listen_addr.clone()));
     }
     flags.push(("data-path-addr", state.data_path_addr.clone()));
-    if !matches!(state.data_path_port, 0 | 4789) {
+    // A stored 0 also means the default port.
+    if !matches!(state.data_path_port, 0 | DATA_PATH_PORT) {
         flags.push(("data-path-port", state.data_path_port.to_string()));
     }
 

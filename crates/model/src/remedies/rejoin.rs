@@ -91,7 +91,8 @@ fn examined_host<'a>(node: &NodeName, ctx: &CheckContext<'a>) -> Option<&'a Host
 }
 
 fn is_engine_stopped(host: &Host) -> bool {
-    host.info.get().is_err()
+    let answers_api = host.info.get().is_ok();
+    !answers_api
         && host
             .engine
             .get()

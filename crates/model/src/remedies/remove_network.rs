@@ -12,9 +12,11 @@ const TEARDOWN_SECS: u64 = 15;
 
 /// The remark on what happens to the services during [`create_again_in_use`].
 pub fn about_services(ctx: &CheckContext<'_>) -> &'static str {
-    match ctx.snapshot.services.get() {
-        Ok(_) => "the services are down until you finish",
-        Err(_) => "first detach the services; a run on a manager prints those commands, too",
+    let are_services_known = ctx.snapshot.services.get().is_ok();
+    if are_services_known {
+        "the services are down until you finish"
+    } else {
+        "first detach the services; a run on a manager prints those commands, too"
     }
 }
 
@@ -161,8 +163,8 @@ fn create_command(wanted: &Network) -> String {
             words.push(flag.to_owned());
         }
     }
-    let subnets = wanted.subnets.iter().filter(|subnet| !subnet.contains(':'));
-    words.extend(subnets.map(|subnet| format!("--subnet {}", shell_quote(subnet))));
+    let ipv4_subnets = wanted.subnets.iter().filter(|subnet| !subnet.contains(':'));
+    words.extend(ipv4_subnets.map(|subnet| format!("--subnet {}", shell_quote(subnet))));
     // `docker stack deploy` finds its networks by this label, and fails for a name that exists without it.
     if let Some(stack) = &wanted.stack {
         words.push(format!(

@@ -8,7 +8,7 @@ use crate::{Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
 use swarm_catalogue::{Kind, Node};
 use swarm_facts::Host;
-use swarm_facts::swarm::{DATA_PATH_PORT, LocalState};
+use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, MANAGER_PORT};
 
 /// Removes the cause and prepares the next join. `state` is `None` if only a log file was examined.
 pub fn retry_join(
@@ -25,7 +25,7 @@ pub fn retry_join(
         vec![failure.error.step_on(target)]
     };
 
-    // After any other error, the manager's address may itself be the mistake, so it is not suggested again.
+    // Suggest the same manager only after a blocked port. After any other error, its address may itself be the mistake.
     let through = if is_blocked {
         manager.and_then(|addr| addr.parse().ok())
     } else {
@@ -61,7 +61,7 @@ fn open_ports(
     let manager_port = manager
         .and_then(|addr| addr.rsplit_once(':'))
         .and_then(|(_, port)| port.parse().ok())
-        .unwrap_or(2377);
+        .unwrap_or(MANAGER_PORT);
     // A firewall that lacks the manager port usually lacks the others too. The node would then join, but reach no task.
     let node_port_commands: Vec<String> = node_ports(DATA_PATH_PORT)
         .into_iter()
@@ -76,6 +76,7 @@ fn open_ports(
         failure.error.remedy(),
         commands,
     )];
+    // The first step runs on the manager. If the joining node has ufw or firewalld too, it needs its own ports opened.
     if failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
         steps.push(step!("join/open-node-ports", host).running(node_port_commands));
     }

@@ -115,7 +115,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_
     remedy
 }
 
-/// Puts the rollback first if tasks have failed since an update, because any other update would overwrite the way back.
+/// Puts the rollback first if tasks have failed since an update, because any other update would overwrite the previous specification.
 /// An exact repair that `--fix` can apply and undo keeps its place.
 pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) {
     // `needs` names another service that may be the real cause, in which case a rollback would not help.
@@ -141,7 +141,8 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
     };
 
     let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
-    if !is_recent || !has_way_back(service, ctx) || !remedy.steps.iter().all(Step::is_manual) {
+    let has_automatic_repair = !remedy.steps.iter().all(Step::is_manual);
+    if !is_recent || !has_way_back(service, ctx) || has_automatic_repair {
         return;
     }
 

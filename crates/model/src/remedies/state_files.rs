@@ -14,13 +14,15 @@ pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) 
         StateFile::Managers => write_managers(host, ctx),
         file if file.is_rebuilt() => move_file_aside(host, file),
         StateFile::DockerState => write_docker_state(host),
-        StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => {
-            repair_by_upgrade(host, ctx)
-        }
+        StateFile::RaftEnd if !knows_other_manager(host, ctx) => repair_by_upgrade(host, ctx),
         StateFile::OtherRootCa => rejoin_from_other_swarm(host, ctx),
         _ if was_manager(host) => rejoin_as_manager(host, ctx),
         _ => rejoin_as_worker(host, ctx),
     }
+}
+
+fn knows_other_manager(host: &Host, ctx: &CheckContext<'_>) -> bool {
+    join_target(&host.name, ctx).is_some()
 }
 
 fn swarm_folder(host: &Host) -> String {
@@ -46,6 +48,7 @@ fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
             "re-create any local networks that you made by hand. docker0, docker_gwbridge and the swarm's networks come back by themselves",
             format!("{restart} Local networks are lost."),
         ),
+        // Of the files that the engine rebuilds, only the database of volumes is left.
         _ => (
             "the engine finds the local volumes by their directories; their driver options are lost",
             restart,
@@ -75,6 +78,7 @@ fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         .get()
         .ok()
         .and_then(|state| state.value.as_ref());
+    // `remote_addr` is the manager that the node joined through. The first manager has none, and uses its own address.
     let saved_addr = saved_state.and_then(|state| {
         [&state.remote_addr, &state.advertise_addr]
             .into_iter()

@@ -149,8 +149,11 @@ impl File {
         let mut tables = HashMap::new();
         let file = self.text;
         let mut end = file.len();
-        for (start, _) in file.rmatch_indices("\n[") {
-            let name = file[start + 2..].split(']').next().unwrap_or_default();
+        for (start, opening) in file.rmatch_indices("\n[") {
+            let name = file[start + opening.len()..]
+                .split(']')
+                .next()
+                .unwrap_or_default();
             let is_step = name.starts_with('[');
             if !is_step {
                 tables.insert(

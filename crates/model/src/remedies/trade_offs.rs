@@ -24,6 +24,7 @@ pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
 }
 
 fn kept_migration(service: &Service) -> Option<String> {
+    // The data may be on the node, or in a server that the service's settings name.
     let may_have_data =
         LocalData::kept_by(service).is_some() || !service.named_servers().is_empty();
     (service.changed.contains(&Changed::Image) && may_have_data).then(|| {

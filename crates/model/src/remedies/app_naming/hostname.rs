@@ -51,6 +51,7 @@ pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Op
         .name
         .trim_end_matches(|char: char| char.is_ascii_digit());
     let number = &service.name[stem.len()..];
+    // Only a numbered service with one task and no hostname yet can follow the pattern of its siblings.
     if number.is_empty() || service.hostname.is_some() || service.replicas != Some(1) {
         return None;
     }
@@ -63,6 +64,7 @@ pub(crate) fn name_like_sibling(service: &Service, ctx: &CheckContext<'_>) -> Op
             sibling_number.parse::<u32>().is_ok() && hostname.matches(sibling_number).count() == 1;
         is_numbered.then(|| hostname.replace(sibling_number, number))
     });
+    // The name must be neither one of the service itself nor another service's hostname.
     names.find(|name| {
         !service.is_called(name) && !services.iter().any(|other| other.has_hostname(name))
     })
@@ -101,6 +103,7 @@ pub fn unique_name(base: &str, has_several_tasks: bool, is_global: bool) -> Stri
 
 /// Whether a hostname was set, and is none of the names of the service.
 fn is_distinct_hostname(hostname: &str, member: &Member<'_>) -> bool {
+    // Without a hostname in the service, the engine uses the start of the container's ID.
     let is_container_id = member
         .app
         .is_some_and(|app| app.container.as_str().starts_with(hostname));

@@ -37,7 +37,8 @@ pub(super) fn bind_zookeeper_wildcard(
                 }],
             )
         }
-        // All servers may share one file, so leave it alone and change what the name resolves to.
+        // All servers may share one file, so leave it alone and change what the name resolves to. That needs a service with
+        // one task, and without published ports, since the routing mesh does not work with dnsrr.
         _ if member.is_behind_vip(&host_setting.host)
             && !member.has_twins()
             && !member.is_published() =>
@@ -66,6 +67,7 @@ pub(super) fn bind_zookeeper_wildcard(
     )
 }
 
+/// Replaces a whole entry in a list that spaces separate. In any other list, it replaces the first occurrence.
 fn replace_list_entry(list: &str, old: &str, new: &str) -> String {
     if !list.contains(' ') {
         return list.replacen(old, new, 1);
@@ -80,6 +82,7 @@ fn replace_list_entry(list: &str, old: &str, new: &str) -> String {
 
 /// Makes a server of ZooKeeper the one with this number.
 pub fn set_server_number(member: &Member<'_>, number: &str) -> Remedy {
+    // `myid` is a file and no variable, so the variable of the official image stands in for it.
     let name = match &member.config.identity {
         Some(setting) if setting.name != "myid" => setting.name.as_str(),
         _ => "ZOO_MY_ID",

@@ -106,6 +106,7 @@ impl<'m> Identity<'m> {
             .bind
             .as_ref()
             .is_some_and(|bind| self.hosts.iter().any(|host| host.setting == bind.setting));
+        // A web server that keeps binding all addresses stays reachable.
         if current_scope == HostScope::AnyAddress && !gets_hostname {
             return;
         }
@@ -130,6 +131,7 @@ pub fn web_server<'m>(member: &'m Member<'_>) -> Option<&'m Endpoint> {
 fn known_hostname(member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String> {
     // Java accepts no `_` in the host of a URL.
     let is_usable = |name: &&str| !name.contains('_') && scope_of_literal(name).is_none();
+    // The further sources below need the specification, and give a fixed name, which only a single task can have.
     let Some(spec) = member.spec.filter(|_| has_single_task(member)) else {
         return known_name(member);
     };
@@ -168,10 +170,13 @@ fn has_to_change(
             .any(|(_, other)| other.setting == host.setting);
 
     match scope_inside(&host.host, member, ctx) {
+        // Peers cannot connect to 0.0.0.0 or to loopback, and a published port does not lead to loopback either.
         HostScope::AnyAddress => is_advertised,
         HostScope::Loopback => is_advertised || (is_bound && member.is_published()),
+        // A task cannot bind an address that it does not have.
         HostScope::Vip { .. } | HostScope::Foreign { .. } => is_bound,
         HostScope::Unknown => is_bound && member.is_behind_vip(&host.host),
+        // This works now, but the next task gets another address, and maybe another hostname.
         HostScope::Own => {
             let is_task_address = host.host.parse::<IpAddr>().is_ok() && !uses_host_network(member);
             let is_old_hostname = is_new_hostname && member.hostname() == Some(&host.host);
@@ -225,7 +230,8 @@ fn interface_names(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vec<String> {
         names.extend(links.map(|link| link.name.clone()));
     } else {
         // The engine adds the ingress network and docker_gwbridge to those of the service.
-        let count = member.spec.map_or(1, |spec| spec.networks.len()) + 2;
+        const ADDED_NETWORKS: usize = 2;
+        let count = member.spec.map_or(1, |spec| spec.networks.len()) + ADDED_NETWORKS;
         names.extend((0..count).map(|number| format!("eth{number}")));
     }
     names

@@ -38,6 +38,7 @@ pub fn working_identity(
             name
         )
     } else if identity.hosts.is_empty() {
+        // The hostname and all settings are right, so only the list of interfaces changes.
         remedy!(
             "service/listen-on-each-interface",
             Target::AnyManager,

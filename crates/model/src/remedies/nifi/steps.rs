@@ -89,14 +89,15 @@ impl Changes {
 
         if setting.origin == Origin::Environment {
             self.set_variable(name, hostname);
-            // The file had the same value as the variable, and it is the file that NiFi reads.
+            // NiFi itself reads only the file, which had the same value as the variable, so change the file too.
             if can_edit_file && let Some(property) = nifi_property(name) {
                 self.set_property(property, hostname);
             }
         } else if let PropertiesSource::Variables = source
             && let Some(variable) = nifi_variable(name)
         {
-            // Without the variable, the start script fills in the container's hostname.
+            // Without the variable, the start script fills in the container's hostname. A setting that got its value that way follows
+            // the new hostname by itself, unless the new value is a literal such as 0.0.0.0.
             let follows_hostname =
                 member.hostname() == Some(&setting.value) && scope_of_literal(hostname).is_none();
             if !follows_hostname {
