@@ -46,7 +46,7 @@ pub fn format_second(at: Timestamp) -> String {
     at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
-/// The innermost error of nested gRPC errors.
+/// The innermost error of nested gRPC errors, each of which reads `rpc error: code = Unknown desc = TEXT`.
 pub fn innermost_error(error: &str) -> &str {
     let inner = error.rsplit("desc = ").next().unwrap_or(error);
     inner.trim_matches(['"', '\\', ' '])

@@ -27,7 +27,7 @@ impl<'a> Constraint<'a> {
             .min()?;
         let key = text[..operator_start].trim();
         let equal = text[operator_start..].starts_with("==");
-        let value = text[operator_start + 2..].trim();
+        let value = text[operator_start + "==".len()..].trim();
 
         (!key.is_empty() && !value.is_empty()).then_some(Self { key, equal, value })
     }
@@ -102,7 +102,12 @@ fn strip_prefix_ignore_case<'a>(text: &'a str, prefix: &str) -> Option<&'a str> 
 
 /// Whether an address, or a network such as `192.0.2.0/24`, is or covers `addr`.
 fn covers(text: &str, addr: IpAddr) -> bool {
-    let (network, prefix) = text.split_once('/').unwrap_or((text, "128"));
+    // `Address` treats a prefix that is too long for IPv4 as a single address, so this one serves both families.
+    const SINGLE_ADDRESS_PREFIX: &str = "128";
+
+    let (network, prefix) = text
+        .split_once('/')
+        .unwrap_or((text, SINGLE_ADDRESS_PREFIX));
     match (network.parse(), prefix.parse()) {
         (Ok(network), Ok(prefix)) => Address {
             addr: network,
@@ -113,6 +118,7 @@ fn covers(text: &str, addr: IpAddr) -> bool {
     }
 }
 
+/// Whether all constraints hold on the node. A malformed one is ignored.
 pub fn satisfies_constraints(constraints: &[String], node: &Node) -> bool {
     constraints
         .iter()
@@ -126,6 +132,7 @@ pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<Serv
         let allows_any = nodes
             .iter()
             .any(|node| satisfies_constraints(std::slice::from_ref(constraint), node));
+        // Without any nodes to compare with, every constraint would seem to be in the way.
         if !nodes.is_empty() && !allows_any {
             changes.push(ServiceChange::ConstraintGone(constraint.clone()));
         }

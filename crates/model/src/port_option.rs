@@ -56,6 +56,7 @@ pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
         return listed.ports.clone();
     }
 
+    // Any node's mesh will do, because each node has all ports of the mesh.
     let no_services = &[];
     let ports = ctx
         .snapshot
@@ -112,9 +113,10 @@ fn protocol_field(port: &PublishedPort) -> &'static str {
 /// Suggests a replacement for a port that is taken: the next free one, or for a privileged port such as 80, one from 8080 on.
 pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
     const FIRST_UNPRIVILEGED: u16 = 1024;
+    const UNPRIVILEGED_OFFSET: u16 = 8000;
 
     let first = if taken < FIRST_UNPRIVILEGED {
-        taken + 8000
+        taken + UNPRIVILEGED_OFFSET
     } else {
         taken.wrapping_add(1).max(FIRST_UNPRIVILEGED)
     };

@@ -80,11 +80,11 @@ fn is_known_error(line: &str) -> bool {
 /// Masks every word of a line that makes no difference to the checks, unless the word `is_public`.
 ///
 /// It tries masking one word at a time, and keeps the mask if the checks still learn the same from the line.
-pub fn matched_words(line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
-    let words = word_ranges(line);
+pub fn matched_words(full_line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
+    let words = word_ranges(full_line);
     let line = words
         .get(MAX_WORDS)
-        .map_or(line, |word| &line[..word.start]);
+        .map_or(full_line, |first_dropped| &full_line[..first_dropped.start]);
     let rows: Vec<&'static Row> = OUTPUT_SOURCES
         .into_iter()
         .flat_map(|source| source.rows_near(line))
@@ -135,7 +135,8 @@ fn word_ranges(line: &str) -> Vec<Range<usize>> {
 /// Everything that the checks can learn from a line.
 #[derive(PartialEq)]
 struct Reading {
-    /// For each row: the values that it finds if it matches, and whether the line ends its error.
+    /// For each known error of the catalogue: the values that it captures if it matches, and whether the line says that this
+    /// error is over.
     rows: Vec<(Option<Vec<String>>, bool)>,
     failure: Option<swarm_facts::connection::Error>,
     /// The host and port at which a connection failed.

@@ -136,8 +136,8 @@ impl ServiceChange {
 
     /// The options of a second update, which put back what [`Self::flag`] removes.
     ///
-    /// In the routing mesh, the changed port itself also waits for the second update. Otherwise engines 29.0 to 29.7 would remove the
-    /// new tasks' firewall rules when the last old task ends.
+    /// `--publish-rm` also removes the ports `beside` the changed one. In the routing mesh, the changed port itself also waits
+    /// for the second update. Otherwise engines 29.0 to 29.7 would remove the new tasks' firewall rules when the last old task ends.
     pub(crate) fn later_flag(&self) -> Option<String> {
         let Self::Port {
             published,

@@ -16,13 +16,14 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
     } else {
         ("--args", "Args", &service.args)
     };
-    let is_public = service
+    let has_no_secret = service
         .hidden
         .withheld
         .places(&shell_line(words))
         .is_empty();
     let line = shell_line(&replace_each_once(words, edits)?);
-    if is_public && !line.contains("***") {
+    let is_redacted = line.contains("***");
+    if has_no_secret && !is_redacted {
         return Some(format!("{option} {}", shell_quote(&line)));
     }
 
@@ -85,6 +86,7 @@ pub(crate) fn edit_config_as(
     );
     let options = [&[swap], flags].concat().join(" ");
 
+    // A script that writes a placeholder such as `{{.Task.Slot}}` makes the copy a template. Otherwise the copy stays what it was.
     // A service does not show whether its config is a template, so the command looks up the old config's template driver.
     // For a config that is no template, that lookup prints an empty string.
     let driver = if script.contains("{{.") {

@@ -37,7 +37,7 @@ impl ServiceValue<'_> {
             Self::Label(name) => ("--label-add", format!("{name}={new}")),
             Self::HealthCheck => ("--health-cmd", new.to_owned()),
         };
-        // A redacted secret is missing from the facts, so positions in this value cannot be counted.
+        // The option would write `***` into the service in place of the real secret.
         if new.contains("***") {
             return None;
         }
@@ -50,10 +50,12 @@ impl ServiceValue<'_> {
             .into_iter()
             .map(|place| &old[place])
             .collect();
-        if !withheld.iter().any(|word| new.contains(word)) {
+        let keeps_secret = withheld.iter().any(|word| new.contains(word));
+        if !keeps_secret {
             return Some(format!("{flag} {}", shell_quote(&new)));
         }
 
+        // sed will run on the real value, whose redacted part is unknown here, so no reliable script can be written.
         if old.contains("***") {
             return None;
         }
@@ -83,6 +85,7 @@ impl ServiceValue<'_> {
             Self::HealthCheck => ServiceChange::HealthCommand(new),
         };
 
+        // The two differ only if `option` hides a secret that the plain flag would print.
         Some(if option == change.flag() {
             change
         } else {
@@ -125,6 +128,7 @@ impl ServiceValue<'_> {
 
     /// The text that [`Self::inspect_template`] prints for the service as it is now.
     fn current_text(self, service: &Service) -> String {
+        // The first word of a health test is its kind: `CMD` for a list of words, or `CMD-SHELL` for one line.
         let health_command = service.health_test.get(1..).unwrap_or_default();
         match self {
             Self::Arguments => quoted_words(&service.args),
@@ -219,6 +223,7 @@ fn line_substitutions(old: &str, new: &str, withheld: &[&str]) -> Option<Vec<Str
             .position(|(start, _)| start == range.start)?;
         let pattern = escape_chars(replaced, r"\/.*[^$");
         let text = escape_chars(&replacement, r"\/&");
+        // An empty match is an insertion at the start or the end. `s/a/b/2` replaces only the second `a`.
         commands.push(match replaced {
             "" if range.start == 0 => format!("s/^/{text}/"),
             "" => format!("s/$/{text}/"),

@@ -152,12 +152,13 @@ impl Settling {
 
         match self.returns_within(limit).next() {
             Some(returned) => Some(returned.gap()),
-            None => awaited_node(ctx),
+            None => node_unheard_by_leader(ctx),
         }
     }
 
     /// The reason to wait instead of reporting this root cause, if a recent restart can explain it.
     pub fn postpones(&self, cause: &Finding, ctx: &CheckContext<'_>) -> Option<Gap> {
+        // A finding `shows` the conditions that it has seen to be broken, and `explains` those for whose failure it is itself the reason.
         let shows = cause.role.shows;
         if shows == [Condition::Quorum]
             && let Some(election) = &self.election
@@ -330,6 +331,7 @@ fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
         if let Some(history) = gossip.get(&reach.peer.addr) {
             let is_rejoining =
                 last_absence(reach, history, ctx).is_some_and(|since| may_still_rejoin(since, ctx));
+            // An engine joins gossip under a new name with each start.
             let has_rejoined = history.had_other_name && history.left.is_none();
             if is_rejoining {
                 add_return(ctx.name_of_peer(reach.peer), None);
@@ -373,7 +375,8 @@ fn last_absence(
     history: &GossipHistory<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Timestamp> {
-    // After a quick reboot, a manager may be back before gossip has given it up, so silence counts too.
+    // A peer whose gossip port is not open yet is a manager that is still starting. After a quick reboot gossip may not have given
+    // it up, so `gone_since` also counts the time since it fell silent.
     if reach.gossip() != Some(&Outcome::Open) {
         return history.gone_since();
     }
@@ -399,6 +402,7 @@ fn new_session(reach: &Reach<'_>, left: Timestamp, ctx: &CheckContext<'_>) -> Op
 
 /// Detects an engine that has only just finished its start. The kernel's state may have been read before that, and the API after it.
 fn find_unfinished_start(host: &Host) -> Option<Return> {
+    // Only an engine that answers a ping has opened its API.
     let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else {
         return None;
     };
@@ -414,6 +418,7 @@ fn find_unfinished_start(host: &Host) -> Option<Return> {
 
     let is_fresh = match ready_at.filter(|at| *at >= started) {
         Some(at) => host.taken.duration_since(at) < SET_UP_LIMIT,
+        // The engine has not logged yet that it is ready, so a recent start is taken to be still going on.
         None => host.taken.duration_since(started) < REJOIN_LIMIT,
     };
     is_fresh.then(|| Return {
@@ -424,7 +429,7 @@ fn find_unfinished_start(host: &Host) -> Option<Return> {
 }
 
 /// A node that a new leader has not heard from yet. Its tasks are listed as they were before.
-fn awaited_node(ctx: &CheckContext<'_>) -> Option<Gap> {
+fn node_unheard_by_leader(ctx: &CheckContext<'_>) -> Option<Gap> {
     let Fact::Seen(nodes) = &ctx.snapshot.nodes else {
         return None;
     };
@@ -444,7 +449,8 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else {
         return None;
     };
-    if host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
+    let is_manager = host.certificate.peek()?.as_ref()?.unit == "swarm-manager";
+    if !is_manager {
         return None;
     }
 
@@ -472,7 +478,8 @@ fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     let other_voters = remaining
         .iter()
         .filter(|reach| answers_as_member(reach, host) && reach.has_shaken_hands());
-    // Both counts include this manager. Without a majority, no election can succeed.
+    // Both counts include this manager, and raft also counts the old entry of a manager that has joined again under a new ID.
+    // Without a majority, no election can succeed.
     let voters = 1 + other_voters.count();
     let members = 1 + other_managers.len() + old_entries(host).len();
     if voters * 2 <= members {
@@ -498,6 +505,7 @@ fn answers_as_member(reach: &Reach<'_>, host: &Host) -> bool {
     }
 
     match (reach.manager(), reach.gossip()) {
+        // `None` is a peer whose manager port was not probed, such as a worker.
         (None | Some(Outcome::Open), Some(Outcome::Open)) => true,
         // A manager opens its own port first, and the gossip port only once it has a session.
         (Some(Outcome::Open), Some(Outcome::Refused { .. })) => true,

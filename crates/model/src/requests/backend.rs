@@ -47,7 +47,8 @@ impl<'a> Visit<'a> {
             .iter()
             .flat_map(|backend| &backend.tasks)
             .any(Exchange::succeeded);
-        // Each backend answers 404 for the pages of the others, so a 404 alone does not single one out.
+        // Each backend answers 404 for the pages of the others, so a 404 singles out none of several backends. Nor is the
+        // backend to blame if one of its tasks serves the page.
         if reply == Reply::Status(404) && (backends.len() > 1 || is_served) {
             return None;
         }
@@ -92,8 +93,12 @@ impl<'a> Visit<'a> {
             let trace = trace_backend(backend, proxy, ctx);
             let is_broken = trace.as_ref().is_some_and(|trace| trace.fault.is_some());
             let is_logged = trace.is_some_and(|trace| trace.dependency.failure.is_some());
-            let is_suspect = is_logged || (is_only_backend && !request.is_held_back);
-            let is_untested_suspect = is_suspect && backend.tasks.is_empty();
+            // A backend that was not asked is blamed if the proxy's log names it. So is the only backend, unless the proxy may have
+            // refused the request itself.
+            let proxy_may_have_refused = request.is_held_back;
+            let is_suspect = is_logged || (is_only_backend && !proxy_may_have_refused);
+            let was_asked = !backend.tasks.is_empty();
+            let is_untested_suspect = is_suspect && !was_asked;
 
             if failed_answer.is_some() || is_broken || is_untested_suspect {
                 let rank = (is_logged, is_broken);

@@ -38,6 +38,7 @@ impl Visit<'_> {
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let request = self.sent.request;
         let front = &request.front;
+        // A proxy that expects a load balancer in front of it may answer a direct request in any of these ways.
         let is_turned_away = front.is_redirect()
             || matches!(
                 front.reply,
@@ -87,6 +88,7 @@ impl Visit<'_> {
             }
             State::Broken => Outcome::Failed,
             State::Unknown => UNDECIDED_WITHOUT_REASON,
+            // Without an answer from the public address, the TLS part of the way is untested.
             State::Holds if request.skips_tls && request.public.is_empty() => Outcome::Undecided(
                 "; nothing has port 443, so it went to port 80, and TLS has to end in front of the swarm",
             ),
@@ -94,7 +96,7 @@ impl Visit<'_> {
         }
     }
 
-    /// Whether the proxy is one whose default page cannot be the user's site.
+    /// Whether the proxy's default page cannot be the user's site, which is so for Caddy and for the proxy of a platform.
     fn has_placeholder_page(&self, ctx: &CheckContext<'_>) -> bool {
         let Some(name) = self.workload else {
             return false;
@@ -236,12 +238,14 @@ impl Visit<'_> {
             return false;
         };
 
-        let none_is_listed = ctx.snapshot.tasks.peek().is_some()
+        let are_tasks_known = ctx.snapshot.tasks.peek().is_some();
+        let none_is_listed = are_tasks_known
             && ctx
                 .tasks_of(service)
                 .all(|task| task.state != TaskState::Running);
         none_is_listed
             && ctx.snapshot.hosts.iter().all(|host| {
+                // A container that has stopped has the PID 0.
                 host.containers
                     .lacks(|container| container.service == service.id && container.pid != 0)
             })

@@ -67,6 +67,7 @@ impl<'a> Visit<'a> {
             };
         }
 
+        // A client that gets no connection over IPv6 tries the site's IPv4 address.
         let has_ipv4 = request.resolved.iter().flatten().any(IpAddr::is_ipv4);
         if addr.is_ipv6() && has_ipv4 && matches!(reply, Reply::Refused | Reply::Unreachable) {
             return PublicOutcome::FallsBack;
@@ -82,7 +83,8 @@ impl<'a> Visit<'a> {
             return PublicOutcome::Inconclusive;
         }
 
-        // A router may not send a request from inside back to its own public address. No router is involved within the local subnet.
+        // Some routers drop or refuse a request from inside to their own public address, while visitors get through. That excuse does
+        // not apply to an address in the local subnet, which is reached without a router.
         let is_behind_nat = is_private(request.front.addr.ip()) && !is_private(addr);
         let may_be_router =
             reply == Reply::Unreachable || (reply == Reply::Refused && is_behind_nat);
