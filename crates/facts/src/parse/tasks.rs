@@ -80,6 +80,7 @@ struct NetworkSpec {
 
 #[derive(Deserialize)]
 struct TaskWords {
+    /// Matches the status messages that say why a task cannot run.
     blocked: Row,
 }
 
@@ -122,6 +123,7 @@ fn convert_task(answer: TaskAnswer) -> Task {
         .map(TaskAttachment::from)
         .collect();
     let error = task_error(&answer.status);
+    // A status without a container ID describes no container, so its exit code means nothing.
     let container = answer
         .status
         .container_status

@@ -21,6 +21,7 @@ fn parse_token(text: &str) -> Result<Token, Flaw> {
         return Err(Flaw::UnlockKey);
     }
 
+    // A token is `SWMTKN-1-DIGEST-SECRET`, or `SWMTKN-2-FIPS-DIGEST-SECRET`, where FIPS is 0 or 1.
     let parts: Vec<&str> = text.split('-').collect();
     let (expected_parts, fips) = match parts.as_slice() {
         ["SWMTKN", "1", ..] => (4, false),
@@ -37,11 +38,11 @@ fn parse_token(text: &str) -> Result<Token, Flaw> {
         });
     }
 
-    for (part, text, wants) in [
+    for (part, content, wants) in [
         ("authority", digest, DIGEST_LENGTH),
         ("secret", secret, SECRET_LENGTH),
     ] {
-        let has = text.chars().count();
+        let has = content.chars().count();
         if has != wants {
             return Err(Flaw::Length {
                 part: part.into(),
@@ -59,6 +60,7 @@ fn parse_token(text: &str) -> Result<Token, Flaw> {
 fn base36_to_hex(text: &str) -> Option<String> {
     let mut bytes = [0_u8; 32];
     for digit in text.chars() {
+        // Multiply the big-endian number by 36 and add the digit. A carry that is left over does not fit in 256 bits.
         let mut carry = digit.to_digit(36)?;
         for byte in bytes.iter_mut().rev() {
             let value = u32::from(*byte) * 36 + carry;

@@ -15,7 +15,7 @@ pub(super) fn is_set(value: &Value) -> bool {
     }
 }
 
-/// A time; Go writes the year 1 for "not set".
+/// Parses a time. Go writes the year 1 for "not set", so a time up to the start of 1970 gives `None`.
 pub(super) fn parse_timestamp(text: &str) -> Option<Timestamp> {
     text.parse()
         .ok()

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 /// The artifact without the known secrets in it.
 pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
+    // In these artifacts, each word that looks generated is masked as well.
     let is_output = artifact.starts_with(artifact::EngineLog::PATH)
         || [
             artifact::Apps::PATH,
@@ -29,7 +30,8 @@ pub fn is_stack_file(artifact: &str) -> bool {
     artifact == artifact::Stack::PATH || artifact.starts_with(crate::compose::stack::OVERRIDES)
 }
 
-/// Redacts the node list. Constraints are compared with node labels, so a plain word is kept under a label such as `auth`.
+/// Redacts the node list, but keeps labels such as `auth=true`, whose name only looks secret. The checks need their values to
+/// evaluate the constraints of services.
 fn redact_nodes(text: &str) -> String {
     let clean = swarm_redaction::redact(text).into_owned();
     if clean == text {
@@ -51,7 +53,8 @@ fn redact_nodes(text: &str) -> String {
     Value::from(nodes).to_string()
 }
 
-/// Puts back each value that is a plain word, unless the label's name suggests a secret even without `auth`.
+/// Puts back each value that is a plain word, if only the `auth` in the label's name suggests a secret. So `auth` gets its
+/// value back, and `auth_password` does not.
 fn restore_plain_labels(
     original: &serde_json::Map<String, Value>,
     redacted: &mut serde_json::Map<String, Value>,

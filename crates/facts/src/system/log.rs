@@ -69,6 +69,7 @@ impl Log {
 
     /// The first loss of engine lines at or after `since`, or at any time if `since` is `None`.
     pub fn lost_since(&self, since: Option<Timestamp>) -> Option<&LostLines> {
+        // A loss without a program or without a time may be the one in question, so it counts.
         let concerns_engine =
             |lost: &&LostLines| matches!(lost.program, None | Some(Program::Engine));
         let recent = |lost: &&LostLines| since.zip(lost.at).is_none_or(|(since, at)| at >= since);
@@ -124,7 +125,8 @@ pub struct Line {
     pub truncated: bool,
 }
 
-/// Like [`str::split_once`], but faster if `part` is usually absent, because the standard library prepares tables for each call.
+/// Like [`str::split_once`], but faster if `part` is usually absent. `split_once` prepares search tables on each call, so it is
+/// called only once the cheaper [`has_part`] has found `part`.
 pub fn split_at_part<'a>(text: &'a str, part: &str) -> Option<(&'a str, &'a str)> {
     if has_part(text, part) {
         text.split_once(part)

@@ -14,6 +14,7 @@ pub enum Encoding {
 /// The text of a file, without its byte order mark.
 pub fn decode(bytes: &[u8]) -> (String, Encoding) {
     match bytes {
+        // The byte order marks of UTF-16.
         [0xff, 0xfe, rest @ ..] => (decode_utf16(rest, u16::from_le_bytes), Encoding::Unicode),
         [0xfe, 0xff, rest @ ..] => (decode_utf16(rest, u16::from_be_bytes), Encoding::Unicode),
         // Without a byte order mark, ASCII text in UTF-16 is recognised by its zero bytes.
@@ -25,6 +26,7 @@ pub fn decode(bytes: &[u8]) -> (String, Encoding) {
             decode_utf16(bytes, u16::from_be_bytes),
             Encoding::UnmarkedUtf16,
         ),
+        // UTF-8, with or without its byte order mark.
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => match std::str::from_utf8(rest) {
             Ok(text) => (text.to_owned(), Encoding::Unicode),
             Err(_) => (String::from_utf8_lossy(rest).into_owned(), Encoding::Other),

@@ -15,7 +15,7 @@ pub trait Editor {
     fn stray(&mut self, _text: &str) -> Option<String> {
         None
     }
-    /// What is added at the end of the object below `path`.
+    /// Returns the text to insert before the closing brace of the object below `path`.
     fn end(&mut self, _path: &[String]) -> Option<String> {
         None
     }
@@ -32,6 +32,7 @@ struct Scope {
 /// The position in the document.
 #[derive(Default)]
 struct Cursor {
+    /// The keys that lead to the current value, outermost first.
     path: Vec<String>,
     scope: Scope,
     outer_scopes: Vec<Scope>,
@@ -52,6 +53,7 @@ pub fn edit_json(text: &str, editor: &mut impl Editor) -> String {
 }
 
 impl Cursor {
+    /// Moves past `token`, and returns its replacement if it has one. `after` is the text that follows the token.
     fn edit_token(&mut self, token: &str, after: &str, editor: &mut impl Editor) -> Option<String> {
         match token.as_bytes()[0] {
             b'{' | b'[' => {
@@ -71,7 +73,7 @@ impl Cursor {
                 Some(string) => self.edit_string(string, editor),
                 None => editor.stray(token),
             },
-            _ if is_literal(token) => None,
+            _ if is_punctuation_or_literal(token) => None,
             _ => editor.stray(token),
         }
     }
@@ -89,6 +91,7 @@ impl Cursor {
     }
 
     fn edit_key(&mut self, key: String, editor: &mut impl Editor) -> Option<String> {
+        // This key takes the place of the previous key of the same object.
         self.path.truncate(self.scope.depth);
         let replacement = editor.key(&self.path, &key).filter(|new| *new != key);
         self.path.push(key);
@@ -136,11 +139,13 @@ fn string_length(bytes: &[u8]) -> usize {
     bytes.len()
 }
 
-fn is_literal(token: &str) -> bool {
+/// Whether a token is whitespace, a separator, a number, a boolean or null.
+fn is_punctuation_or_literal(token: &str) -> bool {
     let word = token.trim().trim_start_matches('\u{feff}');
     matches!(word, "" | "," | ":" | "true" | "false" | "null") || word.parse::<f64>().is_ok()
 }
 
+/// The content of a string token. `None` if it is unterminated or has an invalid escape.
 fn unquoted(token: &str) -> Option<String> {
     if token.contains('\\') {
         serde_json::from_str(token).ok()

@@ -32,6 +32,7 @@ pub fn run(jobs: Vec<Job<'_>>) {
     };
 
     thread::scope(|scope| {
+        // The calling thread works too, so one thread fewer is started.
         for _ in 1..threads {
             // If a thread cannot be started, the others take its jobs.
             let _ = thread::Builder::new().spawn_scoped(scope, work);

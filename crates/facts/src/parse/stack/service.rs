@@ -42,6 +42,7 @@ pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService 
         fixed_addresses: fixed_addresses(yaml),
         health_test: health_test.map(join_words),
         health_kind: health_test.and_then(|test| test.items().first()?.located_text()),
+        // `add_env_file` fills the next two lists, which concern only the variables of an `env_file`.
         blank_ends: Vec::new(),
         literal: Vec::new(),
         always_restarts: always_restarts(yaml, deploy),
@@ -107,7 +108,9 @@ fn join_words(yaml: &Yaml) -> WithLine<String> {
     WithLine::new(yaml.line, words.join(" "))
 }
 
-/// Adds those variables of an `env_file` that the service does not have yet. Of two equal names, the last wins.
+/// Adds those variables of an `env_file` that the service does not have yet. Of two equal names in the file, the last wins.
+///
+/// `file` is the entry of the compose file that names the `env_file`, and `text` is the content of the `env_file`.
 pub(super) fn add_env_file(service: &mut StackService, file: &WithLine<String>, text: &str) {
     let lines = text
         .trim_start_matches('\u{feff}')
@@ -129,9 +132,11 @@ pub(super) fn add_env_file(service: &mut StackService, file: &WithLine<String>, 
         }
 
         // Unlike Compose, swarm keeps quotes, comments, references and trailing blanks as part of the value.
+        let has_comment = value.contains(" #");
+        let has_reference = value.contains("${");
         if has_quotes(value) {
             service.quoted.push(name.clone());
-        } else if value.contains(" #") || value.contains("${") {
+        } else if has_comment || has_reference {
             service.literal.push(name.clone());
         }
         if value.ends_with([' ', '\t']) && !value.trim().is_empty() {
@@ -228,13 +233,16 @@ fn secret_files(yaml: &Yaml) -> Vec<String> {
 
 /// The names of the secrets that the group or others may read.
 fn secrets_readable_by_others(yaml: &Yaml) -> Vec<WithLine<String>> {
+    const DEFAULT_MODE: &str = "0444";
+    const GROUP_AND_OTHERS: u32 = 0o077;
+
     let mut names = Vec::new();
     for secret in yaml.items_of("secrets") {
         let mode = secret
             .text_of("mode")
-            .unwrap_or("0444")
+            .unwrap_or(DEFAULT_MODE)
             .trim_start_matches("0o");
-        let is_open = u32::from_str_radix(mode, 8).is_ok_and(|mode| mode & 0o077 != 0);
+        let is_open = u32::from_str_radix(mode, 8).is_ok_and(|mode| mode & GROUP_AND_OTHERS != 0);
         if is_open && let Some(name) = file_target(secret).text() {
             names.push(WithLine::new(secret.line, name.to_owned()));
         }
@@ -282,6 +290,7 @@ fn find_log_server(yaml: &Yaml) -> Option<WithLine<LogServer>> {
     None
 }
 
+/// Parses `[SCHEME://]HOST[:PORT][/PATH]`. `None` for a local socket, such as `unix:///dev/log`.
 fn parse_log_server(address: &str) -> Option<LogServer> {
     let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
     let mut parts = rest.split('/').next()?.split(':');
@@ -304,6 +313,7 @@ fn network_aliases(yaml: &Yaml) -> Vec<String> {
         .collect()
 }
 
+/// Whether swarm restarts a task even after a successful exit, with no sign that the author has considered that.
 fn always_restarts(yaml: &Yaml, deploy: &Yaml) -> bool {
     let is_job = deploy
         .text_of("mode")

@@ -98,6 +98,7 @@ fn parse_short_ports(text: &str) -> Option<Vec<StackPort>> {
     if published.len() != targets.len() && targets.len() != 1 {
         return None;
     }
+    // `cycle` repeats a single target for each published port.
     let pairs = published.zip(targets.cycle()).take(MAX_PORTS);
     Some(
         pairs
@@ -106,6 +107,7 @@ fn parse_short_ports(text: &str) -> Option<Vec<StackPort>> {
     )
 }
 
+/// `None` stands for SCTP, which [`Protocol`] cannot express. Any unknown word counts as TCP.
 fn parse_protocol(text: &str) -> Option<Protocol> {
     match text.to_ascii_lowercase().as_str() {
         "udp" => Some(Protocol::Udp),
@@ -114,6 +116,7 @@ fn parse_protocol(text: &str) -> Option<Protocol> {
     }
 }
 
+/// Parses `8000-8010`, or a single port.
 fn parse_range(text: &str) -> Option<RangeInclusive<u16>> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let first: u16 = first.parse().ok()?;

@@ -20,12 +20,13 @@ const STRUCTURAL_KEYS: &str = "aliases attachable build cap_add cap_drop cgroup_
 /// Masks all possible secrets and empties all comments. Lines keep their numbers.
 pub fn withhold(text: &str, harmless: &mut Harmless) -> String {
     let text = normalise_whitespace(text);
-    let value = |levels: &[Level], value: &str| {
+    let mask_if_needed = |levels: &[Level], value: &str| {
         mask_value(harmless, levels, value).filter(|masked| masked != value)
     };
-    match rewrite_values(&text, value, |_| "#".to_owned()) {
+    match rewrite_values(&text, mask_if_needed, |_comment| "#".to_owned()) {
         Some(masked) => masked.into_owned(),
-        // YAML would read the mark as an alias. With a plain word instead, the file keeps its original error.
+        // A file that is not valid YAML, or whose structure would change, is masked as plain text. YAML would read the
+        // mask `****` as an alias, so a plain word takes its place, and the file keeps its original syntax error.
         None => harmless.file(&text).replace(WITHHELD, "withheld"),
     }
 }
@@ -50,6 +51,7 @@ fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<
         .skip(1)
         .any(|key| has_word(FREE_FORM_KEYS, key));
 
+    // A key directly below `extra_hosts` or `ulimits` names a host or a limit, so `STRUCTURAL_KEYS` cannot list it.
     let is_host_or_limit = keys
         .iter()
         .rev()

@@ -260,12 +260,11 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
         let line = saturate_to_u32(span.start.line());
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
-                // Look for a tab after each line that ends with an unquoted value, once per line.
+                // Docker refuses a tab after a line that ends with an unquoted value. Each line is checked only once.
                 let is_plain_text = style == ScalarStyle::Plain && !is_null(&text);
                 if is_plain_text
                     && line > last_line_checked_for_tab
-                    && line_at(&lines, span.start)
-                        .is_some_and(|source| source.trim_end().ends_with(&*text))
+                    && line_ends_with(&lines, span.start, &text)
                 {
                     last_line_checked_for_tab = line;
                     notes.faults.extend(find_tab_on_next_line(line, &lines));
@@ -322,6 +321,7 @@ pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, Pa
             .map_err(|message| error_at(span.start, message))?;
 
         if anchor != NO_ANCHOR {
+            // The stored copy takes memory too, so it counts against the limits.
             anchors.insert(anchor, value.clone());
             size.add(&value);
         }
@@ -337,11 +337,17 @@ fn line_at<'a>(lines: &[&'a str], position: Marker) -> Option<&'a str> {
     lines.get(position.line().saturating_sub(1)).copied()
 }
 
+fn line_ends_with(lines: &[&str], position: Marker, text: &str) -> bool {
+    line_at(lines, position).is_some_and(|line| line.trim_end().ends_with(text))
+}
+
+/// Converts an error of the parser. For an unknown anchor it adds the name, which the parser's message lacks.
 fn convert_error(error: &ScanError, lines: &[&str]) -> ParseError {
     let position = *error.marker();
     if error.info().ends_with("unknown anchor")
         && let Some(line) = line_at(lines, position)
     {
+        // The position is that of the `*` in an alias such as `*defaults`.
         let name: String = line
             .chars()
             .skip(position.col() + 1)
@@ -355,12 +361,15 @@ fn convert_error(error: &ScanError, lines: &[&str]) -> ParseError {
     error_at(position, error.info())
 }
 
-/// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
+/// Reports the first line after `line` that has more than spaces, if it starts with a tab.
+///
+/// After an unquoted value, docker looks for its continuation there, and refuses the tab even if nothing or a comment follows it.
 fn find_tab_on_next_line(line: u32, lines: &[&str]) -> Option<Refused> {
+    // Line numbers start at 1, so `line` is also the index of the next line.
     let mut following = (line + 1..).zip(lines.get(line as usize..)?);
-    let (line, next) = following.find(|(_, next)| !next.trim_matches(' ').is_empty())?;
+    let (next_number, next) = following.find(|(_, next)| !next.trim_matches(' ').is_empty())?;
     next.starts_with('\t')
-        .then(|| Refused::new(line, &[], "the line starts with a tab; use spaces"))
+        .then(|| Refused::new(next_number, &[], "the line starts with a tab; use spaces"))
 }
 
 /// Builds a mapping from alternating keys and values. Entries merged with `<<` never replace an existing key.
