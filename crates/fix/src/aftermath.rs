@@ -70,15 +70,17 @@ async fn collect_advice(
     receipt_dir: &Path,
     context: &FixContext<'_>,
 ) -> Result<Vec<Advice>> {
-    let last = record
+    let last_step_in_effect = record
         .steps
         .last()
         .filter(|step| step.state != StepState::Reverted);
-    match last.map(|step| &step.operation) {
+    match last_step_in_effect.map(|step| &step.operation) {
         Some(operation) if operation.is_move() => {
             advise_on_other_nodes(LeaderAddress::Moved, context).await
         }
+        // A backup was restored at an address that the other nodes know.
         Some(Operation::Revive(_)) => advise_on_other_nodes(LeaderAddress::Known, context).await,
+        // `--force-new-cluster`, whose receipt holds a copy of the old swarm state.
         Some(Operation::NewCluster(_)) => {
             let mut paragraphs = advise_on_other_nodes(LeaderAddress::Known, context).await?;
             match write_restore_script(receipt_dir, context).await {
@@ -270,6 +272,7 @@ fn label_flags(node: &Value) -> Vec<String> {
 /// A node gets a new ID when it joins again, so a constraint that names the old ID has to be replaced.
 fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
     let id = text(&node["ID"]);
+    // For the constraint `node.id==ID`, `before_id` is `node.id==`.
     let (old_constraint, before_id) = spec
         .constraints()
         .find_map(|constraint| Some((constraint, constraint.strip_suffix(id)?)))?;
@@ -299,19 +302,20 @@ fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> O
 /// Writes the script that replaces the swarm state with its copy, and says where it is.
 async fn write_restore_script(receipt_dir: &Path, context: &FixContext<'_>) -> Result<Advice> {
     let quoted = |path: &Path| shell_quote(&path.to_string_lossy());
-    let place = quoted(&swarm_state(&context.get("/info").await?));
+    let state_dir = quoted(&swarm_state(&context.get("/info").await?));
     let copy = quoted(&receipt_dir.join(STATE_COPY_DIR));
     let stop = engine::command_for(engine::Action::Stop, context)?.join(" ");
     let start = engine::command_for(engine::Action::Start, context)?.join(" ");
 
-    // The folder itself stays, because it may be a mount point.
+    // The script empties the state folder instead of replacing it, because the folder may be a mount point.
     let script = format!(
         "#!/bin/sh\n# Puts back the swarm state from before --force-new-cluster. Do not run it once another manager has joined.\n\
-         set -eu\ntest -d {copy}\n{stop}\ncp -a {place}/. {place}.new\nfind {place}/ -mindepth 1 -delete\n\
-         cp -a {copy}/. {place}\n{start}\n"
+         set -eu\ntest -d {copy}\n{stop}\ncp -a {state_dir}/. {state_dir}.new\nfind {state_dir}/ -mindepth 1 -delete\n\
+         cp -a {copy}/. {state_dir}\n{start}\n"
     );
     let path = receipt_dir.join(RESTORE_SCRIPT);
-    if context.system.read(&path)?.is_none() {
+    let script_exists = context.system.read(&path)?.is_some();
+    if !script_exists {
         context.system.create(&path, script.as_bytes())?;
     }
 

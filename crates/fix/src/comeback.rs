@@ -29,6 +29,7 @@ pub(crate) async fn read_node_key(context: &FixContext<'_>) -> Option<Vec<u8>> {
 pub(crate) async fn keep_unlock_key(key: &str, context: &FixContext<'_>) -> Result<()> {
     let key = key.trim();
     let file = read_node_key(context).await.unwrap_or_default();
+    // We cannot decrypt the file in FIPS mode, so there the key is compared with the one that the engine reports.
     let is_right = if node_key::is_fips(&file) {
         context.get("/swarm/unlockkey").await?["UnlockKey"] == key
     } else {
@@ -71,6 +72,7 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
     let mut ids: Vec<String> = plain
         .map(|container| text(&container["Id"]).to_owned())
         .collect();
+    // The engine lists the newest container first.
     ids.reverse();
     ids
 }
@@ -109,6 +111,7 @@ pub(crate) async fn unlock_and_start_containers(
 }
 
 async fn unlock(context: &FixContext<'_>, console: &Console) -> Result<()> {
+    // A key is kept only if the restart was expected to lock the manager.
     let Some(Secret(key)) = context.restart_key.get() else {
         return Ok(());
     };
@@ -121,6 +124,7 @@ async fn unlock(context: &FixContext<'_>, console: &Console) -> Result<()> {
     Ok(())
 }
 
+/// Starts a container, unless it runs already or has been removed.
 async fn start_container(id: &str, context: &FixContext<'_>, console: &Console) -> Result<()> {
     let path = format!("/containers/{}", path_segment(id)?);
     let Some(container) = context.find(&format!("{path}/json")).await? else {

@@ -44,7 +44,7 @@ pub(crate) struct Comparison {
     pinned_services: BTreeSet<String>,
     /// The losses that the user has accepted.
     accepted: Forecast,
-    /// The plain containers that came back, and have done their work since.
+    /// The plain containers that were started again and have since finished their work, so they need not be running.
     pub(crate) finished: BTreeSet<String>,
 }
 
@@ -97,18 +97,20 @@ impl Comparison {
             return false;
         }
 
-        // A firewall rule or a service update affects only a known part of the swarm. If the plan edits a file along with
-        // one of those, that edit only makes the change last, so it is not blamed for anything else.
+        // A firewall rule or a service update affects only a known part of the swarm.
         let is_narrow =
             |impact: &Impact| matches!(impact, Impact::EditFirewall(_) | Impact::UpdateService(_));
         let has_narrow_change = self.impacts.iter().any(is_narrow);
         self.impacts.iter().any(|impact| match impact {
+            // `Repeat` is no change of its own. It only notes that the same change has failed before.
             Impact::EditFirewall(_) | Impact::Repeat { .. } => false,
+            // Beside a narrow change, the edit of a file only makes that change last, so the edit itself is not blamed.
             Impact::Configure | Impact::EditManagedFile { .. } => !has_narrow_change,
             Impact::UpdateService(update) => {
                 vital.belongs_to(&update.service)
                     || may_use(&vital.part.subject(), &update.service, before)
             }
+            // Any other impact, such as a restart of dockerd, can break anything.
             _ => true,
         })
     }
@@ -206,7 +208,8 @@ impl Comparison {
         BeforeAndAfter { before, after }: &BeforeAndAfter<'a>,
     ) -> Option<String> {
         let name = &old.name;
-        if old.replicas != Some(1) || old.job {
+        let is_single_lasting_task = old.replicas == Some(1) && !old.job;
+        if !is_single_lasting_task {
             return None;
         }
         let data = LocalData::kept_by(old)?;
@@ -240,8 +243,10 @@ impl Comparison {
         after: &Snapshot,
     ) -> Option<String> {
         let name = &old.name;
-        let is_same_tag = find_service(name, after)?.image == old.image && !old.image.contains('@');
-        if !is_same_tag
+        let has_same_image_name = find_service(name, after)?.image == old.image;
+        let has_digest = old.image.contains('@');
+        if !has_same_image_name
+            || has_digest
             || self.has_accepted(name, &STAYS_DOWN)
             || self.is_deployed_by_others(name, after)
         {
@@ -257,6 +262,7 @@ impl Comparison {
 
             let old_images = running_images(name, &host.name, before);
             let new_images = running_images(name, &host.name, after);
+            // A node that ran no task of the service before has no image to compare with.
             if !old_images.is_empty() && !new_images.is_subset(&old_images) {
                 return Some(format!(
                     "{name} runs another build of {} on {}",
@@ -281,6 +287,7 @@ impl Comparison {
             .iter()
             .any(|server| *server != service.name && may_use(&client, server, before.snapshot));
 
+        // A service in the phase `AfterCrash` was already crashing before the fix.
         (was_on_restarted_node || uses_updated_server)
             && before.state_of(service).phase != Phase::AfterCrash
             && !self.is_deployed_by_others(&service.name, after)
@@ -341,15 +348,16 @@ impl Comparison {
         BeforeAndAfter { before, after }: &BeforeAndAfter<'a>,
     ) -> bool {
         let name = &old.name;
-        // A task that is meant to finish is lost only if it has failed.
+        // A task that is meant to finish is lost only if it has failed, and swarm will not start it again.
         let has_failed = !newly_failed_tasks(old, before, after).is_empty();
-        let is_meant_to_run = purpose(old, before) == Purpose::Run
+        let needs_running_tasks = purpose(old, before) == Purpose::Run
             || (has_failed && old.restart == RestartCondition::None);
+        // After the manager has moved, a pinned service cannot run until the worker with its data has followed.
         let waits_for_worker =
             self.pinned_services.contains(name) && self.impacts.contains(&Impact::Move);
 
         self.was_disturbed(old, before, after.snapshot)
-            && is_meant_to_run
+            && needs_running_tasks
             && !waits_for_worker
             && !self.has_accepted(name, &STAYS_DOWN)
     }
@@ -373,6 +381,7 @@ impl Comparison {
         let up_before = before.state_of(old).running.len();
 
         let lacks_tasks = match old.replicas {
+            // During an update, more tasks than replicas may have run, and the surplus need not come back.
             Some(wanted) => up_now < up_before.min(wanted as usize),
             // No other node takes over the task of a global service, so it has to be back on each restarted node.
             None => {
@@ -427,7 +436,9 @@ impl Comparison {
                     || old.wanted_ports != new.wanted_ports
                     || old.replicas != new.replicas
             }
-            (old, new) => old.is_some() != new.is_some(),
+            // The service was created or removed.
+            (Some(_), None) | (None, Some(_)) => true,
+            (None, None) => false,
         }
     }
 }
@@ -472,6 +483,7 @@ fn involved_subjects(vital: &Vital, diagnosis: &Diagnosis) -> Vec<Subject> {
 }
 
 fn is_update_progressing<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    // The new tasks are those that already have the specification of the service, apart from its placement.
     let (new, old): (Vec<&Task>, Vec<&Task>) = ctx
         .tasks_of(service)
         .partition(|task| task.unplaced_template == service.unplaced_template);
@@ -509,7 +521,8 @@ fn running_images<'a>(service: &str, node: &NodeName, facts: &'a Snapshot) -> BT
         .collect()
 }
 
-/// Whether a workload shares a network with the server. A plain container is assumed to share one.
+/// Whether a workload shares a network with the server. A workload that is not in the list of services is a plain container,
+/// and is assumed to share one.
 fn may_use(client: &Subject, server: &str, facts: &Snapshot) -> bool {
     let Subject::Service(client) = client else {
         return false;

@@ -128,6 +128,7 @@ pub(crate) async fn ask_yes_or_no(
         match (answer.as_deref(), name) {
             (Some(answer), Some(name)) if answer == name => return Ok(true),
             (Some("y" | "yes"), None) => return Ok(true),
+            // No answer means that the input has ended.
             (Some("n" | "no" | "q" | "quit") | None, _) => return Ok(false),
             _ => {}
         }

@@ -65,7 +65,8 @@ impl<'a> FixContext<'a> {
             advertise_addr: None,
             ran_here: None,
         };
-        if context.identity.node_id.is_some() {
+        let has_engine_answered = context.identity.node_id.is_some();
+        if has_engine_answered {
             context.ran_here = context.local_services().await;
         }
         context

@@ -135,6 +135,9 @@ impl Assessment {
     }
 
     /// Turns the losses that an undo is expected to cause into warnings. The user has asked for the old settings, faults included.
+    ///
+    /// These are an error in the old settings, and a lost task of a workload that the fix was about (`is_fixed_object`).
+    /// An uncertain loss still needs a decision.
     pub(crate) fn tolerating_old_problem(mut self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
         let is_old_problem = |loss: &mut Loss| match loss.kind {
             _ if loss.is_unknown => false,
@@ -166,6 +169,8 @@ impl Assessment {
         }
 
         if let Consent::Asked { name } = terms.consent(terms.level) {
+            // A destructive plan is confirmed by typing the name of the node, and any other plan with a loss by typing the
+            // name of the first thing that it loses. For the rest, a yes is enough.
             let first_loss = losses.iter().find(|loss| !loss.matters_only_unattended());
             let name_to_type = name
                 .as_deref()
@@ -183,6 +188,7 @@ impl Assessment {
 
 /// Fails unless the command line of an unattended run accepts the losses. Any loss needs the consent of a destructive plan.
 fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
+    // A label forbids unattended fixes, and no option overrides it.
     if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
         return Err(FixError::Refused(format!(
             "{}. Run it at a terminal, without --yes",
@@ -242,6 +248,7 @@ impl Clearance {
     }
 
     pub(crate) fn admit_undo(&self, record: Record) -> Result<Cleared<Record>> {
+        // The preview of an undo has the ID of its receipt as its digest.
         self.ensure_covers(&record.id)?;
         Ok(Cleared(record))
     }

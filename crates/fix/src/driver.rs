@@ -96,6 +96,7 @@ fn is_preview_only(fixing: &Fixing) -> bool {
     fixing.dry_run || fixing.emit_script.is_some()
 }
 
+/// Refuses an unattended `--fix=destructive --all-nodes`, unless the command line names the fix that is meant.
 fn reject_destructive_fleet_fix(
     run: &Run,
     fixing: &Fixing,
@@ -122,6 +123,7 @@ fn reject_destructive_fleet_fix(
 
 /// Refuses if changes would not reach the engine's host, or cannot be confirmed.
 fn ensure_can_apply(run: &Run, fixing: &Fixing) -> Expected<()> {
+    // With `--all-nodes`, this host need not be a node. If it is one, `open_system` checks it.
     if !run.fleet.all_nodes {
         let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
         if !run.bundle.is_empty() {
@@ -163,13 +165,15 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     }
 
     let mut tally = Tally::default();
-    if swarm.here().is_some() && resume_interrupted(&session, &context, &mut tally).await? {
+    let is_node_of_swarm = swarm.here().is_some();
+    if is_node_of_swarm && resume_interrupted(&session, &context, &mut tally).await? {
         swarm = session.examine().await?;
     }
     if let Some(check) = session.unfinished_move(&swarm, &context).await? {
         return Box::pin(session.finish_move(check, Comparison::default(), &context)).await;
     }
 
+    // The problems of a swarm that is starting may pass by themselves. Wait for that, unless one can be fixed right away.
     if !swarm.diagnosis.is_settled() && !has_automatic_fix(&session, &swarm) {
         session.console.say(
             MessageKind::Plain,
@@ -195,6 +199,7 @@ fn open_system(run: &Run, swarm: &Swarm) -> Expected<RealSystem> {
     }
 
     let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
+    // Without `--all-nodes`, `ensure_can_apply` has checked this already, unless the run is only a preview.
     if run.fleet.all_nodes {
         system.ensure_is_engine_host()?;
     }
@@ -286,6 +291,7 @@ async fn fix_each_cause(
             ConversationEnd::Left => {}
             ConversationEnd::Quit => break,
             ConversationEnd::ExamineOtherNodes => {
+                // The same problem gets another turn once the other nodes are examined.
                 tally.tried.remove(&Problem::of(&cause.finding));
                 session.extend_to_all_nodes(swarm).await;
             }
@@ -309,7 +315,8 @@ async fn fix_each_cause(
     }
 
     // After a restart of dockerd, tasks may have moved to nodes that this run does not examine.
-    if tally.engine_restarted_at.is_some() && !swarm.uses_ssh() {
+    let has_restarted_engine = tally.engine_restarted_at.is_some();
+    if has_restarted_engine && !swarm.uses_ssh() {
         Ok(UnseenTasks::now(context).await)
     } else {
         Ok(UnseenTasks::default())
@@ -325,6 +332,7 @@ fn next_cause<'s>(session: &Session<'_>, swarm: &'s Swarm, tally: &Tally) -> Opt
     })
 }
 
+/// Whether all automatic steps are for this host, and the command line does not rule them out.
 fn may_apply_here(session: &Session<'_>, plan: &Plan, context: &FixContext<'_>) -> bool {
     let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
     let consent = session.consent(plan.level(), &plan.finding.check, context);
@@ -339,6 +347,7 @@ async fn examine_after_fix(
     context: &FixContext<'_>,
 ) -> Expected<UnseenTasks> {
     let mut after = session.examine_when_settled(swarm, tally, context).await?;
+    // The log lines of a problem that is now fixed would otherwise be reported as unexplained.
     if !tally.resolved().is_empty() {
         after.drop_new_unexplained_errors(&swarm.diagnosis);
     }

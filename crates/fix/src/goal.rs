@@ -131,6 +131,7 @@ impl Goal {
                 {
                     goal.vitals_to_restore.insert(vital.part.clone());
                 }
+                // The fix is not expected to restore a vital that is broken for another reason, or whose state is unknown.
                 _ => {}
             }
         }
@@ -248,12 +249,14 @@ impl Goal {
         Some(Judgement::conclusive(not_enough(vital)))
     }
 
-    /// The verdict if a vital is still awaited or lacks facts (has a gap), or if the check of the problem could not run.
+    /// The verdict if a vital lacks facts, if a vital that the fix is about is still starting, or if the check of the problem
+    /// could not run. Of several such vitals, the one that may take longest decides.
     fn judge_pending(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
-        let awaited = relevant
-            .iter()
-            .filter(|vital| vital.gap().is_some() || (self.is_target(vital) && vital.is_awaited()));
-        if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
+        let pending = relevant.iter().filter(|vital| {
+            let lacks_facts = vital.gap().is_some();
+            lacks_facts || (self.is_target(vital) && vital.is_awaited())
+        });
+        if let Some(vital) = pending.max_by_key(|vital| grace_for(vital)) {
             let why = vital.evidence.clone();
             return Some(Judgement::provisional(
                 Verification::Unknown(why),
@@ -270,6 +273,7 @@ impl Goal {
         Some(Judgement::provisional(Verification::Unknown(why), grace))
     }
 
+    /// The verdict if a vital that the fix is about was not seen to work.
     fn judge_unproven(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
         let vital = relevant
             .iter()
@@ -280,6 +284,7 @@ impl Goal {
             vital.part.success(),
             vital.evidence
         );
+        // A failed hop may recover. Without one, the proof is merely out of reach, and waiting will not bring it.
         let may_improve = vital.failed_hops().next().is_some();
         Some(Judgement {
             verification: Verification::Unknown(why),
@@ -318,6 +323,7 @@ impl Goal {
         let Part::Port { port, .. } = vital.part else {
             return false;
         };
+        // A warning about the traffic to this port, rather than an error, is taken as the sign of such a firewall.
         !self.services.contains(&vital.part.subject())
             && after.all_findings().any(|finding| {
                 finding.severity == Severity::Warning && finding.flows.contains(&port)

@@ -54,6 +54,7 @@ fn remote_fixes(host: &Host, ids: &[String]) -> InterruptedFixes {
 /// Adds the IDs of the open receipts to the bundle that this node sends to another.
 pub fn note_interrupted_fixes(bundle: &mut Bundle, source: &Source) {
     let open = open_receipts(source, &Receipts::from_environment().state_dir);
+    // A receipt with no operation to roll back has left nothing behind, so it is not reported.
     let ids = Vec::from_iter(
         open.iter()
             .filter(|receipt| !receipt.operations.is_empty())
@@ -68,11 +69,12 @@ pub fn note_interrupted_fixes(bundle: &mut Bundle, source: &Source) {
 }
 
 fn open_receipts(source: &Source, state_dir: &Path) -> Vec<OpenReceipt> {
+    // The receipts describe this host, so they do not apply under another root directory or to a login on another host.
     let is_this_host = source.root == Path::new("/") && matches!(Login::of(source), Ok(None));
     if !is_this_host {
         return Vec::new();
     }
-    // A running fix has an open receipt too, and holds this lock.
+    // A running fix has an open receipt too, but is not interrupted. It holds the lock, so taking the lock fails.
     let Some(_lock) = lock::for_reading(state_dir) else {
         return Vec::new();
     };

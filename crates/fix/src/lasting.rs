@@ -37,8 +37,10 @@ impl Expiry {
     /// `None` if no deployment would undo these changes.
     pub(crate) fn of_service(diff: &ServiceDiff) -> Option<Self> {
         let service = &diff.service;
-        let first = diff.settings.first()?;
-        let is_variable = first.key[0] == "environment";
+        let first_setting = diff.settings.first()?;
+        // The key of a variable is a path such as `["environment", "PORT"]`.
+        let is_variable = first_setting.key[0] == "environment";
+        // Dokploy and CapRover are deployment panels, and the advice names the page on which they keep the setting.
         let place = match &diff.owner {
             Owner::Nobody => return None,
             Owner::Dokploy if is_variable => "Dokploy, under Environment",

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// A killed process holds the lock until the kernel has ended it.
+/// How long to wait for the lock. A process that was just killed still holds it until the kernel has ended the process.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
@@ -69,6 +69,7 @@ fn prepare_directory(directory: &Path) -> io::Result<PathBuf> {
 
     let receipts = directory.join("receipts");
     create_private_directory(&receipts)?;
+    // Flush the entries of both new directories, so that a power failure cannot lose them along with the journal.
     File::open(directory)?.sync_all()?;
     File::open(directory.join(".."))?.sync_all()?;
     Ok(receipts)
@@ -99,6 +100,7 @@ fn wait_for_lock(mut file: File, directory: &Path) -> Result<Flock<File>> {
         };
 
         if started.elapsed() >= LOCK_TIMEOUT {
+            // The holder has written its pid into the file. It only adds to the message, so a failed read is ignored.
             let mut pid = String::new();
             let _ = file.read_to_string(&mut pid);
             return Err(FixError::Refused(format!(

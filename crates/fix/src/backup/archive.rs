@@ -21,6 +21,8 @@ const COMPRESSION_LEVEL: i32 = 1;
 const MAX_BYTES: u64 = 16 << 30;
 const MAX_FILES: usize = 10_000;
 const MAX_MANIFEST: u64 = 4 << 20;
+/// The most bytes that are read after the last entry of the archive.
+const MAX_TRAILING_BYTES: u64 = 4 << 20;
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,7 +59,8 @@ fn list_other_files(
         let path = folder.join(entry.file_name());
         let metadata = entry.metadata()?;
 
-        // The engine creates the task database again, and lost+found belongs to the file system.
+        // The log in `raft` is packed separately. `worker` holds the task database, which the engine creates again, and
+        // `lost+found` belongs to the file system.
         if matches!(path.to_str(), Some("raft" | "worker" | "lost+found")) {
             continue;
         }
@@ -111,11 +114,13 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
     for (path, size) in other_files.chain(&log.files) {
         let file = File::open(state.join(path))?;
         let name = Path::new(STATE).join(path);
+        // A log file may have grown since it was verified, so only its size at that time is read.
         let mut content = Digesting::new(file.take(*size));
         tar.append_data(&mut tar_header(*size, origin), &name, &mut content)?;
         files.insert(name, content.finish());
     }
 
+    // If a key has changed meanwhile, the packed keys may not fit the packed log.
     if list_other_files(state, Path::new(""))? != files_at_start {
         return Err(io::Error::other(
             "its keys or settings changed during each copy, which --stop prevents",
@@ -192,16 +197,17 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
         if bytes > MAX_BYTES || files.len() > MAX_FILES {
             return Err(damaged("it is larger than a swarm state can be"));
         }
+        // A second manifest is not read. It is refused below, like any other file outside the state folder.
         if path == Path::new(MANIFEST) && manifest.is_empty() {
             entry.take(MAX_MANIFEST).read_to_end(&mut manifest)?;
             continue;
         }
 
-        let is_inside = path.starts_with(STATE)
+        let is_inside_state = path.starts_with(STATE)
             && path
                 .components()
                 .all(|part| matches!(part, Component::Normal(_)));
-        if !is_inside || !entry.header().entry_type().is_file() {
+        if !is_inside_state || !entry.header().entry_type().is_file() {
             return Err(damaged(format!(
                 "it is not a backup of a swarm: it has {path:?}"
             )));
@@ -211,7 +217,10 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
     }
 
     // zstd verifies its checksum only when the end of the stream is read.
-    io::copy(&mut tar.into_inner().take(MAX_MANIFEST), &mut io::sink())?;
+    io::copy(
+        &mut tar.into_inner().take(MAX_TRAILING_BYTES),
+        &mut io::sink(),
+    )?;
 
     let manifest = parse_manifest(&manifest)?;
     verify(directory, &files, &manifest)?;

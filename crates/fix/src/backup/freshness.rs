@@ -1,7 +1,8 @@
 //! Whether the files of this manager hold every change that the swarm has acknowledged.
 //!
 //! A read cannot prove that, because a leader that was cut off still answers for a while, and a removal leaves no version
-//! to compare. So we save the manager's own node unchanged. That write needs a quorum, and raft orders it after all earlier changes.
+//! to compare. So we update the manager's own node object without changing it.
+//! That write needs a quorum, and raft orders it after all earlier changes.
 
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -11,7 +12,7 @@ use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
 
-/// How long the write is tried again, and how long it may then take to reach this manager.
+/// The time limit of each of two phases: retrying the write, and waiting until it is in the log of this manager.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 

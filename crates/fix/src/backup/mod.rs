@@ -142,6 +142,7 @@ async fn recover_interrupted(
 ) -> Result<()> {
     for (id, record) in journal::records(&lock.receipts, context.system)? {
         let record = record?;
+        // Only an interrupted fix has no outcome.
         if record.outcome.is_some() {
             continue;
         }
@@ -152,6 +153,7 @@ async fn recover_interrupted(
         );
         run::ensure_same_host(&record, context).await?;
         let recovered = run::recover(&lock.receipts, &record, context, console).await?;
+        // The change stays in place. A backup or restore runs no checks, so it cannot verify that change.
         if recovered == run::Interrupted::ToVerify {
             run::close(&lock.receipts, &record, Outcome::Unverified, context).await?;
             show_aftermath(&record, &lock.receipts, context, console).await;
@@ -171,13 +173,13 @@ async fn apply<'a>(
     context: &FixContext<'a>,
     console: &Console,
 ) -> Expected<Receipt<'a>> {
-    let count = planned.operations.len();
+    let operation_count = planned.operations.len();
     let identity = context.system.identity().await;
     let mut header = ReceiptHeader::new(
         command,
         context.here.as_str(),
         title,
-        count,
+        operation_count,
         identity,
         context,
     );

@@ -14,7 +14,9 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 
-/// Moves the swarm, once its forecast is decided. The backup stays in `file`.
+/// Moves the swarm to its new address. The backup stays in `file`.
+///
+/// `_cleared` only proves that the user has agreed to the move, which is why the backup and the restore do not ask again.
 pub(crate) async fn relocate(
     relocation: &Relocation,
     _cleared: &Cleared<Planned>,
@@ -71,9 +73,8 @@ pub(crate) async fn relocate(
     };
 
     // A restore that is refused or rolled back keeps the old state, but leaves dockerd stopped.
-    if context.system.engine_pid().is_none()
-        && let Err(error) = start_engine(context).await
-    {
+    let is_engine_stopped = context.system.engine_pid().is_none();
+    if is_engine_stopped && let Err(error) = start_engine(context).await {
         console.say(
             MessageKind::Bad,
             &format!("dockerd did not start again: {error}"),

@@ -45,6 +45,7 @@ pub fn restore<'a>(
 
 /// The state that a move to a new address passes to its last step, the restore.
 pub(super) struct Move {
+    /// The unlock key, if the swarm uses autolock.
     pub(super) key: Option<Secret>,
     /// The plain containers that ran before the move stopped dockerd.
     pub(super) containers: Vec<String>,
@@ -93,8 +94,10 @@ async fn restore_here(
     let planner = RestorePlanner::new(saved_state, saved, &context)?;
     let (mut planned, replaced_state) = plan_restore(&planner, restore, &lock, &context).await?;
     // If a flag of dockerd sets the data root, only the running engine reports it, so a stopped engine is started first.
-    // That is not done if the host has a node key, because the engine would then return to its old swarm.
-    let starts_engine_first = context.system.engine_pid().is_none()
+    // That is needless if `--data-root` names the folder. It is not done if the host has a node key, because the engine
+    // would then return to its old swarm.
+    let is_engine_stopped = context.system.engine_pid().is_none();
+    let starts_engine_first = is_engine_stopped
         && restore.data_root.is_none()
         && !replaced_state.join(node_key::PATH).exists();
     if starts_engine_first {
@@ -125,9 +128,18 @@ async fn restore_here(
     }
 
     planner.prepare(&key_file)?;
-    let stopped = moved.map(|moved| moved.containers).unwrap_or_default();
+    let stopped_containers = moved.map(|moved| moved.containers).unwrap_or_default();
     let cleared = clearance.admit(planned)?;
-    let receipt = apply(COMMAND, &title, &cleared, stopped, &lock, &context, console).await?;
+    let receipt = apply(
+        COMMAND,
+        &title,
+        &cleared,
+        stopped_containers,
+        &lock,
+        &context,
+        console,
+    )
+    .await?;
 
     console.say(MessageKind::Good, &format!("Restored. {verification_note}"));
     show_next_steps(&receipt, &lock, &context, console).await?;
@@ -154,7 +166,8 @@ fn show_contents(saved: &SavedManager, restore: &Restore, console: &Console) {
 }
 
 fn describe_verification(saved: &SavedManager) -> &'static str {
-    if saved.store.is_some() {
+    let are_objects_readable = saved.store.is_some();
+    if are_objects_readable {
         "The cluster ID, the root CA and all objects match the backup."
     } else {
         "The cluster ID matches the backup. In FIPS mode the objects cannot be compared."
@@ -189,6 +202,7 @@ async fn get_consent(
         level: Some(level),
         confirm: &restore.confirm,
     };
+    // `--confirm` has to name this host. The ID of a cluster is not accepted in its place.
     let terms = Terms {
         cluster: None,
         ..Terms::new(permission, level, COMMAND, context)
@@ -234,6 +248,7 @@ async fn unlock(
         ));
     }
 
+    // The context already has the key if this restore ends a move.
     let key = if let Some(Secret(key)) = context.key.take() {
         Some(key)
     } else if restore.key_stdin {

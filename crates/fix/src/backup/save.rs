@@ -99,18 +99,21 @@ async fn save_to(
     }
 
     let node_id = read_node_id(&live_state, context).await?;
-    let is_locked = context
+    let has_autolock = context
         .system
         .read(&live_state.join(node_key::PATH))?
         .is_some_and(|key| node_key::is_locked(&key));
 
     let mut stop_plan = None;
-    if backup.stop && context.system.engine_pid().is_some() {
+    let is_engine_running = context.system.engine_pid().is_some();
+    if backup.stop && is_engine_running {
         stop_plan = Some(plan_and_confirm_stop(backup, &info, lock, context, console).await?);
     }
     let freshness_error = check_freshness(path, &live_state, &info, context).await?;
+    let is_up_to_date = freshness_error.is_none();
 
-    let unlock_key = if is_locked && freshness_error.is_none() {
+    // The unlock key is requested from the swarm, which is known to answer only if it has just confirmed the state.
+    let unlock_key = if has_autolock && is_up_to_date {
         fetch_unlock_key(&info, context).await
     } else {
         None
@@ -124,7 +127,7 @@ async fn save_to(
         taken: context.system.now(),
         host: context.here.to_string(),
         engine: text(&info["ServerVersion"]).to_owned(),
-        unconfirmed: freshness_error.is_some(),
+        unconfirmed: !is_up_to_date,
     };
     let draft = Draft {
         from,
@@ -135,11 +138,11 @@ async fn save_to(
         unlock_key,
     };
     let (file, log_end) = retry_until_intact(&live_state, context, || draft.write()).await?;
-    let may_replace = backup.force && freshness_error.is_none();
+    let may_replace = backup.force && is_up_to_date;
     publish(file, path, may_replace).map_err(|error| ExpectedError::file("write", path, &error))?;
 
     let exit = report_saved(path, &live_state, log_end, freshness_error, console);
-    let advice = if is_locked {
+    let advice = if has_autolock {
         "A restore needs today's unlock key, so store that key in another place."
     } else {
         "Anyone who has the file can read them, so keep it safe on another host."
@@ -237,7 +240,7 @@ async fn plan_and_confirm_stop(
     planned.ensure_room(&lock.receipts, context)?;
     let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
 
-    // A backup is never worth the quorum, since it also works without a stop.
+    // A backup also works without a stop, so a stop that is certain to cost the quorum is refused.
     if let Some(quorum_loss) = assessment
         .forecast()
         .losses
@@ -338,8 +341,10 @@ impl Draft<'_> {
         }
     }
 
-    /// Creates the temporary file. Its name is derived from the lock that this run holds, so no concurrent run uses it, and
-    /// the next run removes the file of a killed one.
+    /// Creates the temporary file.
+    ///
+    /// Its name depends only on the host, the node and the state directory, which this run has locked. So no concurrent run
+    /// uses the same name, and a file that already has it was left by a killed run and can be removed.
     fn create(&self) -> io::Result<NamedTempFile> {
         let lock_identity = format!(
             "{} {} {}",
@@ -382,6 +387,7 @@ fn parent_folder(path: &Path) -> &Path {
         .unwrap_or(Path::new("."))
 }
 
+/// Gives the temporary file its final name, and flushes that name to disk.
 fn publish(file: NamedTempFile, path: &Path, may_replace: bool) -> io::Result<()> {
     if may_replace {
         file.persist(path)?;
@@ -400,6 +406,7 @@ fn remove_copies(lock: &StateLock, context: &FixContext<'_>) -> Result<()> {
         }
 
         let copy = lock.receipts.join(id).join(STATE_COPY_DIR);
+        // A copy that was cut off still has the extension `partial`.
         for folder in [copy.with_extension("partial"), copy] {
             if folder.exists() {
                 fs::remove_dir_all(&folder).map_err(FixError::io("remove", &folder))?;

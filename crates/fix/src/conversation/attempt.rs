@@ -29,7 +29,7 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(90);
 const TRAEFIK_DELAY: Duration = Duration::from_secs(17);
 
 impl Conversation<'_> {
-    /// Applies the proposal, and keeps it unless it is seen to have failed. `facts` are those of its forecast.
+    /// Applies the proposal, and keeps it unless it is seen to have failed. `facts` is the snapshot on which its forecast is based.
     pub(super) async fn apply_and_verify(
         &self,
         mut proposal: Proposal,
@@ -53,6 +53,7 @@ impl Conversation<'_> {
         }
 
         let verified = match apply_result {
+            // Other nodes still have to leave or join, so there is nothing to verify yet.
             Ok(()) if plan.is_shared() => Ok(Verification::NotEnough(
                 "it is done on this node, and the other nodes still need their steps".into(),
             )),
@@ -113,10 +114,9 @@ impl Conversation<'_> {
 
         // If the problem has gone in the meantime, a restart of dockerd is called off. Any other fix still goes ahead,
         // because the problem of a task comes and goes as the task restarts.
-        let is_restart_needless = proposal.cycles_engine()
-            && goal.problem.find(&now.diagnosis).is_none()
-            && goal.problem.why_unchecked(&now.diagnosis).is_none();
-        if is_restart_needless {
+        let is_still_found = || goal.problem.find(&now.diagnosis).is_some();
+        let has_check_run = || goal.problem.why_unchecked(&now.diagnosis).is_none();
+        if proposal.cycles_engine() && !is_still_found() && has_check_run() {
             return Ok(None);
         }
         Ok(Some((goal, clearance)))
@@ -154,7 +154,8 @@ impl Conversation<'_> {
             .verify(goal, session.policy, self.time_limit(proposal), context)
             .await?;
 
-        if verification.outcome().is_ok() && goal.comparison.stops_anything() {
+        let is_change_kept = verification.outcome().is_ok();
+        if is_change_kept && goal.comparison.stops_anything() {
             goal.unexpected_loss = session
                 .find_unexpected_loss(&mut goal.comparison, &proposal.jobs, context)
                 .await?;
@@ -228,6 +229,7 @@ impl Conversation<'_> {
         proposal: &Proposal,
         verification: &Verification,
     ) -> Vec<String> {
+        // `None` if the fix has failed, so that every receipt gets a remark.
         let expected = verification.outcome().ok();
         let mut remarks = Vec::new();
         for job in proposal.jobs.iter().rev() {
@@ -263,7 +265,8 @@ impl Conversation<'_> {
         goal: Goal,
         verification: Verification,
     ) -> Applied {
-        // Print the lines to paste now. The closing report names the place for them, in the steps that are added below.
+        // The text to paste, such as lines for a stack file, is printed only here. The steps in the closing report, which are
+        // added below, say where it belongs.
         for expiry in proposal
             .expiries
             .iter()

@@ -84,6 +84,7 @@ impl Conversation<'_> {
                 ConversationEnd::Quit
             }
             Err(EarlyExit::Error(why)) => {
+                // A plan above the level that the command line allows is only skipped, and does not count as refused.
                 if !matches!(why, FixError::AboveLevel(_)) {
                     tally.refused.insert(Problem::of(&self.cause.finding));
                 }
@@ -97,6 +98,7 @@ impl Conversation<'_> {
         let Some(signal) = self.session.interrupts.caught() else {
             return Ok(end);
         };
+        // If the interrupted fix has recorded a failure, the message quotes it.
         let failure_note = match tally.failures.get(earlier_failure_count) {
             Some((_, why)) => format!(" ({why})"),
             None => String::new(),
@@ -109,26 +111,28 @@ impl Conversation<'_> {
 
     async fn discuss(&self, mut plan: Plan, tally: &mut Tally) -> Reply<ConversationEnd> {
         let console = self.session.console;
-        let number = tally.tried.len();
+        let problem_number = tally.tried.len();
         if let Some(refusal) = self.find_refusal(&plan) {
-            show::plan(console, &plan, number, &[]);
+            show::plan(console, &plan, problem_number, &[]);
             return Err(refusal.into());
         }
         let remedy = match &plan.finding.remedy {
             Some(remedy) if self.is_worth_asking(&plan, remedy) => remedy.clone(),
             _ => {
-                show::plan(console, &plan, number, &[]);
+                show::plan(console, &plan, problem_number, &[]);
                 return Ok(ConversationEnd::Left);
             }
         };
 
-        show::problem(console, &plan.finding, number);
+        show::problem(console, &plan.finding, problem_number);
+        // If no step can be applied from here, the remedy may begin on a node that was not examined.
         if plan.here.is_empty() && self.wants_other_nodes().await? {
             return Ok(ConversationEnd::ExamineOtherNodes);
         }
 
         show::title(console, &plan, &remedy);
         if self.may_choose_way(&plan) {
+            // The chosen way includes its manual steps, so it replaces the whole plan.
             plan.here = self.choose_way(&remedy).await?;
             plan.rest.clear();
         }
@@ -153,7 +157,8 @@ impl Conversation<'_> {
         !self.session.permission.yes && self.node_for_host_steps(plan).is_none()
     }
 
-    /// A plan with automatic steps is always offered. Any other needs a user at the terminal, and a problem that is serious enough.
+    /// A plan with automatic steps is always offered. Any other needs a user at the terminal. An error is then offered if its
+    /// remedy has any step, and a warning only if `--fix` can apply one of the steps.
     fn is_worth_asking(&self, plan: &Plan, remedy: &Remedy) -> bool {
         if !plan.here.is_empty() {
             return true;
@@ -220,7 +225,8 @@ impl Conversation<'_> {
         proposal: &Proposal,
         plan: &Plan,
     ) -> Reply<Clearance> {
-        // A node with version 1.0.0 sends the digest of the plan that the user agreed to. Any other plan is declined.
+        // When swarm-doctor 1.0.0 on another node starts this run, it passes `--agreed` with the digest of the plan that the
+        // user has confirmed there. Any other plan is declined.
         if let Some(agreed) = &self.session.fix_options.agreed
             && proposal
                 .jobs

@@ -54,15 +54,19 @@ impl Proposal {
 }
 
 impl Conversation<'_> {
-    /// The node that can make the repairs of a step. `None` if the user has to make them.
+    /// The node that can make the repairs of a step. `None` if the step is left to the user, because it has no repairs, is
+    /// destructive, or is for a node that this run cannot reach.
     pub(super) fn node_for_repairs(&self, step: &Step) -> Option<&ReachableNode> {
         let repairs = step.repairs();
         let remedy = self.cause.finding.remedy.as_ref()?;
-        if remedy.risk().max(step.effect().risk()) == Risk::Destructive {
+        let is_destructive = remedy.risk().max(step.effect().risk()) == Risk::Destructive;
+        if is_destructive {
             return None;
         }
 
-        let target = if repairs.first()?.service().is_some() {
+        // Any manager can change a service. If no node is known as a manager, the node that the step names is used.
+        let changes_service = repairs.first()?.service().is_some();
+        let target = if changes_service {
             &Target::AnyManager
         } else {
             step.target()
@@ -84,6 +88,7 @@ impl Conversation<'_> {
             return None;
         }
 
+        // A plan that has only repairs is assigned step by step instead, in `add_repairs`.
         let has_only_repairs = plan
             .here
             .iter()
@@ -119,11 +124,15 @@ impl Conversation<'_> {
         self.make_lasting(proposal).await?;
 
         for job in &mut proposal.jobs {
+            // `make_lasting` has just added these edits, so the job has to be planned again.
             if !job.work.stack_edits.is_empty() {
                 job.prepare(self.session, self.context).await?;
             }
             self.mask_secrets(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
-            if job.work.host.is_none() && job.preview.is_disruptive {
+
+            // Host steps keep the level of their plan. Repairs can turn out to be disruptive once their operations are known.
+            let has_host_steps = job.work.host.is_some();
+            if !has_host_steps && job.preview.is_disruptive {
                 proposal.level = proposal.level.max(Level::Disruptive);
             }
         }
@@ -207,7 +216,8 @@ impl Conversation<'_> {
         }
 
         let is_complete_and_reversible = manual_steps.is_empty() && !plan.is_final();
-        if is_complete_and_reversible || !proposal.expiries.is_empty() {
+        let is_temporary = !proposal.expiries.is_empty();
+        if is_complete_and_reversible || is_temporary {
             show::duration(console, &proposal.expiries);
         }
     }
@@ -246,6 +256,7 @@ impl Conversation<'_> {
             .losses
             .iter()
             .any(|loss| !loss.matters_only_unattended());
+        // A loss needs the same consent as a destructive plan, so the risk is shown as destructive.
         let level = if has_loss {
             Level::Destructive
         } else {

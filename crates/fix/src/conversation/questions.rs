@@ -58,6 +58,7 @@ impl Conversation<'_> {
 
     /// Asks for consent to a plan. A destructive one needs the `name` of the node in place of a yes.
     pub(super) async fn agree(&self, plan: &Plan, nodes: &str, name: Option<&str>) -> Reply {
+        // Only a plan that forces a new cluster has a list of lost managers.
         let question = match plan.lost_managers() {
             None => format!("Apply this fix on {nodes}?"),
             Some(lost) => {
@@ -105,6 +106,7 @@ impl Conversation<'_> {
     pub(super) async fn choose_way(&self, remedy: &Remedy) -> Reply<Vec<Step>> {
         let (alternatives, main): (Vec<Step>, _) =
             remedy.steps.iter().cloned().partition(Step::is_alternative);
+        // `asked_way` is a further alternative that reports leave out, because it begins with a question.
         let others = alternatives
             .into_iter()
             .chain(remedy.asked_way.as_deref().cloned())
@@ -112,6 +114,7 @@ impl Conversation<'_> {
         let mut ways = vec![main];
         ways.extend(others.map(|step| vec![step]));
         ways.retain(|way| !way.is_empty());
+        // With one way or none, there is nothing to choose.
         if ways.len() < 2 {
             return Ok(ways.concat());
         }
@@ -225,6 +228,7 @@ impl Conversation<'_> {
     }
 }
 
+/// Whether a text has the form `NAME:TAG`. In `registry:5000/app` the colon precedes a port, so that name has no tag.
 fn is_image(text: &str) -> bool {
     let has_tag = text
         .rsplit_once(':')

@@ -73,12 +73,14 @@ impl Conversation<'_> {
         if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
             return Ok(Some(format!("{why}.")));
         }
+        // The rest makes sure that the file belongs to the stack of the service, so it does not concern other owners.
         let Owner::Stack { name, .. } = &diff.owner else {
             return Ok(None);
         };
 
         let path = file.path.display();
         let left_out = format!("The change to {} is not written to {path}", diff.service);
+        // Unless the deployed services show whose file it is, an earlier answer of the user may.
         let known_stack = match origin {
             Origin::Known(stack) => Some(stack),
             _ => file.confirmed.get(),

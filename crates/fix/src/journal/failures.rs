@@ -27,9 +27,9 @@ pub(crate) fn recent_failure_of(
 ) -> Result<Option<String>> {
     for (id, record) in records(receipts, context.system)?.into_iter().rev() {
         let record = record?;
-        if context.system.now().duration_since(record.begun.at) < REMEMBERED_FOR
-            && is_same_change(planned, &record)
-        {
+        let is_recent = context.system.now().duration_since(record.begun.at) < REMEMBERED_FOR;
+        if is_recent && is_same_change(planned, &record) {
+            // The newest attempt alone decides. It has failed if it has the marker.
             let marker = context.system.read(&receipts.join(&id).join(MARKER))?;
             return Ok(marker.map(|_| id));
         }

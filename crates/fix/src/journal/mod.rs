@@ -17,6 +17,8 @@ use swarm_facts::Timestamp;
 const FORMAT: u32 = 1;
 /// The number of hexadecimal digits of a checksum.
 const CHECKSUM_DIGITS: usize = 16;
+/// The most receipts that one check can get within a second.
+const MAX_RECEIPTS_PER_SECOND: u32 = 99;
 const JOURNAL: &str = "journal";
 const WRONG_ORDER: &str = "the order of the records is wrong";
 
@@ -173,10 +175,13 @@ impl<'a> Receipt<'a> {
         begun: ReceiptHeader,
         system: &'a dyn System,
     ) -> Result<Self> {
-        let check = begun.check.rsplit('/').next().unwrap_or_default();
-        let stem = format!("{}-{check}", begun.at.strftime("%Y%m%dT%H%M%SZ"));
-        let ids =
-            std::iter::once(stem.clone()).chain((2..100).map(|number| format!("{stem}-{number}")));
+        let check_without_area = begun.check.rsplit('/').next().unwrap_or_default();
+        let stem = format!(
+            "{}-{check_without_area}",
+            begun.at.strftime("%Y%m%dT%H%M%SZ")
+        );
+        let ids = std::iter::once(stem.clone())
+            .chain((2..=MAX_RECEIPTS_PER_SECOND).map(|number| format!("{stem}-{number}")));
 
         for id in ids {
             let directory = receipts.join(&id);
@@ -378,6 +383,7 @@ impl Record {
             Event::Applied => self.last_step()?.state = StepState::Applied,
             Event::Failed { .. } => self.last_step()?.state = StepState::Failed,
             Event::CutOff => {
+                // The stack file may never have been edited, so the expiries that its edit would have prevented now apply.
                 let shown = &mut self.begun.shown;
                 shown.expiries.append(&mut shown.expiries_if_cut_off);
             }
