@@ -7,6 +7,7 @@ use swarm_model::ServiceChange;
 use swarm_model::remedy::shell_line;
 
 const NANO_CPUS_PER_CPU: u64 = 1_000_000_000;
+const NANO_CPUS_PER_TENTH: i64 = 100_000_000;
 const NANOSECONDS_PER_MINUTE: u64 = 60_000_000_000;
 
 /// Copies a list of the specification. The engine leaves empty lists out, so a missing one counts as empty.
@@ -63,6 +64,7 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
     let task = &mut spec["TaskTemplate"];
     match change {
         ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
+        // Swarm replaces the tasks whenever this counter changes.
         ServiceChange::Force => {
             task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or(0) + 1).into()
         }
@@ -88,7 +90,7 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
             task["Resources"]["Reservations"]["MemoryBytes"] = (mib << 20).into()
         }
         ServiceChange::CpuReservation(tenths) => {
-            task["Resources"]["Reservations"]["NanoCPUs"] = (tenths * 100_000_000).into()
+            task["Resources"]["Reservations"]["NanoCPUs"] = (tenths * NANO_CPUS_PER_TENTH).into()
         }
         ServiceChange::MemoryLimit(mib) => {
             task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into()
@@ -117,6 +119,7 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
         ServiceChange::HealthCommand(line) => {
             set_health_command(&mut task["ContainerSpec"]["Healthcheck"]["Test"], line);
         }
+        // This wrapper only keeps a value that may be secret out of the output.
         ServiceChange::Unprinted { change, .. } => apply_change(change, spec)?,
         ServiceChange::StopFirst => spec["UpdateConfig"]["Order"] = "stop-first".into(),
         ServiceChange::Label(name, value) => spec["Labels"][name] = value.as_str().into(),
@@ -142,7 +145,8 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
     Ok(())
 }
 
-/// Keeps the form `CMD` if the new command needs no shell, because the image may have none.
+/// A test is either `["CMD", "curl", "-f", URL]`, or `["CMD-SHELL", "curl -f URL"]`. The first form is kept if the new command
+/// needs no shell, because the image may have none. A command needs no shell if splitting and quoting it again gives the same line.
 fn set_health_command(test: &mut Value, line: &str) {
     if test[0] == "CMD"
         && let Some(mut words) = shlex::split(line)
@@ -155,7 +159,7 @@ fn set_health_command(test: &mut Value, line: &str) {
     }
 }
 
-/// Of several entries with one name the last would win, so all of them are replaced by one.
+/// Replaces all `NAME=value` entries of this name with a single one. If a duplicate stayed, the last entry would win.
 fn set_variable(env: &mut Value, name: &str, value: &str) {
     let is_old = |entry: &Value| text(entry).split('=').next() == Some(name);
 

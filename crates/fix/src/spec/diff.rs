@@ -176,15 +176,16 @@ impl ServiceDiff {
         for flat_key in changed {
             let (form, key) = flat_key.clone();
             // The digest of an image is worth showing only if the tag stays the same.
-            let [old, new] = if key == ["image"] && images[0] != images[1] {
+            let is_other_image = key == ["image"] && images[0] != images[1];
+            let [old_value, new_value] = if is_other_image {
                 images.clone().map(Value::from)
             } else {
                 [&old, &new].map(|spec| spec.get(flat_key).cloned().unwrap_or_default())
             };
             let setting = Setting {
                 key,
-                old,
-                new,
+                old: old_value,
+                new: new_value,
                 form,
             };
             settings.push(setting.without_secrets());
@@ -224,6 +225,7 @@ impl Setting {
             };
             if masked != whole {
                 *value = masked.into();
+                // A masked value must not be written into a stack file. `Form::Engine` already prevents that.
                 if self.form == Form::StackFile {
                     self.form = Form::Secret;
                 }
@@ -257,6 +259,7 @@ fn format_value(value: &Value) -> String {
         Value::Null => "(none)".to_owned(),
         Value::String(text) => text.clone(),
         Value::Array(list) => list.iter().map(format_value).collect::<Vec<_>>().join(" "),
+        // A port from `convert_port` is shown as `8080:80/tcp`.
         port if port["published"].is_number() => {
             format!(
                 "{}:{}/{}",
@@ -284,6 +287,7 @@ fn flatten(mut spec: Value, networks: &Value) -> FlatSpec {
     }
 
     if let Some(attached) = take(&mut spec, "/TaskTemplate/Networks") {
+        // The aliases of all networks form one setting, which is shown but never written into a stack file.
         let aliases: BTreeSet<&str> = items(&attached)
             .flat_map(|attachment| items(&attachment["Aliases"]))
             .map(text)
@@ -337,12 +341,14 @@ fn network_name(id: &Value, networks: &Value) -> Value {
     }
 }
 
+/// `["PORT=80"]` becomes `{"PORT": "80"}`.
 fn convert_variables(list: &Value) -> Value {
     items(list)
         .filter_map(|entry| text(entry).split_once('='))
         .collect()
 }
 
+/// `["192.0.2.1 db"]` becomes `["db:192.0.2.1"]`.
 fn convert_hosts(list: &Value) -> Value {
     items(list)
         .filter_map(|line| text(line).split_once(' '))
@@ -388,8 +394,12 @@ fn format_cpus(billionths: &Value) -> Value {
 }
 
 fn format_bytes(count: &Value) -> Value {
-    match count.as_u64().unwrap_or(0) {
-        count if count.is_multiple_of(1 << 20) => format!("{}M", count >> 20).into(),
-        count => count.to_string().into(),
+    const MIB: u64 = 1 << 20;
+
+    let bytes = count.as_u64().unwrap_or(0);
+    if bytes.is_multiple_of(MIB) {
+        format!("{}M", bytes / MIB).into()
+    } else {
+        bytes.to_string().into()
     }
 }

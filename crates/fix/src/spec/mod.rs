@@ -96,7 +96,8 @@ impl ServiceSpec {
         self.0["TaskTemplate"] == other.0["TaskTemplate"]
     }
 
-    /// Whether swarm replaces all tasks of an earlier specification. A new placement moves only those that no longer fit.
+    /// Whether an update from `earlier` to this specification replaces all tasks. The placement is left out of the comparison,
+    /// because a new placement moves only the tasks that no longer fit.
     pub(crate) fn replaces_tasks_of(&self, earlier: &Self) -> bool {
         self.template_without_placement() != earlier.template_without_placement()
             || !self.has_endpoint_of(earlier)
@@ -144,7 +145,7 @@ impl ServiceSpec {
         self
     }
 
-    /// The specification as a bundle would have it.
+    /// The specification with its secrets masked, as a diagnostic bundle would store it.
     pub(crate) fn without_secrets(&self) -> Option<Value> {
         serde_json::from_str(&redact(&self.0.to_string())).ok()
     }
@@ -155,6 +156,7 @@ impl ServiceSpec {
         for variable in items(&self.container()["Env"]).map(text) {
             match variable.split_once('=') {
                 Some((name, value)) if is_secret(name) => secrets.add(value),
+                // A variable with a harmless name may still contain a secret, such as the password in a URL.
                 _ => secrets.add_removed(variable, &redact(variable)),
             }
         }

@@ -28,23 +28,30 @@ impl Owner {
             let network = items(networks).find(|network| network["Name"] == name);
             network.is_some_and(|network| spec.is_on_network(text(&network["Id"])))
         };
-        let others: Vec<ServiceSpec> = items(services).map(ServiceSpec::current).collect();
-        let mut images = others.iter().map(|other| base_name(other.image()));
+        let all_specs: Vec<ServiceSpec> = items(services).map(ServiceSpec::current).collect();
 
-        match spec.label("com.docker.stack.namespace") {
-            _ if is_on("dokploy-network") => Self::Dokploy,
-            Some(name) => Self::Stack {
+        // A service on Dokploy's network counts as Dokploy's, even if it belongs to a stack.
+        if is_on("dokploy-network") {
+            return Self::Dokploy;
+        }
+        if let Some(name) = spec.label("com.docker.stack.namespace") {
+            let has_portainer = all_specs
+                .iter()
+                .any(|other| base_name(other.image()).starts_with("portainer"));
+            return Self::Stack {
                 name: name.to_owned(),
-                has_portainer: images.any(|image| image.starts_with("portainer")),
-            },
-            None if is_on("captain-overlay-network")
-                || spec.label("com.caprover.managed") == Some("true") =>
-            {
-                Self::CapRover
-            }
-            // If Dokploy runs in this swarm, a service outside any stack counts as its application, even without dokploy-network.
-            None if others.iter().any(|other| other.name() == "dokploy") => Self::Dokploy,
-            None => Self::Nobody,
+                has_portainer,
+            };
+        }
+        if is_on("captain-overlay-network") || spec.label("com.caprover.managed") == Some("true") {
+            return Self::CapRover;
+        }
+
+        // If Dokploy runs in this swarm, a service outside any stack counts as its application, even without dokploy-network.
+        if all_specs.iter().any(|other| other.name() == "dokploy") {
+            Self::Dokploy
+        } else {
+            Self::Nobody
         }
     }
 }

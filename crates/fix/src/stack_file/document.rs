@@ -38,6 +38,7 @@ impl Document {
         if wanted == self.root.value {
             return Ok(());
         }
+        // A value such as `${TAG}` is set outside this file, so it is not overwritten.
         if self.get(path).is_some_and(has_variable) {
             return Err(Obstacle::Variable);
         }
@@ -85,8 +86,12 @@ impl Document {
         }
 
         match (node.kind, remaining_path) {
-            (NodeKind::Alias, [_, ..]) => Err(Obstacle::Anchor),
-            (_, []) | (NodeKind::Scalar, _) => {
+            // The whole path exists.
+            (_, []) => Ok(self.splice_to_replace(node, new)),
+            // The path leads into an alias such as `*defaults`, whose text is shared with other places.
+            (NodeKind::Alias, _) => Err(Obstacle::Anchor),
+            // The path ends early at a scalar, such as the empty value of `deploy:`.
+            (NodeKind::Scalar, _) => {
                 Ok(self.splice_to_replace(node, &nest_under(remaining_path, new)))
             }
             (NodeKind::List { .. }, _) => Ok(self.splice_to_add(node, json!([new]))),
@@ -100,8 +105,9 @@ impl Document {
         let Range { start, end } = node.span;
         let written = format_inline(new);
         match node.kind {
-            // A block is replaced by an inline value. YAML allows the dashes of a block in the column of their key, but not an
-            // opening bracket. So the new value goes on the key's line, or else is indented further.
+            // A block is replaced by an inline value such as `[a, b]`. The block may begin in the same column as its key, but a
+            // bracket must not. So the new value goes directly after the key's colon. If something else follows that colon,
+            // such as a comment, the value goes on the block's first line and is indented further.
             NodeKind::List { in_brackets: false } | NodeKind::Map { in_brackets: false } => {
                 let line = self.line_start(start);
                 match self.text[..line].trim_end() {
@@ -119,7 +125,7 @@ impl Document {
         }
     }
 
-    /// Adds the only entry of `new` to a list or mapping.
+    /// Appends one entry to a list or mapping. `new` has that entry in the form `[item]` or `{key: value}`.
     fn splice_to_add(&self, parent: &Node, new: Value) -> Splice {
         if !parent.is_in_brackets() {
             let end = self.line_end(parent.span.end);
@@ -132,12 +138,15 @@ impl Document {
         }
 
         let with_brackets = format_inline(&new);
-        let entry = &with_brackets[1..with_brackets.len() - 1];
+        let without_brackets = &with_brackets[1..with_brackets.len() - 1];
         match parent.children.last() {
-            Some(last) => (last.span.end..last.span.end, format!(", {entry}")),
+            Some(last) => (
+                last.span.end..last.span.end,
+                format!(", {without_brackets}"),
+            ),
             None => {
-                let inside = parent.span.start + 1;
-                (inside..inside, entry.to_owned())
+                let after_bracket = parent.span.start + 1;
+                (after_bracket..after_bracket, without_brackets.to_owned())
             }
         }
     }
@@ -149,7 +158,7 @@ impl Document {
             .map(|entry| entry[0].span.start..entry[entry.len() - 1].span.end)
             .collect();
 
-        // Without its last entry a block would read as null, so write `[]` or `{}`.
+        // If the only entry of a block were removed, the block would read as null. So write `[]` or `{}`.
         if ranges.len() == 1 {
             let empty = if parent.value.is_array() {
                 json!([])
@@ -225,6 +234,7 @@ pub(super) fn put(into: &mut Value, path: &[String], new: &Value) {
                     list.remove(index);
                 }
                 Some(index) => put(&mut list[index], below, new),
+                // The item to remove does not exist.
                 None if new.is_null() => {}
                 None => list.push(new.clone()),
             }
@@ -235,6 +245,7 @@ pub(super) fn put(into: &mut Value, path: &[String], new: &Value) {
         // The value to remove does not exist.
         _ if new.is_null() && into.get(key).is_none() => {}
         Value::Object(_) => put(&mut into[key], below, new),
+        // The path continues below a scalar or null, so a mapping takes its place.
         _ => {
             *into = json!({});
             put(into, path, new);
@@ -305,8 +316,9 @@ fn needs_no_quotes(text: &str) -> bool {
     const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
 
     let starts_like_word = text.starts_with(|char: char| char.is_ascii_alphabetic() || char == '/');
+    // Although they begin with a digit, `256M`, `30s` and `10.0.0.1` cannot be read as numbers. `...` would end the document.
     let has_unit = text.ends_with(['M', 's']);
-    let looks_like_ipv4 = text.matches('.').count() == 3 && text.len() > 3;
+    let looks_like_ipv4 = text.matches('.').count() == 3 && text != "...";
     let has_plain_characters = text
         .chars()
         .all(|char| char.is_ascii_alphanumeric() || "_-./=".contains(char));

@@ -68,6 +68,7 @@ pub fn apply_diff(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String>
     Ok(document.text)
 }
 
+/// Whether the file names the service's old or new image. An image such as `${IMAGE}` could be either.
 fn may_be_image_of(written: &Value, diff: &ServiceDiff) -> bool {
     let name = base_name(text(written));
     has_variable(written) || diff.images.iter().any(|image| base_name(image) == name)
@@ -115,14 +116,18 @@ fn ensure_still_valid(before: &str, after: &str) -> Edited {
         return Err(Obstacle::Layout);
     }
 
-    let known = refusals(before);
-    match refusals(after).into_iter().find(|why| !known.contains(why)) {
+    let earlier_refusals = refusals(before);
+    match refusals(after)
+        .into_iter()
+        .find(|why| !earlier_refusals.contains(why))
+    {
         Some(why) => Err(Obstacle::Refused(why)),
         None => Ok(()),
     }
 }
 
 /// Fails if the file has neither the old nor the new value. The service was then not deployed from this file alone.
+/// A missing value, or one with a shell variable, cannot be compared and passes.
 fn ensure_same_value(written: Option<&Value>, Setting { old, new, .. }: &Setting) -> Edited {
     if let Some(written) = written
         && !has_variable(written)
@@ -135,7 +140,7 @@ fn ensure_same_value(written: Option<&Value>, Setting { old, new, .. }: &Setting
     }
 }
 
-/// The value of a name in a mapping, or in a list of `NAME=value`.
+/// The value of a name in a mapping, or in a list of `NAME=value`. In a list, the last entry wins.
 fn pair_value(pairs: &Value, name: &str) -> Option<Value> {
     let listed = items(pairs)
         .filter_map(|pair| text(pair).strip_prefix(name)?.strip_prefix('='))
@@ -176,9 +181,13 @@ pub(crate) fn snippet(diff: &ServiceDiff, stack: &str) -> Vec<String> {
 fn external_network_comments(setting: &Setting, stack: &str) -> Vec<String> {
     difference(&setting.new, &setting.old)
         .map(text)
-        .filter(|name| short_name(name, stack) == *name)
+        .filter(|name| lacks_stack_prefix(name, stack))
         .map(|name| format!("  # declare the network {name} with external: true"))
         .collect()
+}
+
+fn lacks_stack_prefix(name: &str, stack: &str) -> bool {
+    short_name(name, stack) == name
 }
 
 /// The items of `list` that are not in `other`.
@@ -210,6 +219,7 @@ fn set_value(
     ) else {
         return document.set(path, new);
     };
+    // The words are edited by index, so the file must have as many as the running service.
     if written.len() != old.len() {
         return Err(Obstacle::Differs);
     }
@@ -226,7 +236,7 @@ fn set_value(
     Ok(())
 }
 
-/// Sets `NAME: value` in a mapping, or `NAME=value` in a list. A name without a value takes it from the shell.
+/// Sets `NAME: value` in a mapping, or `NAME=value` in a list.
 fn set_pair(
     document: &mut Document,
     path: &[String],
@@ -235,15 +245,18 @@ fn set_pair(
     has_env_file: bool,
 ) -> Edited {
     let pairs = document.get(path).cloned().unwrap_or_default();
-    let entries: Vec<_> = items(&pairs)
+    // If `pairs` is a mapping, there are no list entries.
+    let list_entries: Vec<_> = items(&pairs)
         .enumerate()
         .filter(|(_, pair)| text(pair).split('=').next() == Some(name))
         .collect();
 
+    // A name without a value, as in `NAME:` or `- NAME`, takes its value from the shell.
     let is_from_shell = pairs.get(name).is_some_and(Value::is_null)
-        || entries.iter().any(|(_, pair)| **pair == name);
-    let is_from_env_file =
-        has_env_file && !setting.old.is_null() && entries.is_empty() && pairs.get(name).is_none();
+        || list_entries.iter().any(|(_, pair)| **pair == name);
+    let is_in_file = !list_entries.is_empty() || pairs.get(name).is_some();
+    let is_in_running_service = !setting.old.is_null();
+    let is_from_env_file = has_env_file && is_in_running_service && !is_in_file;
     if is_from_shell || is_from_env_file {
         return Err(Obstacle::Variable);
     }
@@ -257,10 +270,11 @@ fn set_pair(
         // Setting `Null` removes the entry.
         None => Value::Null,
     };
-    if entries.is_empty() {
+    if list_entries.is_empty() {
         return document.set(&child_path(path, list.len()), &pair);
     }
-    for (index, _) in entries.iter().rev() {
+    // Going backwards keeps the remaining indexes valid if entries are removed.
+    for (index, _) in list_entries.iter().rev() {
         document.set(&child_path(path, index), &pair)?;
     }
     Ok(())
@@ -275,6 +289,7 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
     };
 
     let removed: Vec<Value> = difference(old, new).map(as_parsed).collect();
+    // An item that is to be removed, but is not in the file, either comes from a variable or was deployed from elsewhere.
     if removed.iter().any(|item| !written.contains(item)) {
         return Err(if written.iter().any(has_variable) {
             Obstacle::Variable

@@ -53,18 +53,18 @@ fn find_or_declare_network(document: &mut Document, name: &str, stack: &str) -> 
             return Ok(key.clone());
         }
     }
-    // A declaration with a shell variable may be the network that we look for.
+    // A declaration such as `name: ${NETWORK}` may already stand for this network, so none is added.
     if declared.values().any(has_variable) {
         return Err(Obstacle::Variable);
     }
 
-    // The stack may have created a network of its own under that key.
+    // The key `proxy` may already stand for the stack's own network `STACK_proxy`. The external one then needs another key.
     let key = if declared.contains_key(name) {
         format!("external-{name}")
     } else {
         name.to_owned()
     };
-    // `name` needs version 3.5 of the file format, so it is written only if the key differs.
+    // The field `name` needs version 3.5 of the file format, so it is written only if the key differs.
     let network = if key == name {
         json!({"external": true})
     } else {
@@ -75,11 +75,13 @@ fn find_or_declare_network(document: &mut Document, name: &str, stack: &str) -> 
 }
 
 fn deployed_network_name(key: &str, declaration: &Value, stack: &str) -> String {
+    // Older files write `external: {name: proxy}` instead of `name: proxy`.
     let explicit = declaration["name"]
         .as_str()
         .or(declaration["external"]["name"].as_str());
     match explicit {
         Some(name) => name.to_owned(),
+        // Our parser reads each scalar as a string.
         None if declaration["external"] == "true" => key.to_owned(),
         None => format!("{stack}_{key}"),
     }

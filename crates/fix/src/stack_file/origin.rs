@@ -33,14 +33,14 @@ impl Origin {
             .filter(|(_, stack)| matches_stack(&root.value, stack))
             .map(|(name, _)| *name)
             .collect();
-        let names = [path.file_stem(), path.parent().and_then(Path::file_name)];
-        let named = names
+        let file_and_folder = [path.file_stem(), path.parent().and_then(Path::file_name)];
+        let named_by_path = file_and_folder
             .into_iter()
             .filter_map(|name| name?.to_str())
             .find(|name| stacks.contains_key(name));
 
         // The name of the file or its folder decides, unless the content matches only other stacks.
-        match (named, &matching[..]) {
+        match (named_by_path, &matching[..]) {
             (Some(stack), _) if matching.is_empty() || matching.contains(&stack) => {
                 Self::Known(stack.to_owned())
             }
@@ -74,6 +74,7 @@ fn matches_stack(file: &Value, stack: &Stack<'_>) -> bool {
 /// Whether a running service has the image, the variables and the published ports that the file spells out.
 fn matches_service(written: &Value, running: &Service) -> bool {
     let image = &written["image"];
+    // An image that is missing, or comes from a shell variable, cannot be compared.
     let has_image = image.is_null()
         || has_variable(image)
         || base_name(text(image)) == base_name(&running.image);
@@ -118,7 +119,7 @@ fn has_ports(running: &Service, written: &Value) -> bool {
         .all(|number| actual.iter().any(|port| port.published == number))
 }
 
-/// Reads the long syntax, or a short one such as `8080:80`.
+/// Reads `8080` from `{published: 8080}`, `8080:80` or `127.0.0.1:8080:80`.
 fn published_port(entry: &Value) -> Option<u16> {
     let number = match entry["published"].as_str() {
         Some(number) => number,

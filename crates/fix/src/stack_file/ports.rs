@@ -12,16 +12,21 @@ pub(super) fn set_ports(
     path: &[String],
     Setting { old, new, .. }: &Setting,
 ) -> Edited {
-    if !items(old)
+    let changes_only_targets = items(old)
         .map(published_side)
-        .eq(items(new).map(published_side))
-    {
+        .eq(items(new).map(published_side));
+    if !changes_only_targets {
         return document.set(path, new);
     }
 
     let written = document.get(path).cloned().unwrap_or_default();
-    for (old, new) in items(old).zip(items(new)).filter(|(old, new)| old != new) {
-        let Some(index) = items(&written).position(|entry| is_entry_for_port(entry, old)) else {
+    for (old_port, new_port) in items(old).zip(items(new)) {
+        if old_port == new_port {
+            continue;
+        }
+        // If the file lacks the port, it either comes from a variable or was deployed from elsewhere.
+        let Some(index) = items(&written).position(|entry| is_entry_for_port(entry, old_port))
+        else {
             return Err(if has_variable(&written) {
                 Obstacle::Variable
             } else {
@@ -32,10 +37,11 @@ pub(super) fn set_ports(
         let entry_path = child_path(path, index);
         match written[index].as_str() {
             Some(entry) => {
-                let edited = entry.replace(&short_syntax(old), &short_syntax(new));
+                let edited = entry.replace(&short_syntax(old_port), &short_syntax(new_port));
                 document.set(&entry_path, &edited.into())?;
             }
-            None => document.set(&child_path(&entry_path, "target"), &new["target"])?,
+            // The entry is a mapping.
+            None => document.set(&child_path(&entry_path, "target"), &new_port["target"])?,
         }
     }
     Ok(())

@@ -11,6 +11,7 @@ const MAX_REPEATED: usize = 1 << 20;
 const MAX_DEPTH: usize = 32;
 /// The parser numbers anchors from 1.
 const NO_ANCHOR: usize = 0;
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 pub(super) struct Node {
     /// The byte range of the value in the text.
@@ -31,7 +32,7 @@ pub(super) enum NodeKind {
 }
 
 pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
-    let content = text.trim_start_matches('\u{feff}');
+    let content = text.trim_start_matches(BYTE_ORDER_MARK);
     let positions = Positions::new(text, content);
     let mut builder = TreeBuilder {
         text,
@@ -47,6 +48,7 @@ pub(super) fn parse(text: &str) -> Result<Node, Obstacle> {
             return Ok(root);
         }
     }
+    // The text has no document, which is reported as an error in its first line.
     Err(Obstacle::Malformed(1))
 }
 
@@ -108,7 +110,8 @@ impl TreeBuilder<'_> {
                 self.attach(node, anchor);
             }
             Event::Alias(anchor) => self.add_alias(anchor, span)?,
-            // A list that is not indented begins after its first dash, so only a bracket of the right kind counts.
+            // For a list that is not indented, the parser points behind the first dash. In `- {a: b}` that is a bracket, but
+            // it belongs to the item. So a list looks only for `[`, and a mapping only for `{`.
             Event::SequenceStart(anchor, _) => {
                 let in_brackets = self.text[start..].starts_with('[');
                 self.open_collection(NodeKind::List { in_brackets }, start, anchor)?;
@@ -126,6 +129,7 @@ impl TreeBuilder<'_> {
     fn scalar_node(&self, scalar: &str, style: ScalarStyle, span: Range<usize>) -> Node {
         let source = &self.text[span.start..];
         let is_null = style == ScalarStyle::Plain && matches!(scalar, "" | "~" | "null");
+        // The parser also reports a null for a key without a value, as in `deploy:`. The text then has no such word.
         let is_left_out = is_null && (scalar.is_empty() || !source.starts_with(scalar));
         if is_left_out {
             let offset = self.after_last_key().unwrap_or(span.start);
@@ -183,6 +187,7 @@ impl TreeBuilder<'_> {
             return;
         };
         node.span.end = if node.is_in_brackets() {
+            // Include the closing bracket.
             offset + 1
         } else {
             node.children.last().map_or(offset, |last| last.span.end)
@@ -266,6 +271,7 @@ impl Node {
         }
     }
 
+    /// The item at this index, or the value of this key.
     pub(super) fn child(&self, key: &str) -> Option<&Self> {
         self.entries()[self.position(key)?].last()
     }
