@@ -186,6 +186,7 @@ impl ServiceManager {
     /// The program and its arguments for a verb such as `restart`.
     pub(super) fn argv(&self, verb: &str) -> Vec<String> {
         match self {
+            // The socket is stopped too, or the next connection would start dockerd again.
             Self::Systemd {
                 unit,
                 has_socket: true,

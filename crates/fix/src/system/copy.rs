@@ -46,7 +46,8 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
         .map_err(FixError::io("write", parent))
 }
 
-/// Refuses unless a copy fits twice. If the engine uses the same disk, it needs as much again for its new state.
+/// Refuses unless `folder` has room for twice the size of `from`: once for the copy, and once for the new state that the
+/// engine may write to the same disk.
 pub(super) fn ensure_room_for(from: &Path, folder: &Path) -> Result<()> {
     let files = list_files(from).map_err(FixError::io("read", from))?;
     ensure_room(from, total_size(&files).saturating_mul(2), folder)
@@ -59,18 +60,16 @@ pub(super) fn install(copy: &Path, destination: &Path) -> Result<()> {
     let old = create_private_directory(destination)
         .and_then(|()| list_files(destination))
         .map_err(FixError::io("read", destination))?;
-    ensure_room(
-        copy,
-        total_size(&new).saturating_sub(total_size(&old)),
-        destination,
-    )?;
+    // The old files are removed first, which frees their space.
+    let growth = total_size(&new).saturating_sub(total_size(&old));
+    ensure_room(copy, growth, destination)?;
     replace_contents(copy, &new, destination).map_err(FixError::io("replace", destination))
 }
 
 /// The membership file is removed first and put in place last, so that the engine never starts from half a state.
 fn replace_contents(copy: &Path, files: &[PathBuf], destination: &Path) -> io::Result<()> {
     let membership = destination.join(MEMBERSHIP_FILE);
-    let pending = membership.with_extension("partial");
+    let pending_membership = membership.with_extension("partial");
     if membership.exists() {
         fs::remove_file(&membership)?;
         File::open(destination)?.sync_all()?;
@@ -83,17 +82,18 @@ fn replace_contents(copy: &Path, files: &[PathBuf], destination: &Path) -> io::R
         // The membership file gets a temporary name for now. If the copy has a file of that name, it is a leftover of an
         // interrupted installation, and is skipped.
         if target == membership {
-            copy_and_verify_file(path, &pending)?;
-        } else if target != pending {
+            copy_and_verify_file(path, &pending_membership)?;
+        } else if target != pending_membership {
             copy_and_verify_file(path, &target)?;
         }
     }
 
     sync_tree(destination)?;
-    if pending.exists() {
-        fs::rename(pending, membership)?;
+    if pending_membership.exists() {
+        fs::rename(pending_membership, membership)?;
     }
     File::open(destination)?.sync_all()?;
+    // `destination` itself may have just been created, so its parent is flushed too.
     File::open(destination.join(".."))?.sync_all()
 }
 
@@ -150,17 +150,18 @@ fn sync_tree(directory: &Path) -> io::Result<()> {
 fn copy_and_verify_file(from: &Path, to: &Path) -> io::Result<()> {
     for _ in 0..TRIES {
         let mut old = File::open(from)?;
-        let mode = old.metadata()?.mode() & 0o700;
+        let owner_bits = old.metadata()?.mode() & 0o700;
         let mut new = OpenOptions::new()
             .write(true)
             .create_new(true)
-            .mode(mode | 0o600)
+            .mode(owner_bits | 0o600)
             .open(to)?;
         io::copy(&mut old, &mut new)?;
 
         if fs::read(from)? == fs::read(to)? {
             return new.sync_all();
         }
+        // The engine has written to the file in the meantime, so try again.
         fs::remove_file(to)?;
     }
     Err(io::Error::other(format!(

@@ -31,8 +31,11 @@ pub(super) fn content(path: &Path) -> Result<Option<Vec<u8>>> {
 }
 
 /// Replaces a file if it still has the content `before`. A reader sees the old or the new content.
+///
+/// `None` stands for a missing file, so `before: None` creates the file, and `after: None` removes it.
 pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()> {
     let Some(location) = FileLocation::open(path)? else {
+        // The folder does not exist, so the file is missing and cannot be created.
         return match (before, after) {
             (None, None) => Ok(()),
             (None, Some(_)) => Err(failed("write", path)(Errno::NOENT)),
@@ -72,7 +75,7 @@ struct FileLocation<'a> {
 }
 
 impl<'a> FileLocation<'a> {
-    /// Returns `None` if the folder does not exist.
+    /// Returns `None` if the folder does not exist. Refuses a folder whose path contains a link.
     fn open(path: &'a Path) -> Result<Option<Self>> {
         let parent = path.parent().unwrap_or(Path::new("/"));
         if let Ok(real) = parent.canonicalize()
@@ -91,6 +94,7 @@ impl<'a> FileLocation<'a> {
 
     fn read(&self) -> Result<Option<Opened>> {
         let path = self.path;
+        // Without `NONBLOCK`, opening a named pipe would hang. `NOFOLLOW` makes a symbolic link fail with `LOOP`.
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let file = match openat(&self.folder, file_name(path), flags, Mode::empty()) {
             Ok(descriptor) => File::from(descriptor),
@@ -148,6 +152,7 @@ impl<'a> FileLocation<'a> {
             }
             // Unlike a rename, a link does not replace a file that appeared in between.
             (None, None) => linkat(folder, from, folder, to, AtFlags::empty()),
+            // The content is the same, but another file has taken the place of the old one.
             _ => return Err(changed(self.path)),
         };
         moved.map_err(failed("replace", self.path))
@@ -227,15 +232,16 @@ fn ensure_replaceable(path: &Path, metadata: &Metadata) -> Result<()> {
     Ok(())
 }
 
-/// Only root can give the new file to another user. In /etc, such an owner is a sign that somebody else manages the file.
+/// A file of root, of this user or of the caller of sudo may be edited. Another user's file needs root, because the new file
+/// has to get the same owner. In /etc it is refused even then, because somebody else seems to manage it.
 fn may_edit_file_of(owner: u32, path: &Path) -> bool {
     let user = nix::unistd::geteuid();
     let caller_of_sudo = std::env::var("SUDO_UID")
         .ok()
         .and_then(|uid| uid.parse().ok());
-    let is_own = owner == 0 || owner == user.as_raw() || Some(owner) == caller_of_sudo;
+    let has_trusted_owner = owner == 0 || owner == user.as_raw() || Some(owner) == caller_of_sudo;
 
-    is_own || (user.is_root() && !path.starts_with("/etc"))
+    has_trusted_owner || (user.is_root() && !path.starts_with("/etc"))
 }
 
 fn file_name(path: &Path) -> &OsStr {

@@ -40,7 +40,8 @@ pub(super) fn why_foreign(options: &Options) -> Option<String> {
             socket.display()
         )),
         SocketOwner::Engine(pid) => compare_with_dockerd(pid),
-        // If nothing listens, there may be a dockerd that hangs or is stopped.
+        // The socket does not show which process is the engine, so look for a dockerd, which may hang. If none runs, there is
+        // nothing to compare, and the host counts as the right one.
         SocketOwner::ServiceManager | SocketOwner::Nobody => {
             compare_with_dockerd(swarm_collect::dockerd()?.pid)
         }
@@ -48,6 +49,7 @@ pub(super) fn why_foreign(options: &Options) -> Option<String> {
 }
 
 /// Describes the difference if dockerd has another network or other files than this process.
+/// A namespace or file of dockerd that cannot be read counts as no difference.
 fn compare_with_dockerd(pid: u32) -> Option<String> {
     let engine_network = namespace(&pid.to_string(), "net");
     if engine_network.is_some() && engine_network != namespace("self", "net") {
@@ -75,11 +77,11 @@ fn paths_to_compare(pid: u32) -> Vec<String> {
 
     // PID 1 has the mounts of the host.
     let host_mounts = namespace("1", "mnt");
-    // An engine with its own mounts, such as the snap, does not see some of the host's folders. For such an engine, only the
-    // paths in its flags are compared.
-    let is_confined = config_file.is_some()
-        && namespace("self", "mnt") == host_mounts
-        && namespace(&pid.to_string(), "mnt") != host_mounts;
+    let doctor_has_host_mounts = namespace("self", "mnt") == host_mounts;
+    let engine_has_own_mounts = namespace(&pid.to_string(), "mnt") != host_mounts;
+    // An engine with its own mounts, such as the snap, does not see some of the host's folders. Only the paths in its flags
+    // are compared then. Without `--config-file` it uses /etc/docker, so the usual places are compared after all.
+    let is_confined = config_file.is_some() && doctor_has_host_mounts && engine_has_own_mounts;
 
     let mut paths = if is_confined {
         Vec::new()
@@ -88,6 +90,7 @@ fn paths_to_compare(pid: u32) -> Vec<String> {
     };
     paths.extend(config_file);
     paths.extend(flag("data-root"));
+    // A relative path depends on the working directory of dockerd, so it cannot be compared.
     paths
         .into_iter()
         .filter(|path| path.starts_with('/'))

@@ -28,10 +28,13 @@ use tokio::net::TcpStream;
 /// The time limit of one request. A manager itself waits 20 s for the other managers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 /// The least time that a request gets during a survey. A late answer would make the forecast unknown, and the fix would be refused.
-const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
+const SURVEY_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The least time that all requests of a survey get together.
+const WHOLE_SURVEY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// This host, and the engine that the command line names.
 pub struct RealSystem {
+    /// How to reach the engine. `None` if only the files of this host are used.
     options: Option<Options>,
     began: Instant,
 }
@@ -151,7 +154,8 @@ impl System for RealSystem {
 
         let written = file.write_all(content).and_then(|()| file.sync_data());
         written.map_err(|error| {
-            // Remove a partial write, or the next record would follow a torn one. If that fails too, the checksum shows it.
+            // Remove a partial write, or the next record of the journal would follow half a record. If the removal fails too,
+            // the journal's checksums reveal the damage.
             let _ = file.set_len(length);
             FixError::io("write", path)(error)
         })
@@ -251,7 +255,8 @@ impl System for RealSystem {
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {
-        if Path::new("/run/systemd/system").is_dir() {
+        let runs_systemd = Path::new("/run/systemd/system").is_dir();
+        if runs_systemd {
             let has_socket = swarm_collect::has_socket_unit(Path::new("/"));
             return Some(ServiceManager::Systemd {
                 unit: swarm_collect::engine_unit(),
@@ -266,6 +271,7 @@ impl System for RealSystem {
     }
 
     fn reset_start_limit(&self) {
+        // Only systemd limits the number of starts.
         let Some(ServiceManager::Systemd { unit, has_socket }) = self.service_manager() else {
             return;
         };
@@ -354,8 +360,8 @@ impl System for RealSystem {
             let Some(mut options) = self.options.clone() else {
                 return Snapshot::empty(self.now());
             };
-            options.request_deadline = options.request_deadline.max(SURVEY_TIMEOUT);
-            options.deadline = options.deadline.max(SURVEY_TIMEOUT * 3);
+            options.request_deadline = options.request_deadline.max(SURVEY_REQUEST_TIMEOUT);
+            options.deadline = options.deadline.max(WHOLE_SURVEY_TIMEOUT);
             Snapshot::from_bundle(&Session::open(options).await.bundle().await)
         })
     }

@@ -84,7 +84,8 @@ impl Replay {
         &self.snapshot().hosts[0]
     }
 
-    /// The artifact that came from this request or file, or why it could not be collected. The query of its request is ignored.
+    /// The bytes that the bundle has for an origin such as `GET /nodes` or `/etc/docker/daemon.json`, or why collecting them
+    /// failed. `None` if the bundle has no such entry. A query such as `?all=1` in the bundle is ignored.
     fn artifact(&self, origin: &str) -> Option<std::result::Result<&Vec<u8>, GapReason>> {
         let bundle = self.bundle();
         let mut entries = bundle.manifest.entries.iter();
@@ -96,11 +97,13 @@ impl Replay {
     }
 
     fn get(&self, path: &str) -> Result<Value> {
+        // The answers that were recorded beside the bundles describe the host before the repair.
         if !self.is_repaired.get()
             && let Some(answer) = self.recording.host.answers.get(path)
         {
             return Ok(answer.clone());
         }
+        // If the recorded engine did not answer the ping, each request fails in the same way.
         if let Err(gap) = self.host().ping.get() {
             return Err(FixError::NoEngine(gap.why));
         }
@@ -162,9 +165,9 @@ impl System for Replay {
     }
 
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>> {
-        let recorded = self.recording.host.files.get(path);
-        let collected = || self.artifact(&path.to_string_lossy())?.ok();
-        Ok(recorded.or_else(collected).cloned())
+        let beside_bundle = self.recording.host.files.get(path);
+        let in_bundle = || self.artifact(&path.to_string_lossy())?.ok();
+        Ok(beside_bundle.or_else(in_bundle).cloned())
     }
 
     fn size(&self, path: &Path) -> Option<u64> {
@@ -205,7 +208,7 @@ impl System for Replay {
         refuse_change()
     }
 
-    /// Only the folder of receipts is listed, and the recorded repair was the first on its node.
+    /// A fix lists only the folder of receipts. That folder is empty, because the recorded repair was the first on its node.
     fn list(&self, _: &Path) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
@@ -407,7 +410,8 @@ impl System for Replay {
         self.slept.get()
     }
 
-    /// The facts never change during a pause, so a long one ends a polling loop sooner with the same result.
+    /// Only advances the simulated clock. The facts never change meanwhile, so short pauses are lengthened: a polling loop then
+    /// reaches its deadline in fewer rounds, with the same result.
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         const SHORTEST_PAUSE: Duration = Duration::from_secs(10);
         self.slept.set(self.slept.get() + time.max(SHORTEST_PAUSE));
