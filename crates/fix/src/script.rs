@@ -63,8 +63,9 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
 
 fn case_branch(hostname: &str, lines: &[String]) -> String {
     let name = shell_quote(hostname);
-    // The name is always quoted, because a host may be called `esac`.
-    let quote = if name == hostname { "'" } else { "" };
+    // `shell_quote` leaves a plain word unchanged. It needs quotes here too, because a host may be called `esac`.
+    let is_unquoted = name == hostname;
+    let quote = if is_unquoted { "'" } else { "" };
 
     let mut text = format!("{quote}{name}{quote})\n");
     for line in lines {
@@ -105,6 +106,7 @@ fn plan_lines(
         lines.extend(loss.commands.iter().map(|command| comment_out(command)));
     }
 
+    // The highest level among the automatic steps. Each part of a destructive remedy counts as destructive.
     let level = steps
         .iter()
         .filter(|step| !step.is_manual())
@@ -129,7 +131,7 @@ fn plan_lines(
         } else if !is_applied_by_doctor {
             lines.extend(shell_commands(step, functions));
         } else if index == 0 {
-            // One call of swarm-doctor applies all steps.
+            // One call of swarm-doctor applies all steps, so only the first step gets a command.
             functions.insert(FIX_FUNCTION);
             lines.push(format!("fix {} {}", shell_quote(&check), level.as_str()));
         }
@@ -145,6 +147,7 @@ fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Op
             level.as_str()
         ));
     }
+    // A loss that only an alternative step would cause does not count.
     if let Some(remedy) = &plan.finding.remedy
         && remedy.losses_of_main_way().next().is_some()
     {
@@ -190,6 +193,7 @@ fn needs_doctor(step: &Step) -> bool {
 fn has_placeholder(step: &Step) -> bool {
     match step {
         Step::Join { .. } => true,
+        // Anything but an IP address is taken for a placeholder.
         Step::Init { advertise, .. } => advertise.parse::<std::net::IpAddr>().is_err(),
         _ => false,
     }

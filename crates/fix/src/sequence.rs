@@ -33,7 +33,7 @@ pub struct Sequence<'a> {
     console: &'a Console,
     /// The uptime at which the wait for the tasks ended, if dockerd was stopped or started.
     pub(crate) engine_restarted_at: Option<Duration>,
-    /// The expiries of resumed fixes that were cut off before their stack file was edited.
+    /// What would undo the resumed fixes that were cut off before their stack file was edited, such as the next deploy.
     pub(crate) interrupted_expiries: Vec<Expiry>,
 }
 
@@ -134,7 +134,8 @@ impl<'a> Sequence<'a> {
     pub async fn close(&self, id: &str, verified: Result<Outcome>) -> Result<Option<Outcome>> {
         let mut receipt = Receipt::resume(self.receipts, path_segment(id)?, self.context.system)?;
         let record = receipt.record()?;
-        if record.outcome.is_some() {
+        let is_already_closed = record.outcome.is_some();
+        if is_already_closed {
             return Ok(record.outcome);
         }
 
@@ -157,9 +158,10 @@ impl<'a> Sequence<'a> {
             receipt.mark_as_failed();
         }
 
-        if record.find_irreversible(self.context).await.is_some() {
+        let is_irreversible = record.find_irreversible(self.context).await.is_some();
+        if is_irreversible {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
-            // The receipt stays open, so that the next run verifies the fix.
+            // A signal does not show that the fix has failed. The receipt stays open, so that the next run verifies it.
             if matches!(error, FixError::Interrupted(_)) {
                 return Ok(Attempt {
                     outcome: None,
@@ -190,7 +192,8 @@ impl<'a> Sequence<'a> {
         let mut open = Vec::new();
         for (_, record) in journal::records(self.receipts, self.context.system)? {
             let record = record?;
-            if record.outcome.is_none() {
+            let is_open = record.outcome.is_none();
+            if is_open {
                 open.push(record);
             }
         }
@@ -203,7 +206,8 @@ impl<'a> Sequence<'a> {
             );
             let outcome = self.resume_one(record, &verify).await?;
             self.announce(record, outcome);
-            if !matches!(outcome, Outcome::RolledBack | Outcome::PartlyRolledBack) {
+            let is_rolled_back = matches!(outcome, Outcome::RolledBack | Outcome::PartlyRolledBack);
+            if !is_rolled_back {
                 show_aftermath(record, self.receipts, self.context, self.console).await;
             }
             outcomes.push(outcome);
@@ -247,6 +251,7 @@ impl<'a> Sequence<'a> {
         } else {
             match verify(record).await?.outcome() {
                 Ok(outcome) => outcome,
+                // An error means that the fix did not help. It is then rolled back, if that is possible.
                 Err(_) if is_irreversible => Outcome::NotFixed,
                 Err(_) => {
                     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
@@ -260,7 +265,7 @@ impl<'a> Sequence<'a> {
         Ok(outcome)
     }
 
-    /// Warns if the fix was interrupted before another receipt could edit its stack file.
+    /// A fix edits the stack file in a later receipt of its own. This warns that the interruption may have prevented that edit.
     fn note_missing_stack_edit(&mut self, record: &Record) -> Result<()> {
         let expiries = &record.begun.shown.expiries_if_cut_off;
         if expiries.is_empty() {

@@ -140,8 +140,8 @@ impl Session<'_> {
         self.run_options.fleet.via = Via::Ssh;
 
         let why = match self.examine().await {
-            // ssh may have reached only hosts that now belong to another swarm. No fix is applied on those, but their facts
-            // are kept, because they prove that these hosts have left our swarm.
+            // `uses_ssh` is false if ssh has reached only hosts of another swarm, because no fix is applied on those. Their
+            // facts are still kept, because they prove that these hosts have left our swarm.
             Ok(fleet) if fleet.uses_ssh() || fleet.snapshot.hosts.len() > 1 => {
                 *swarm = fleet;
                 return;
@@ -157,12 +157,13 @@ impl Session<'_> {
     }
 
     pub(crate) fn consent(&self, level: Level, check: &str, context: &FixContext<'_>) -> Consent {
+        let level_option = "--fix=";
         self.permission.consent(
             level,
             check,
             &context.here,
             context.cluster.as_deref(),
-            "--fix=",
+            level_option,
         )
     }
 
@@ -182,7 +183,7 @@ impl Session<'_> {
         })
     }
 
-    /// Plans work for this host. A dry run takes no lock, because that would create the state directory.
+    /// Plans work for this host. A dry run or a recording takes no lock, because that would create the state directory.
     pub(crate) async fn plan_here(&self, work: &Work, context: &FixContext<'_>) -> Result<Planned> {
         if !self.fix_options.dry_run && matches!(self.mode, Mode::Live) {
             return self.executor(context)?.plan(work).await;
@@ -203,6 +204,7 @@ impl Session<'_> {
         diagnosis: &'d Diagnosis,
         here: &NodeName,
     ) -> Option<(&'d str, &'d Relocation)> {
+        // A run with `--emit-script` only writes a script, so it starts no move.
         if self.fix_options.emit_script.is_some() {
             return None;
         }

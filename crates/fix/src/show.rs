@@ -13,6 +13,8 @@ use swarm_terminal::text::sentence;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 use swarm_terminal::{Console, MessageKind, risk_line, steps};
 
+const DIFF_INDENT: usize = 6;
+
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand.
 pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]) {
     problem(console, &plan.finding, number);
@@ -71,13 +73,17 @@ fn write_manual_steps(
     plan: &Plan,
     remedy: &Remedy,
 ) -> io::Result<()> {
-    let lead = if plan.here.is_empty() || plan.rest[0].is_alternative() {
-        "By hand:"
-    } else {
+    let has_automatic_steps = !plan.here.is_empty();
+    // An alternative replaces the automatic steps instead of following them.
+    let lead = if has_automatic_steps && !plan.rest[0].is_alternative() {
         "Then, by hand:"
+    } else {
+        "By hand:"
     };
     writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
-    if plan.here.is_empty() {
+
+    // The risk is otherwise printed above the automatic steps.
+    if !has_automatic_steps {
         writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;
     }
     steps(writer, 0, &plan.rest)
@@ -167,7 +173,8 @@ fn shorten_diff(difference: &[String]) -> Vec<String> {
 
 /// Shortens the common prefix and suffix of two lines. `None` if the lines fit, or begin differently.
 fn elide_common_parts(old: &str, new: &str) -> Option<(String, String)> {
-    const WIDTH: usize = 74;
+    // A line of 80 columns, without the indentation of a diff.
+    const WIDTH: usize = 80 - DIFF_INDENT;
 
     let old: Vec<char> = old.chars().collect();
     let new: Vec<char> = new.chars().collect();
@@ -194,15 +201,15 @@ fn elide_ends(line: &[char], prefix: usize, suffix: usize) -> String {
 }
 
 fn elide_middle(text: &[char]) -> String {
-    const KEPT: usize = 14;
+    const KEPT_AT_EACH_END: usize = 14;
 
-    if text.len() <= 2 * KEPT + "...".len() {
+    if text.len() <= 2 * KEPT_AT_EACH_END + "...".len() {
         return String::from_iter(text);
     }
     format!(
         "{}...{}",
-        String::from_iter(&text[..KEPT]),
-        String::from_iter(&text[text.len() - KEPT..])
+        String::from_iter(&text[..KEPT_AT_EACH_END]),
+        String::from_iter(&text[text.len() - KEPT_AT_EACH_END..])
     )
 }
 
@@ -213,7 +220,7 @@ fn write_diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Resul
             Some(b'-') => Style::Red,
             _ => Style::Faint,
         };
-        writer.line(6, style, line)?;
+        writer.line(DIFF_INDENT, style, line)?;
     }
     Ok(())
 }

@@ -97,6 +97,7 @@ impl Interrupts {
     /// Waits for a signal.
     pub async fn wait(&self) -> Signal {
         loop {
+            // Subscribe before looking, so that a signal between the two is not missed.
             let notified = self.arrival.notified();
             if let Some(signal) = self.caught() {
                 return signal;

@@ -19,9 +19,9 @@ pub async fn temporary_fixes(
     let system = RealSystem::of_files();
     let host = system.hostname();
     let boot = system.identity().await.boot_id;
-    let is_this_host = host.as_str() == node
-        && source.root == Path::new("/")
-        && matches!(Login::of(source), Ok(None));
+    let reads_own_files = source.root == Path::new("/");
+    let needs_no_ssh = matches!(Login::of(source), Ok(None));
+    let is_this_host = host.as_str() == node && reads_own_files && needs_no_ssh;
     if !is_this_host {
         return None;
     }
@@ -32,16 +32,22 @@ pub async fn temporary_fixes(
         let is_of_this_boot = record
             .begun
             .identity
-            .is_some_and(|then| then.boot_id == boot);
+            .is_some_and(|identity| identity.boot_id == boot);
         let is_in_effect = is_of_this_boot && record.outcome != Some(Outcome::RolledBack);
 
         let expiries = record.begun.shown.expiries.iter();
-        let steps: Vec<_> = expiries
+        let steps_to_make_it_last: Vec<_> = expiries
             .filter(|expiry| expiry.until == Until::Reboot)
             .map(|expiry| expiry.step((&host).into()))
             .collect();
-        if is_in_effect && !steps.is_empty() {
-            report(&record.id, &record.begun.title, steps, &host, &mut out);
+        if is_in_effect && !steps_to_make_it_last.is_empty() {
+            report(
+                &record.id,
+                &record.begun.title,
+                steps_to_make_it_last,
+                &host,
+                &mut out,
+            );
         }
     }
     Some(out)

@@ -87,6 +87,7 @@ pub async fn undo_receipt(
         return Ok(Ended::with_exit(ExitCode::Healthy, summary));
     }
     ensure_reversible(&record, context).await?;
+    // An interrupted fix is rolled back even if it needs no undo, because that closes its receipt.
     let is_closed = record.outcome.is_some();
     if record.needs_no_undo() && is_closed {
         let summary = format!("{id} has nothing to undo.");
@@ -99,7 +100,7 @@ pub async fn undo_receipt(
     show_undo(&record, &operations, console);
     show::forecast(console, assessment.forecast());
 
-    let restored = operations.len();
+    let count = operations.len();
     let level = operations
         .iter()
         .map(|operation| operation.level())
@@ -115,7 +116,7 @@ pub async fn undo_receipt(
     };
 
     if revert_receipt(receipts, &cleared, context, console).await? == Outcome::RolledBack {
-        let summary = format!("Undone: {restored} of {restored} operations of {id}.");
+        let summary = format!("Undone: {count} of {count} operations of {id}.");
         Ok(Ended::with_exit(ExitCode::Healthy, summary))
     } else {
         let summary = format!("{id} is only partly undone.");
@@ -169,7 +170,8 @@ async fn ensure_nothing_changed(
     run::ensure_same_engine(record, context).await?;
 
     // A half-done change is rolled back as far as possible, even if one of its objects has changed.
-    if matches!(record.outcome, None | Some(Outcome::PartlyRolledBack)) {
+    let is_half_done = matches!(record.outcome, None | Some(Outcome::PartlyRolledBack));
+    if is_half_done {
         return Ok(());
     }
 
@@ -198,7 +200,7 @@ fn show_undo(record: &Record, operations: &[&Operation], console: &Console) {
     }
 }
 
-/// Forecasts the undo of a receipt.
+/// Forecasts the undo of a receipt. The old problem is expected to come back, so it only gives a warning.
 async fn assess(receipts: &Path, record: &Record, context: &FixContext<'_>) -> Result<Assessment> {
     let preview = Preview::of_undo(record, receipts, context).await?;
     let subject = Problem::of_receipt(record).subject;
@@ -260,7 +262,7 @@ async fn revert_receipt(
     let containers =
         comeback::plain_containers(record.steps.iter().map(|step| &step.operation), context).await;
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    // The error is ignored, because neither a full disk nor an unversioned journal, which lacks this event, may prevent an undo.
+    // Writing this event fails on a full disk, and in a journal of the old format. Neither may prevent an undo.
     let _ = receipt.note(&Event::Undoing);
     run::revert_all(&mut receipt, &containers, context, console).await
 }

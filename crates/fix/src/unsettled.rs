@@ -52,6 +52,7 @@ impl UnseenTasks {
         let local = context.local_services().await.unwrap_or_default();
         let moved_away = match &context.ran_here {
             Some(before) => before.difference(&local).cloned().collect(),
+            // The engine was down before the fix, so there is nothing to compare with.
             None => Vec::new(),
         };
         Self {
@@ -97,13 +98,14 @@ impl UnseenTasks {
             .verdicts
             .iter()
             .find(|verdict| verdict.check == finding.check)?;
-        if let Some((_, gap)) = verdict
-            .open()
-            .find(|(subject, _)| subject.overlaps(&finding.subject))
+        let mut unjudged_subjects = verdict.open();
+        if let Some((_, gap)) =
+            unjudged_subjects.find(|(subject, _)| subject.overlaps(&finding.subject))
         {
             return Some(gap.why.to_string());
         }
 
+        // The checks of services and networks need running tasks. Without any, they find nothing and report no gap.
         match (&finding.subject, &self.outage) {
             (Subject::Service(_) | Subject::Network(_), Some(outage)) => Some(outage.to_string()),
             (Subject::Service(name), None) if self.moved_away.contains(name) => {

@@ -33,7 +33,8 @@ pub(crate) struct Work {
     pub(crate) stack_edits: Vec<(PathBuf, ServiceDiff)>,
 }
 
-/// Changes to a host or to its place in the swarm. Another node does not take them on trust: it has to find the problem itself.
+/// Changes to a host or to its place in the swarm. The steps are not sent over ssh, because another node does not take them on
+/// trust: it runs the check, and has to find the problem itself.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct HostSteps {
     pub(crate) check: String,
@@ -95,6 +96,8 @@ impl LocalExecutor<'_> {
             planned.notes.extend(self.earlier_pins()?);
         }
         planned.ensure_room(self.receipts, context)?;
+
+        // The forecast has to say if the same change has failed recently.
         if let Some(receipt) = failures::recent_failure_of(&planned, self.receipts, context)? {
             planned.further_impacts.push(Impact::Repeat { receipt });
         }
@@ -103,7 +106,8 @@ impl LocalExecutor<'_> {
 
     fn ensure_no_open_receipt(&self) -> Result<()> {
         for (id, record) in journal::records(self.receipts, self.context.system)? {
-            if record?.outcome.is_none() {
+            let is_open = record?.outcome.is_none();
+            if is_open {
                 return Err(FixError::Refused(format!(
                     "the fix {id} was interrupted; first run `swarm-doctor run --fix` on {}",
                     self.context.here

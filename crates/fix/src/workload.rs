@@ -35,6 +35,7 @@ impl Outage {
     /// How long it is worth waiting for the outage to end.
     fn max_wait(&self) -> Duration {
         match self {
+            // Waiting does not unlock a node, or start its engine.
             Self::SwarmStopped | Self::Unknown(FixError::NoEngine(_)) => Duration::ZERO,
             Self::NotBackOnWorker(_) | Self::Connecting => Duration::from_secs(30),
             Self::Unknown(_) | Self::Services(_) => Duration::from_secs(90),
@@ -66,6 +67,7 @@ impl fmt::Display for Outage {
 pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
     let began = context.system.uptime();
     loop {
+        // `None` means that all tasks run, which ends the wait.
         let outage = outage(context).await?;
         if context.system.uptime() >= began + outage.max_wait()
             || context.interrupts.caught().is_some()
@@ -86,10 +88,12 @@ pub(crate) async fn outage(context: &FixContext<'_>) -> Option<Outage> {
 async fn ask_engine(context: &FixContext<'_>) -> Result<Option<Outage>> {
     let info = context.get("/info").await?;
     let swarm = &info["Swarm"];
+    let is_manager = swarm["ControlAvailable"] == true;
     match text(&swarm["LocalNodeState"]) {
+        // The node is in no swarm, so it has no tasks to wait for.
         "inactive" => Ok(None),
         "pending" => Ok(Some(Outage::Connecting)),
-        "active" if swarm["ControlAvailable"] == true => {
+        "active" if is_manager => {
             find_outage_on_manager(text(&swarm["NodeID"]).into(), context).await
         }
         "active" => find_outage_on_worker(context).await,
@@ -101,10 +105,11 @@ async fn find_outage_on_worker(context: &FixContext<'_>) -> Result<Option<Outage
     let running = services_of(&context.get(RUNNING_CONTAINERS).await?);
     let missing: Vec<String> = match &context.ran_here {
         Some(before) => before.difference(&running).cloned().collect(),
-        // The engine was down, so only its stopped containers show that it had tasks.
+        // The engine was down before the fix, so only its stopped containers show that it had tasks.
         None if running.is_empty() => services_of(&context.get("/containers/json?all=1").await?)
             .into_iter()
             .collect(),
+        // Some tasks run, and it is not known which others ran before.
         None => Vec::new(),
     };
     Ok((!missing.is_empty()).then_some(Outage::NotBackOnWorker(missing)))
@@ -138,6 +143,7 @@ struct RestartedManager<'a> {
     id: NodeId,
     /// The IDs of its running containers.
     containers: BTreeSet<&'a str>,
+    /// The services that had a task here before the fix. `None` if the engine was down.
     ran_here: Option<&'a BTreeSet<String>>,
 }
 
@@ -150,6 +156,7 @@ impl RestartedManager<'_> {
             return Ok(Some(Outage::Connecting));
         }
 
+        // The tasks of a job are meant to end, so they are not waited for.
         let down = ctx
             .snapshot
             .services
@@ -180,7 +187,8 @@ impl RestartedManager<'_> {
         has_ended || has_stale_task || state.awaits_tasks()
     }
 
-    /// Just after a restart, the managers still list the tasks that it ended as running.
+    /// Whether a task is listed as running although it may not be. Just after a restart, the list still has the ended tasks.
+    /// A local task needs a running container. For a remote task, only the state of its node is known.
     fn is_stale(&self, task: &Task, ctx: &CheckContext<'_>) -> bool {
         match &task.node {
             Some(node) if *node == self.id => task

@@ -23,8 +23,8 @@ impl Session<'_> {
         remaining_problems.extend(unseen_tasks.note(&tally.earlier_causes, &mut swarm.diagnosis));
 
         let plans: Vec<Plan> = tally.applied.iter().map(|fix| fix.plan.clone()).collect();
-        let unfinished = note_open_steps(&plans, &mut swarm.diagnosis);
-        let totals = tally.totals_line(remaining_problems.len(), unfinished);
+        let fixes_with_open_steps = note_open_steps(&plans, &mut swarm.diagnosis);
+        let totals = tally.totals_line(remaining_problems.len(), fixes_with_open_steps);
         lines.extend(remaining_problems);
         lines.push(totals);
 
@@ -65,8 +65,10 @@ impl Session<'_> {
         if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
             return "it is a former manager; see above".to_owned();
         }
+
+        let highest_level = Level::Destructive;
         swarm
-            .plan(finding, Level::Destructive)
+            .plan(finding, highest_level)
             .why_left(&swarm.diagnosis.header.host, self.permission.yes)
     }
 }

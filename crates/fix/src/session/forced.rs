@@ -19,12 +19,13 @@ impl Swarm {
     /// If the swarm has a leader, or this node is not a manager.
     pub(crate) fn ask_for_new_cluster(&mut self) -> Result<()> {
         // The node list can be read only while the swarm has a leader.
-        if self.snapshot.nodes.peek().is_some() {
+        let has_leader = self.snapshot.nodes.peek().is_some();
+        if has_leader {
             return Err(refused("the swarm has a leader"));
         }
 
         let host = self.own_host();
-        let remedy = host
+        let new_cluster_remedy = host
             .and_then(on_request)
             .ok_or_else(|| refused("this node is not a manager"))?;
 
@@ -50,7 +51,7 @@ impl Swarm {
 
         // If the check already offers a new cluster here, keep its remedy, because that names the managers that are gone.
         if !self.offers_new_cluster_here(&finding) {
-            finding.remedy = Some(remedy);
+            finding.remedy = Some(new_cluster_remedy);
         }
 
         // The lost quorum may be listed under another root cause, such as a stopped engine. It takes the place of that cause.

@@ -45,6 +45,7 @@ impl Job {
         }
     }
 
+    /// Whether the job runs on this node. This host and a host behind ssh are different nodes, even if they share a name.
     pub(crate) fn is_at(&self, (node, reach): &ReachableNode) -> bool {
         let is_local = |reach: &Reach| matches!(reach, Reach::Here);
         self.node == *node && is_local(&self.reach) == is_local(reach)
@@ -72,6 +73,7 @@ impl Job {
         session: &Session<'_>,
         context: &FixContext<'_>,
     ) -> Result<()> {
+        // A recording cannot be changed, so it switches to the facts that were recorded after the repair.
         if let Mode::Recorded(replay) = session.mode {
             for operation in &self.planned.operations {
                 run::announce(operation, session.console);

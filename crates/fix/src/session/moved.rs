@@ -53,6 +53,7 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Expected<Comparison> {
+        // This job has no operations. It only makes the forecast include what `relocate` does below.
         let work = Work {
             further_impacts: vec![Impact::RestartEngine, Impact::Move],
             ..Work::default()
@@ -140,7 +141,8 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Result<Option<&'static str>> {
-        if swarm.here().is_none() || self.workers_left_behind(swarm, context).await?.is_empty() {
+        let is_node_of_swarm = swarm.here().is_some();
+        if !is_node_of_swarm || self.workers_left_behind(swarm, context).await?.is_empty() {
             return Ok(None);
         }
 
@@ -151,6 +153,7 @@ impl Session<'_> {
             "This manager has moved, and some workers know only its old address.",
         );
         if is_asked_for {
+            // Resuming a move needs the same level as starting one.
             Terms::new(self.permission, Level::Destructive, STALE_ADDRESS, context)
                 .ensure_level()?;
         } else {
@@ -223,6 +226,7 @@ impl Session<'_> {
         for worker in &workers {
             context.ensure_not_interrupted().await?;
             let is_reachable = swarm.find(&(&worker.name).into()).is_some();
+            // After one failure, no further worker is changed.
             if may_log_in && is_reachable && !rejoined.has_failed {
                 let result = Box::pin(self.rejoin(worker, check, &swarm, context)).await;
                 self.note_rejoin(worker, result, &mut rejoined);
@@ -274,6 +278,7 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Expected<Ended> {
+        // The verdict says whether all works only if each worker has joined. Only then is it worth waiting for the tasks.
         let diagnosis = if rejoined.still_to_join.is_empty() {
             self.examine_after_start(context).await?.diagnosis
         } else {

@@ -91,7 +91,8 @@ impl Session<'_> {
         }
     }
 
-    /// Measures until the verdict is final. `limit` is how long the operations may take to show their effect.
+    /// Examines the swarm again and again until the verdict on the fix is final.
+    /// `limit` is how long the operations may take to show their effect.
     pub(crate) async fn verify(
         &self,
         goal: &Goal,
@@ -118,14 +119,16 @@ impl Session<'_> {
                 grace,
             } = goal.judge(&after.diagnosis, &after.snapshot);
             let now = context.system.uptime();
+            // `grace` is the extra time that this verdict may take to improve. `None` means that waiting cannot help.
             let is_final = grace.is_none_or(|grace| now >= deadline + grace);
             if is_final {
                 return Ok(verification);
             }
 
             // When the usual time has passed, say once why we are waiting, and poll less often.
+            let has_said_why = pause == SLOW_POLL_INTERVAL;
             if let Verification::Unknown(why) = verification
-                && pause == POLL_INTERVAL
+                && !has_said_why
                 && now >= deadline
             {
                 self.console
@@ -173,8 +176,8 @@ impl Session<'_> {
             let swarm = self.examine_after_start(context).await?;
             let now = context.system.uptime();
 
-            let awaits_new_problem = now < deadline && has_new_cause(&swarm, before);
-            if !awaits_new_problem && !may_problem_return(tally, &swarm, now) {
+            let may_new_problem_pass = now < deadline && has_new_cause(&swarm, before);
+            if !may_new_problem_pass && !may_problem_return(tally, &swarm, now) {
                 return Ok(swarm);
             }
             context.pause(POLL_INTERVAL).await?;

@@ -161,6 +161,7 @@ fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
 
 async fn rejoin_work(old: &Node, context: &FixContext<'_>) -> Result<Work> {
     let nodes = context.get("/nodes").await?;
+    // A swarm that has moved has one manager, so only one node has a `ManagerStatus`.
     let rejoin = Rejoin {
         id: old.id.to_string(),
         availability: old.availability.to_string(),

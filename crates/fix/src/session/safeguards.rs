@@ -56,7 +56,7 @@ impl Session<'_> {
             .flat_map(|snapshot| std::mem::take(&mut snapshot.hosts))
             .collect();
 
-        // Take the lists of the swarm from the first snapshot that has the nodes, and preferably the tasks too.
+        // Only a manager can list nodes and tasks. Take the first snapshot that has the nodes, and preferably the tasks too.
         let most_complete = snapshots.into_iter().min_by_key(|snapshot| {
             let lacks_nodes = snapshot.nodes.peek().is_none();
             let lacks_tasks = snapshot.tasks.peek().is_none();
@@ -139,7 +139,8 @@ fn work_for_pin<'j>(service: &str, jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Opt
 
 /// The work that a manager does before all other jobs, which is added on first use. `None` if no manager can be reached.
 fn safeguard_work<'j>(jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut Work> {
-    if !jobs.first()?.work.is_safeguard {
+    let has_safeguard_job = jobs.first()?.work.is_safeguard;
+    if !has_safeguard_job {
         let work = Work {
             is_safeguard: true,
             ..Work::default()

@@ -35,9 +35,10 @@ impl Session<'_> {
         }
     }
 
-    /// The unlock key for a manager that a fix will restart. A run asks for it once.
+    /// The unlock key for a manager that a fix will restart. A run asks for it once, and a dry run never does.
     pub(super) async fn key_for_restart(&self, manager: &str) -> Result<Option<&Secret>> {
-        if self.unlock_key.get().is_none() && !self.fix_options.dry_run {
+        let has_asked = self.unlock_key.get().is_some();
+        if !has_asked && !self.fix_options.dry_run {
             if !self.fix_options.key_stdin {
                 self.explain_autolock(manager);
             }
@@ -79,7 +80,8 @@ impl Session<'_> {
             return Some(Secret(line));
         }
 
-        if self.permission.yes || !std::io::stdin().is_terminal() {
+        let is_unattended = self.permission.yes || !std::io::stdin().is_terminal();
+        if is_unattended {
             return None;
         }
         self.console.secret(question).await.map(Secret)

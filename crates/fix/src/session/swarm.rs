@@ -84,7 +84,7 @@ impl Swarm {
         Plan::of(finding, &NodeName::default())
     }
 
-    /// A node that can change services, even if it takes no tasks itself.
+    /// A manager that can change services: one that is Ready, or else the one that was examined.
     pub(crate) fn manager(&self) -> Option<&ReachableNode> {
         let examined_manager =
             Target::manager(swarm_model::CheckContext::new(&self.snapshot).manager());
@@ -105,12 +105,12 @@ impl Swarm {
 
     /// A node that the remedy sends the user to, and that was not examined.
     pub(crate) fn unexamined_node<'f>(&self, finding: &'f Finding) -> Option<&'f Target> {
-        let first = finding.remedy.as_ref()?.steps.first()?.target();
+        let first_target = finding.remedy.as_ref()?.steps.first()?.target();
         let is_elsewhere = matches!(
-            first,
+            first_target,
             Target::Node(_) | Target::Peer(_) | Target::EachOtherNode
         );
-        (is_elsewhere && self.find(first).is_none()).then_some(first)
+        (is_elsewhere && self.find(first_target).is_none()).then_some(first_target)
     }
 
     /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft.
@@ -118,6 +118,7 @@ impl Swarm {
         let (Subject::Node(name) | Subject::Link { to: name, .. }) = &finding.subject else {
             return false;
         };
+        // `wants_manager` is the node's `Spec.Role`, and `manager` is its `ManagerStatus`.
         self.snapshot
             .nodes
             .items()

@@ -19,7 +19,7 @@ pub(crate) struct Tally {
     pub(crate) refused: BTreeSet<Problem>,
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier_causes: Vec<Finding>,
-    /// The expiries of interrupted fixes whose stack file was not edited.
+    /// What would undo the interrupted fixes whose stack file was not edited, such as the next deploy.
     pub(crate) interrupted_expiries: Vec<Expiry>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
     pub(crate) engine_restarted_at: Option<Duration>,
@@ -30,6 +30,7 @@ pub(crate) struct Applied {
     pub(crate) plan: Plan,
     pub(crate) goal: Goal,
     pub(crate) verification: Verification,
+    /// The events that would undo it, such as a reboot or a deploy. Empty if the fix lasts.
     pub(crate) expiries: Vec<Expiry>,
     /// The lines below its verdict, such as how to undo it.
     pub(crate) remarks: Vec<String>,
@@ -111,7 +112,9 @@ impl Tally {
             .collect();
         let temporary = fixed.iter().filter(|fix| !fix.expiries.is_empty()).count();
         let attempted = self.applied.len() + self.failures.len();
-        let unconfirmed = attempted - fixed.len() - self.failed();
+        let failed = self.failed();
+        let refused = self.refused.len();
+        let unconfirmed = attempted - fixed.len() - failed;
 
         let mut line = format!("Fixed {}", fixed.len());
         if temporary > 0 {
@@ -119,8 +122,8 @@ impl Tally {
         }
         for (number, label) in [
             (unconfirmed, "not confirmed"),
-            (self.failed(), "failed"),
-            (self.refused.len(), "refused"),
+            (failed, "failed"),
+            (refused, "refused"),
         ] {
             if number > 0 {
                 line += &format!(", {number} {label}");
@@ -128,7 +131,7 @@ impl Tally {
         }
 
         // Print "0 left for you" only if all went well. It would contradict a refusal, or the open steps in the report.
-        let is_all_done = unfinished + unconfirmed + self.failed() + self.refused.len() == 0;
+        let is_all_done = unfinished + unconfirmed + failed + refused == 0;
         if left > 0 || is_all_done {
             line += &format!(", {left} left for you");
         }
