@@ -33,6 +33,7 @@ const KNOWN_FLAGS: u32 = (1 << 5) - 1;
 
 // The offsets of fields, in the file's header and in each type of object.
 const HEADER_FLAGS: usize = 8;
+const HEADER_INCOMPATIBLE_FLAGS: u64 = 12;
 const HEADER_FILE_ID: Range<usize> = 24..40;
 const HEADER_HASH_TABLE_OFFSET: usize = 104;
 const HEADER_HASH_TABLE_SIZE: usize = 112;
@@ -43,12 +44,25 @@ const DATA_HASH: usize = 16;
 const DATA_NEXT_IN_BUCKET: usize = 24;
 const DATA_FIRST_ENTRY: usize = 40;
 const DATA_ENTRY_ARRAY: usize = 48;
+const DATA_PAYLOAD: usize = 64;
+const DATA_PAYLOAD_IF_COMPACT: usize = 72;
 const ENTRY_TIME: usize = 24;
 const ENTRY_ITEMS: usize = 64;
 const ARRAY_NEXT: usize = 16;
 const ARRAY_ITEMS: usize = 24;
 
+const SIGNATURE: &[u8] = b"LPKSHHRH";
+/// The part of the file's header that is read.
+const HEADER_BYTES: usize = 208;
 const BUCKET_BYTES: u64 = 16;
+/// Each object begins with its type, its flags and its size.
+const OBJECT_HEADER_BYTES: usize = 16;
+const OBJECT_ALIGNMENT: u64 = 8;
+/// The size of an entry without any fields.
+const MIN_ENTRY_BYTES: usize = ENTRY_ITEMS;
+
+/// The block index of an empty cache.
+const NO_BLOCK: u64 = u64::MAX;
 
 /// One file of the journal.
 #[derive(Debug)]
@@ -70,9 +84,9 @@ impl JournalFile {
     /// Reads the header. Fails if the file is not a journal, or has a newer format.
     pub fn open(file: File) -> io::Result<Self> {
         let size = file.metadata()?.len();
-        let mut header = [0; 208];
+        let mut header = [0; HEADER_BYTES];
         file.read_exact_at(&mut header, 0)?;
-        if !header.starts_with(b"LPKSHHRH") {
+        if !header.starts_with(SIGNATURE) {
             return Err(invalid_data("it is no journal", 0));
         }
 
@@ -82,7 +96,7 @@ impl JournalFile {
         if flags & !KNOWN_FLAGS != 0 {
             return Err(invalid_data(
                 "it is of a kind that this program does not know",
-                12,
+                HEADER_INCOMPATIBLE_FLAGS,
             ));
         }
 
@@ -90,7 +104,7 @@ impl JournalFile {
         id.copy_from_slice(&header[HEADER_FILE_ID]);
         let buckets = read_number(&header, HEADER_HASH_TABLE_SIZE) / BUCKET_BYTES;
         let newest = read_number(&header, HEADER_NEWEST_TIME);
-        let cached_block = RefCell::new((u64::MAX, Vec::new()));
+        let cached_block = RefCell::new((NO_BLOCK, Vec::new()));
         Ok(Self {
             file,
             size,
@@ -116,6 +130,7 @@ impl JournalFile {
         let mut offset = read_number(&data, DATA_ENTRY_ARRAY);
         while offset != 0 {
             let array = self.read_object(offset, ENTRY_ARRAY)?;
+            // Each item is the offset of an entry. The unused items at the end of an array are zero.
             let width = if self.has_flag(COMPACT) { 4 } else { 8 };
             let items = array
                 .get(ARRAY_ITEMS..)
@@ -124,8 +139,8 @@ impl JournalFile {
                 .map(|item| read_number(item, 0));
             entries.extend(items.take_while(|entry| *entry != 0));
 
-            // An entry has 64 bytes at least.
-            if entries.len() as u64 > self.size / 64 {
+            let max_entries = self.size / MIN_ENTRY_BYTES as u64;
+            if entries.len() as u64 > max_entries {
                 return Err(invalid_data(
                     "more entries are listed than the file can hold",
                     offset,
@@ -143,6 +158,7 @@ impl JournalFile {
         } else {
             hash::unkeyed(value)
         };
+        // A hash table without buckets has no values.
         let Some(bucket) = hash.checked_rem(self.buckets) else {
             return Ok(None);
         };
@@ -165,7 +181,7 @@ impl JournalFile {
 
     /// When the entry was written, in microseconds.
     pub fn time(&self, entry: u64) -> io::Result<u64> {
-        let mut object = [0; 64];
+        let mut object = [0; MIN_ENTRY_BYTES];
         let read = self.read_at(&mut object, entry)?;
         if object[0] != ENTRY || read < object.len() {
             return Err(invalid_data("there is no entry where one should be", entry));
@@ -192,7 +208,11 @@ impl JournalFile {
     }
 
     fn payload<'a>(&self, data: &'a [u8]) -> io::Result<std::borrow::Cow<'a, [u8]>> {
-        let start = if self.has_flag(COMPACT) { 72 } else { 64 };
+        let start = if self.has_flag(COMPACT) {
+            DATA_PAYLOAD_IF_COMPACT
+        } else {
+            DATA_PAYLOAD
+        };
         decompress(
             data.get(OBJECT_FLAGS).copied().unwrap_or_default(),
             data.get(start..).unwrap_or_default(),
@@ -204,12 +224,16 @@ impl JournalFile {
         let mut object = vec![0; USUAL_OBJECT_BYTES];
         let read = self.read_at(&mut object, offset)?;
         let size = read_number(&object, OBJECT_SIZE);
-        if !offset.is_multiple_of(8) || object[0] != kind || read < 16 {
+        if !offset.is_multiple_of(OBJECT_ALIGNMENT)
+            || object[0] != kind
+            || read < OBJECT_HEADER_BYTES
+        {
             return Err(invalid_data("there is no such object", offset));
         }
-        if !(16..=MAX_OBJECT_BYTES).contains(&size)
-            || offset.checked_add(size).is_none_or(|end| end > self.size)
-        {
+
+        let has_possible_size = (OBJECT_HEADER_BYTES as u64..=MAX_OBJECT_BYTES).contains(&size);
+        let ends_in_file = offset.checked_add(size).is_some_and(|end| end <= self.size);
+        if !has_possible_size || !ends_in_file {
             return Err(invalid_data("an object has an impossible size", offset));
         }
 
@@ -227,7 +251,7 @@ impl JournalFile {
         let (block_index, block) = &mut *cached_block;
         if *block_index != offset / BLOCK_BYTES {
             // The cache must be invalid if the read fails.
-            *block_index = u64::MAX;
+            *block_index = NO_BLOCK;
             block.resize(BLOCK_BYTES as usize, 0);
             let read = self.file.read_at(block, offset - offset % BLOCK_BYTES)?;
             block.truncate(read);
@@ -239,6 +263,7 @@ impl JournalFile {
             .and_then(|rest| rest.get(..into.len()))
         {
             Some(bytes) => into.copy_from_slice(bytes),
+            // The range reaches beyond the block, so it is read without the cache.
             None => return self.file.read_at(into, offset),
         }
         Ok(into.len())
@@ -249,7 +274,7 @@ impl JournalFile {
     }
 }
 
-/// Returns the offset `to` of the next object in a chain, unless it points backwards.
+/// Returns the offset `to` of the next object in a chain, unless it points backwards. Zero ends the chain.
 fn follow_link(from: u64, to: u64) -> io::Result<u64> {
     if to != 0 && to <= from {
         return Err(invalid_data("a chain of objects leads back", from));

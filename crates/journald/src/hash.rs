@@ -38,6 +38,7 @@ pub(super) fn unkeyed(value: &[u8]) -> u64 {
     (u64::from(state[2]) << 32) | u64::from(state[1])
 }
 
+/// The macro `mix` of lookup3.c, with its rotation counts.
 fn mix([a, b, c]: &mut [u32; 3]) {
     for (first, second, third) in [(4, 6, 8), (16, 19, 4)] {
         *a = a.wrapping_sub(*c) ^ c.rotate_left(first);
@@ -49,6 +50,7 @@ fn mix([a, b, c]: &mut [u32; 3]) {
     }
 }
 
+/// The macro `final` of lookup3.c, with its rotation counts.
 fn finish([a, b, c]: &mut [u32; 3]) {
     let step = |x: &mut u32, y: u32, by: u32| *x = (*x ^ y).wrapping_sub(y.rotate_left(by));
     step(c, *b, 14);

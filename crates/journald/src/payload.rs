@@ -26,6 +26,7 @@ pub(super) fn decompress(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> 
                 .read_to_end(&mut value)?;
             Ok(value.into())
         }
+        // Either xz, or several flags at once in a damaged object.
         _ => Err(invalid_data(
             "a value is packed with xz, which this program does not read",
         )),

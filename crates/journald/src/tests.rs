@@ -118,6 +118,7 @@ impl FuzzedJournal {
         }
 
         if let Ok(journal) = JournalFile::open(self.file.try_clone().unwrap()) {
+            // The damage must not cause a panic, or make the reader loop and list entries without end.
             assert!(read_engine_entries(&journal).len() < 100_000);
         }
 
