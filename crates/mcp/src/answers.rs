@@ -17,7 +17,7 @@ use swarm_report::{Format as _, Human, Page};
 use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
 
-/// Lines are not wrapped for a program.
+/// The answers are read by an assistant, so the width is large enough to leave lines unwrapped.
 const WIDE: Terminal = Terminal {
     width: 1000,
     ..Terminal::PLAIN
@@ -28,7 +28,7 @@ type Answer = Result<String, ExpectedError>;
 pub(super) struct Answers {
     scope: Scope,
     policy: Policy,
-    /// Bundles are judged once, unless a question adds a URL or a connection.
+    /// The examination of the bundles that the command line names. `None` for a live swarm, which each call examines again.
     recorded: Option<Arc<Examination>>,
 }
 
@@ -43,6 +43,7 @@ impl Answers {
             source: swarm_examine::masking_listed(&scope.source, &policy),
             ..scope.clone()
         };
+        // The collectors may contact only the swarm, and the hosts that its services name.
         scope.source.swarm_only = true;
 
         let mut answers = Self {
@@ -57,6 +58,7 @@ impl Answers {
     }
 
     async fn examine(&self, question: Option<Question>) -> Result<Arc<Examination>, ExpectedError> {
+        // Bundles do not change, so they are examined again only if the question adds a URL or a connection to check.
         let adds_subject = matches!(
             question,
             Some(Question::Url(_) | Question::Connection { .. })
@@ -76,7 +78,8 @@ impl Answers {
             Some(question) => asking(&self.scope, question),
             None => self.scope.clone(),
         };
-        swarm_examine::examination_by(&scope, None, &policy)
+        let save_to = None;
+        swarm_examine::examination_by(&scope, save_to, &policy)
             .await
             .map(Arc::new)
     }
@@ -135,7 +138,8 @@ impl Answers {
             swarm_diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
         let nodes = Vec::from_iter(seen.nodes());
         let timeline = Timeline::of(&nodes, window);
-        render(|out| swarm_report::timeline(&timeline, &TimeZone::UTC, false, WIDE, out))
+        let verbose = false;
+        render(|out| swarm_report::timeline(&timeline, &TimeZone::UTC, verbose, WIDE, out))
     }
 
     async fn preflight(&self, change: Change, target: &str) -> Answer {
@@ -152,10 +156,10 @@ impl Answers {
         render(|out| human_format().render(&predicted, out))
     }
 
-    /// An operator may probe any host, but an assistant may have read the host in an untrusted log. So it may ask only about
-    /// hosts in the swarm or in the client service's settings, and about public ports.
+    /// An operator may probe any host, but an assistant may have taken the name of a host from an untrusted log. So it may ask
+    /// only about hosts in the swarm or in the client service's settings, and about ports 80, 443 and the published ones.
     ///
-    /// This check gives a clear refusal. The collectors also check each connection that follows from the question.
+    /// The collectors enforce this too, for each connection. Checking it here first gives the assistant a clear refusal.
     async fn ensure_inside_swarm(&self, question: &Question) -> Result<(), ExpectedError> {
         // A question about a bundle sends no packets.
         if self.recorded.is_some() {
@@ -183,6 +187,7 @@ fn ensure_known_server(
     seen: &Examination,
 ) -> Result<(), ExpectedError> {
     let ctx = CheckContext::new(&seen.snapshot);
+    // A setting that names the host without a port allows any port.
     let is_in_settings = ctx
         .service_meant(client)
         .into_iter()

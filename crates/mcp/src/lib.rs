@@ -79,7 +79,8 @@ impl Server {
     }
 }
 
-/// Reports progress until it is dropped. It can only return `None`, so it never wins the `select!` against the answer.
+/// Reports progress each second until this future is dropped. It ends early if the client has not asked for progress, or is
+/// gone. The result is always `None`, so that the `select!` in `call_tool` keeps waiting for the answer.
 async fn report_progress(context: &RequestContext<RoleServer>) -> Option<std::convert::Infallible> {
     let token = context.meta.get_progress_token()?;
     for seconds in 1u32.. {
@@ -115,7 +116,7 @@ impl ServerHandler for Server {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         let call = Call::parse(&request.name, request.arguments.unwrap_or_default());
-        let narrowing = call.as_ref().map_or("", Call::advice_if_cut);
+        let advice_if_cut = call.as_ref().map_or("", Call::advice_if_cut);
         let answer = tokio::select! {
             answer = async { self.answer(call?, &context).await } => answer,
             Some(never) = report_progress(&context) => match never {},
@@ -124,7 +125,7 @@ impl ServerHandler for Server {
         let result = match answer {
             Ok(text) => CallToolResult::success(vec![ContentBlock::text(format!(
                 "{UNTRUSTED}\n{}",
-                cut_to_fit(text, narrowing)
+                cut_to_fit(text, advice_if_cut)
             ))]),
             Err(error) => CallToolResult::error(vec![ContentBlock::text(cut_to_fit(error, ""))]),
         };
@@ -132,15 +133,15 @@ impl ServerHandler for Server {
     }
 }
 
-/// Cuts a long answer after a whole line. `narrowing` tells the client how to ask for less.
-fn cut_to_fit(text: String, narrowing: &str) -> String {
+/// Cuts a long answer after a whole line. `advice` tells the client how to ask for less.
+fn cut_to_fit(text: String, advice: &str) -> String {
     if text.len() <= MAX_ANSWER_BYTES {
         return text;
     }
 
     let start = String::from_utf8_lossy(&text.as_bytes()[..MAX_ANSWER_BYTES]);
     format!(
-        "{}\n[The answer is cut here. {narrowing}]",
+        "{}\n[The answer is cut here. {advice}]",
         start.rsplit_once('\n').map_or(&*start, |(lines, _)| lines)
     )
 }

@@ -58,6 +58,7 @@ impl Call {
             }
         }
 
+        // Serde takes the only key of an object for the variant, as in `{"why": {"what": "web"}}`.
         serde_json::from_value(json!({ tool: arguments }))
             .map_err(|error| format!("cannot call {tool}: {error}"))
     }
