@@ -103,6 +103,7 @@ impl Member<'_> {
 
     /// Whether this is a single Kafka broker that serves only its own host, so that `localhost` is the right address.
     pub fn is_for_its_host(&self, port: Option<u16>, ctx: &CheckContext<'_>) -> bool {
+        // On an overlay network its clients are presumably other containers, unless the port is published on the host too.
         let may_be_on_overlay = self.may_be_on_overlay(ctx);
         let has_host_port = port.is_some_and(|port| self.publishes_on_host(port));
         let is_single_broker =
@@ -143,7 +144,7 @@ impl Member<'_> {
         is_in_service || self.app.is_some_and(|app| app.published.contains(&number))
     }
 
-    /// Whether a login is valid on only one of its tasks, so that the routing mesh breaks it.
+    /// Whether a login is valid on only one of its tasks, so that the routing mesh breaks it. That applies to a NiFi cluster with TLS.
     pub fn needs_session_affinity(&self) -> bool {
         self.program.name == "nifi" && self.config.clustered && self.config.tls && self.has_twins()
     }
@@ -160,9 +161,13 @@ impl Member<'_> {
 
     /// Whether a name leads to the VIP of its service, also inside its container.
     pub fn is_behind_vip(&self, name: &str) -> bool {
-        let has_vip =
-            |spec: &Service| !spec.dnsrr && !spec.networks.is_empty() && spec.hosts.is_empty();
-        self.spec.is_some_and(has_vip) && self.goes_by(name) && self.hostname() != Some(name)
+        let has_vip = self
+            .spec
+            .is_some_and(|spec| !spec.dnsrr && !spec.networks.is_empty());
+        // The container's /etc/hosts wins over DNS. It has the container's own hostname, and the service's `extra_hosts`.
+        let may_be_in_hosts_file =
+            self.hostname() == Some(name) || self.spec.is_some_and(|spec| !spec.hosts.is_empty());
+        has_vip && self.goes_by(name) && !may_be_in_hosts_file
     }
 
     /// The hostname of its container, or the configured one.
@@ -226,7 +231,8 @@ pub fn visible_members<'a>(
 
     // Start with the containers on the nodes that were examined.
     let mut members = Vec::new();
-    let mut named_programs = &BTreeMap::new();
+    // The user can name the program of a service, and each host repeats that list.
+    let mut programs_named_by_user = &BTreeMap::new();
     let mut settings_by_service = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
         match host.apps.get() {
@@ -234,7 +240,7 @@ pub fn visible_members<'a>(
                 let current = apps.apps.iter().filter(|app| !is_superseded(app, apps));
                 members
                     .extend(current.filter_map(|app| member_from_container(app, apps, services)));
-                named_programs = &apps.named;
+                programs_named_by_user = &apps.named;
                 settings_by_service.extend(&apps.configured);
             }
             Err(gap) => report_gap(Subject::Cluster, gap),
@@ -244,18 +250,19 @@ pub fn visible_members<'a>(
         report_unread_settings(member, report_gap);
     }
 
-    // Add the services whose containers are all on other nodes.
+    // Add the services whose containers are all on other nodes. Only a manager has the list for that.
     let Some(services) = services else {
         return members;
     };
     let with_container: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
+    // The programs are recognised once for all checks. A job, or a service that is scaled to zero, has no lasting members.
     let programs = ctx.index.programs.get_or_init(|| {
         services
             .iter()
             .enumerate()
             .filter(|(_, service)| service.replicas != Some(0) && !service.job)
             .filter_map(|(index, service)| {
-                Some((index, Program::of_service(service, named_programs)?))
+                Some((index, Program::of_service(service, programs_named_by_user)?))
             })
             .collect()
     });
@@ -279,7 +286,8 @@ fn report_unread_settings(member: &Member<'_>, report_gap: &mut dyn FnMut(Subjec
         let source = member.source.clone();
         report_gap(member.subject(), Gap { why, source });
     }
-    if !app.running && !app.unread.is_empty() {
+    let has_unread_files = !app.unread.is_empty();
+    if !app.running && has_unread_files {
         let question = format!(
             "the settings of {}: it ended, and only a manager can read its configs",
             member.name()
@@ -332,6 +340,7 @@ fn member_from_container<'a>(
 }
 
 /// Whether this container has exited, and another one of its service runs now with other settings.
+/// A running container with unread files is ignored, because its settings may only seem to differ.
 fn is_superseded(app: &App, apps: &Apps) -> bool {
     !app.running
         && apps
@@ -345,7 +354,7 @@ fn is_superseded(app: &App, apps: &Apps) -> bool {
 fn matches_spec(app: &App, spec: &Service, program: &Program) -> bool {
     let settings = program.settings_of(spec);
 
-    // Swarm expands templates for each task, so they cannot be compared.
+    // Swarm expands a template such as `{{.Task.Slot}}` for each task, so it cannot be compared.
     let has_same_hostname = spec
         .hostname
         .as_deref()
@@ -357,6 +366,7 @@ fn matches_spec(app: &App, spec: &Service, program: &Program) -> bool {
             .all(|setting| setting.value.contains("{{") || app.settings.entries.contains(setting))
 }
 
+/// `configured` holds the settings from the service's swarm configs, if a manager has read them.
 fn member_from_service<'a>(
     service: &'a Service,
     program: &'static Program,

@@ -16,6 +16,7 @@ pub fn configured_hosts(service: &Service) -> impl Iterator<Item = (&str, &str)>
 
 /// Whether `extra_hosts` of the service has an entry for the name.
 pub fn has_host_entry(service: &Service, host: &str) -> bool {
+    // A line has the address first, as in `192.0.2.1 db`.
     service
         .hosts
         .iter()
@@ -24,6 +25,7 @@ pub fn has_host_entry(service: &Service, host: &str) -> bool {
 
 /// Whether a command, an argument or a list contains a host of this name: as a word, in a URL, or with a port.
 pub fn contains_host(text: &str, name: &str) -> bool {
+    // These characters end a word in a shell command or a list.
     let is_separator = |char: char| char.is_whitespace() || "\"'`,;=()|&<>$[]{}".contains(char);
     text.split(is_separator).any(|word| {
         let host = host_and_port(word).split(':').next().unwrap_or_default();
@@ -42,7 +44,7 @@ pub fn hosts_in<'a>(variable: &str, value: &'a str) -> BTreeSet<&'a str> {
     for word in value.split([',', ' ', ';']) {
         let address = host_and_port(word.trim());
         let (host, port) = address.split_once(':').unwrap_or((address, ""));
-        // An entry of ZooKeeper's list begins with `server.1=`.
+        // ZooKeeper puts a key before the host, as in `server.1=zoo1:2888`.
         let host = host.rsplit('=').next().unwrap_or(host);
 
         let looks_like_address = word.contains("://") || port.parse::<u16>().is_ok();

@@ -131,6 +131,7 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
     {
         HostScope::Own
     } else if container_addresses.is_empty() {
+        // The container is on another node, or its addresses could not be read.
         HostScope::Unknown
     } else {
         HostScope::Foreign {
@@ -141,20 +142,23 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
 }
 
 /// Decides the scope from the addresses that the container itself resolved the name to.
+/// `None` if that lookup was not made, or the container's own addresses are unknown.
 fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
     let app = member.app.filter(|app| !app.addresses.is_empty())?;
-    let name = app
+    let lookup = app
         .names
         .iter()
-        .find(|name| name.name.eq_ignore_ascii_case(host))?;
-    let addrs = name.inside();
+        .find(|lookup| lookup.name.eq_ignore_ascii_case(host))?;
+    // An entry in /etc/hosts wins over the answer of DNS.
+    let addrs = lookup.inside();
 
     if addrs.is_empty() {
-        return match &name.dns {
+        return match &lookup.dns {
             Err(error) if error == "NXDOMAIN" => Some(HostScope::Foreign {
                 what: "a name that does not resolve (NXDOMAIN)".into(),
                 addrs,
             }),
+            // Another failure, such as a timeout, says nothing about the name.
             _ => None,
         };
     }
@@ -165,7 +169,7 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
         .any(|address| addrs.contains(&address.addr))
     {
         Some(HostScope::Own)
-    } else if name.vips().is_empty() {
+    } else if lookup.vips().is_empty() {
         Some(HostScope::Foreign {
             what: format!("{}, not an address of its container", joined(&addrs)),
             addrs,
@@ -178,7 +182,7 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
     }
 }
 
-/// The service that a name stands for in the member's tasks: its own service comes before others.
+/// The service that a name stands for in the member's tasks: its own service, or else another one of its stack.
 fn resolve_service<'a>(
     host: &str,
     member: &Member<'a>,

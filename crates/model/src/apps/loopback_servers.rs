@@ -25,23 +25,27 @@ pub fn loopback_server<'a>(
         .flat_map(|word| word.split_whitespace())
         .map(|word| word.trim_matches(['"', '\'', ';', '&']))
         .collect();
-    let (server, rest) = (0..words.len()).find_map(|index| server_started_by(&words[index..]))?;
+    let (server, arguments) =
+        (0..words.len()).find_map(|index| server_started_by(&words[index..]))?;
 
-    let is_overridden = variables.any(|name| contains_word(&server.variables, name))
-        || rest
-            .iter()
-            .any(|word| contains_word(&server.otherwise, word));
-    if is_overridden {
+    // A variable, or an option for a socket or a configuration file, may make the server listen elsewhere.
+    let has_address_variable = variables.any(|name| contains_word(&server.variables, name));
+    let has_overriding_option = arguments
+        .iter()
+        .any(|word| contains_word(&server.otherwise, word));
+    if has_address_variable || has_overriding_option {
         return None;
     }
 
-    let option = match listen_address(server, rest) {
+    let option = match listen_address(server, arguments) {
         None => None,
-        // A bare port leaves the default address.
+        // A bare port, as in `runserver 8000`, leaves the default address.
         Some(value) if is_bare_port(value) && takes_positional_address(server) => None,
         Some(value) if is_loopback(value) => Some(value.to_owned()),
+        // The server listens on another address.
         Some(_) => return None,
     };
+    // A server that has an option for a configuration file may also read such a file by default.
     let may_have_config_file = server
         .otherwise
         .iter()
@@ -55,6 +59,7 @@ pub fn loopback_server<'a>(
     })
 }
 
+/// `0` is no port here, but the short form of `0.0.0.0`.
 fn is_bare_port(value: &str) -> bool {
     !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) && value != "0"
 }
@@ -100,6 +105,7 @@ fn listen_address<'w>(server: &LoopbackServer, arguments: &[&'w str]) -> Option<
     None
 }
 
+/// Accepts `[::1]:80`, `127.0.0.1:80`, or a host alone. Several colons without brackets are an IPv6 address without a port.
 fn is_loopback(address: &str) -> bool {
     let host = match address.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default(),

@@ -19,11 +19,12 @@ pub fn quote_stack_line(stack: &Sourced<Stack>, number: u32) -> Evidence {
         .unwrap_or_default()
         .trim_end()
         .to_owned();
-    // These placeholders stand for redacted values that contain a single `$`.
+    // Where a secret had a single `$`, redaction has left a variable such as `${SINGLE_DOLLAR_HASH}`. Show it as a masked value.
     for placeholder in [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET] {
         text = text.replace(&format!("${{{placeholder}}}"), "$***");
     }
 
+    // The text may be several files joined together, so find the file that has this line.
     let (source, line) = stack.locate(number).unwrap_or((&stack.source, number));
     Evidence::Line {
         source: source.clone(),
@@ -71,6 +72,7 @@ impl Member<'_> {
             }
         }
 
+        // A setting that is no variable, such as an argument, is shown by the line with the name of its service.
         let variable = self.service.env.get(&setting.name);
         quote_stack_line(
             self.stack,
@@ -182,10 +184,10 @@ fn recognise_member<'a>(
     } else {
         &[]
     };
-    let wanted = |name: &str| program.wants(name) && !ignored_variables.contains(&name);
-    let mut settings = Settings::from_env_and_args(env(), &service.command, &wanted);
+    let is_relevant = |name: &str| program.wants(name) && !ignored_variables.contains(&name);
+    let mut settings = Settings::from_env_and_args(env(), &service.command, &is_relevant);
     for file in readable_mounted_files(stack, service) {
-        settings.add_file(&file.path, &file.text.0, &wanted);
+        settings.add_file(&file.path, &file.text.0, &is_relevant);
     }
 
     let config = program.config(&settings, version(image), &service.name.value);

@@ -55,7 +55,7 @@ pub fn label_flaw<'a>(
     }
 
     for (name, rule) in labels.clone() {
-        if is_rule_label(name) && rule.contains("('") && !rule.contains('`') {
+        if is_rule_label(name) && uses_single_quotes(rule) {
             return Some(Flaw::SingleQuotes(name.to_owned(), rule.replace('\'', "`")));
         }
     }
@@ -67,6 +67,12 @@ pub fn label_flaw<'a>(
     Some(Flaw::NoPort(port_label_for(names)))
 }
 
+/// Matches `Host('a')`. In a rule that has backticks, a single quote may be part of a value.
+fn uses_single_quotes(rule: &str) -> bool {
+    rule.contains("('") && !rule.contains('`')
+}
+
+/// Matches a label such as `traefik.http.routers.web.rule`.
 fn is_rule_label(name: &str) -> bool {
     name.contains(".routers.") && name.ends_with(".rule")
 }
@@ -74,6 +80,7 @@ fn is_rule_label(name: &str) -> bool {
 fn has_port_label<'a>(names: impl Iterator<Item = &'a str> + Clone) -> bool {
     let has_routers = names.clone().any(|name| name.contains(".routers."));
     names.map(str::to_ascii_lowercase).any(|name| {
+        // Version 1 has `traefik.port`, which does nothing for the routers of later versions.
         let is_version_1_port =
             !has_routers && name.starts_with("traefik.") && name.ends_with(".port");
         is_version_1_port
@@ -85,6 +92,7 @@ fn has_port_label<'a>(names: impl Iterator<Item = &'a str> + Clone) -> bool {
 /// The port label that matches the service's other labels.
 fn port_label_for<'a>(mut names: impl Iterator<Item = &'a str> + Clone) -> String {
     let router = names.clone().find_map(|name| {
+        // `traefik.http.routers.web.rule` gives `http` and `web`.
         let (kind, rest) = name.strip_prefix("traefik.")?.split_once(".routers.")?;
         Some((kind, rest.split('.').next()?))
     });
@@ -121,6 +129,7 @@ pub fn proxy_flaw<'a>(
         .map(|proxy| proxy.version.unwrap_or(0))
         .min()?;
     let has_label = |prefix| labels.clone().any(|(name, _)| name.starts_with(prefix));
+    // A label of version 1, such as `traefik.frontend.rule`, does no harm if the service has a newer route as well.
     if oldest_version >= 2
         && !has_label("traefik.http.routers.")
         && let Some((name, _)) = labels
@@ -150,6 +159,7 @@ pub fn proxy_flaw<'a>(
 fn find_version_2_rule<'a>(
     labels: impl Iterator<Item = (&'a str, &'a str)> + Clone,
 ) -> Option<Flaw> {
+    // With `ruleSyntax=v2`, version 3 still accepts the old rules.
     let chooses_syntax = labels
         .clone()
         .any(|(name, _)| name.to_ascii_lowercase().ends_with(".rulesyntax"));
@@ -194,11 +204,13 @@ fn allow_list_name(label: &str) -> Option<String> {
 }
 
 /// The routing mesh replaces a client's address with one of the ingress network, which is in 10.0.0.0/8 by default.
+/// A range such as `0.0.0.0/0` includes every address.
 fn may_include_mesh(range: &str) -> bool {
     range.trim().starts_with("10.") || range.contains("/0")
 }
 
 fn uses_middleware<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>, middleware: &str) -> bool {
+    // A router lists its middlewares as in `gzip@file, office`, where `@file` names a provider.
     labels
         .filter(|(name, _)| name.ends_with(".middlewares"))
         .flat_map(|(_, list)| list.split(','))
@@ -212,10 +224,9 @@ pub fn network_flaw<'a>(
     networks: &[String],
     proxies: &[Proxy],
 ) -> Option<Flaw> {
-    if !is_routed(labels.clone())
-        || proxies.is_empty()
-        || networks.iter().any(|network| network == "host")
-    {
+    // A service on the host's network is not reached over a network of the swarm.
+    let is_on_host_network = networks.iter().any(|network| network == "host");
+    if !is_routed(labels.clone()) || proxies.is_empty() || is_on_host_network {
         return None;
     }
 
@@ -224,16 +235,17 @@ pub fn network_flaw<'a>(
         let proxy_network = proxies.iter().find_map(|proxy| proxy.networks.first())?;
         return Some(Flaw::Apart(proxy_network.clone()));
     };
+    // If Traefik is on all networks of the service, it may pick any of them.
     if networks.iter().all(has_proxy) {
         return None;
     }
 
     // Only some networks are shared, so a label or Traefik's default has to select one of them.
     let reads_swarm_labels = proxies.iter().any(|proxy| !proxy.ignores_swarm_labels);
-    let mut labels =
+    let mut effective_labels =
         labels.filter(|(name, _)| reads_swarm_labels || !name.starts_with("traefik.swarm."));
-    let label_to_add = network_label(labels.clone().map(|(name, _)| name));
-    let existing_label = labels.find(|(name, _)| NETWORK_LABELS.contains(name));
+    let label_to_add = network_label(effective_labels.clone().map(|(name, _)| name));
+    let existing_label = effective_labels.find(|(name, _)| NETWORK_LABELS.contains(name));
     let default = proxies.iter().find_map(|proxy| proxy.network.as_deref());
     let (label, selected) = match (existing_label, default) {
         (Some(label), _) => label,
