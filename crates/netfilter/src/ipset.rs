@@ -78,8 +78,12 @@ pub(super) fn find(sets: &[IpSet], index: u16, sources: &[bool], packet: &Packet
 }
 
 impl IpSet {
+    fn is_list_of_sets(&self) -> bool {
+        self.parts == [Part::Set]
+    }
+
     fn contains(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
-        if self.parts == [Part::Set] {
+        if self.is_list_of_sets() {
             return self.any_member_set_contains(sets, sources, packet);
         }
         let is_other_family = self
@@ -116,16 +120,18 @@ impl IpSet {
         sources: &[bool],
         packet: &Packet,
     ) -> Tristate {
+        // A member that was not read, or a `nomatch` member, could change the result.
         if self.cut || self.members.iter().any(|member| member.except) {
             return Tristate::Unknown;
         }
 
         let mut found = Tristate::No;
         for member in &self.members {
+            // A list inside a list is skipped, so the recursion always ends.
             if let [Reach::Set(name)] = member.reach.as_slice()
                 && let Some(set) = sets
                     .iter()
-                    .find(|set| set.name == *name && set.parts != [Part::Set])
+                    .find(|set| set.name == *name && !set.is_list_of_sets())
             {
                 found = found.or(set.contains(sets, sources, packet));
             }
@@ -133,11 +139,15 @@ impl IpSet {
         found
     }
 
-    /// If there are exceptions, the smallest network decides.
+    /// If a `nomatch` member covers the packet, the member with the smallest network decides.
     fn decide_by_smallest_network(&self, hits: &[(&Member, Tristate)]) -> Tristate {
         let address_parts = self.parts.iter().filter(|part| **part == Part::Addr);
+        // Members are compared by the size of one network, so keys with two networks cannot be ranked.
+        let has_several_networks = address_parts.count() > 1;
         let has_unknown_hit = hits.iter().any(|(_, hit)| *hit == Tristate::Unknown);
-        if address_parts.count() > 1 || self.cut || has_unknown_hit {
+        // The smallest network may be in a member that was not read, or in one whose match is unknown.
+        let may_miss_smallest = self.cut || has_unknown_hit;
+        if has_several_networks || may_miss_smallest {
             return Tristate::Unknown;
         }
 

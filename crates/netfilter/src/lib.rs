@@ -48,7 +48,7 @@ pub struct Ruleset {
 }
 
 impl Ruleset {
-    /// The tables that may drop a packet: those with a base chain that is not for NAT and has a rule or the policy drop.
+    /// Keeps only the tables that may drop a packet. Returns `None` if there is no such table.
     #[must_use]
     pub fn filters(mut self) -> Option<Self> {
         self.tables
@@ -121,6 +121,7 @@ pub struct Chain {
 }
 
 impl Chain {
+    /// Whether this is a base chain that filters: it is not for NAT, and has a rule or the policy drop.
     fn can_drop(&self) -> bool {
         let Some(base) = &self.base else {
             return false;
@@ -210,6 +211,7 @@ impl Rule {
                 Expr::Constant { data, .. } => Some(data.0.as_slice()),
                 _ => None,
             });
+        // Only a constant of four bytes is an IPv4 address. A range of addresses has two of them.
         let addrs: Vec<[u8; 4]> = constants.filter_map(|data| data.try_into().ok()).collect();
         match addrs[..] {
             [addr] => Some(addr.into()),

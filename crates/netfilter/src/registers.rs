@@ -3,7 +3,10 @@
 use super::bits::Bits;
 
 pub(super) const VERDICT_REGISTER: u32 = 0;
+/// The verdict register and four data registers, of 16 bytes each.
 const TOTAL_BYTES: usize = 80;
+/// `NFT_REG32_00`: the number of the first register of four bytes.
+const FIRST_SMALL_REGISTER: usize = 8;
 
 pub(super) struct Registers(Bits);
 
@@ -27,12 +30,13 @@ impl Registers {
     }
 }
 
-/// The offset of a register. The first four have 16 bytes and overlap with the others, which have four.
+/// The offset of a register in bytes. Registers 0 to 4 have 16 bytes each. Those from 8 on have four bytes each, and share the
+/// memory of registers 1 to 4.
 fn register_offset(register: u32) -> usize {
     let register = register as usize;
-    if register < 8 {
+    if register < FIRST_SMALL_REGISTER {
         register * 16
     } else {
-        (register - 4) * 4
+        16 + (register - FIRST_SMALL_REGISTER) * 4
     }
 }

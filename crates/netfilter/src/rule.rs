@@ -10,6 +10,9 @@ use super::registers::{Registers, VERDICT_REGISTER};
 use super::{Base, Bytes, Element, Hook, IpSet, Rule, Set, Table, Verdict, xt};
 use std::ops::ControlFlow::{self, Break, Continue};
 
+/// The size of a whole register, for a value whose length is unknown.
+const REGISTER_BYTES: usize = 16;
+
 /// A packet, with the properties that rules have changed.
 pub(super) struct PacketState<'a> {
     pub(super) packet: &'a Packet,
@@ -58,7 +61,7 @@ impl<'a> PacketState<'a> {
         }
     }
 
-    /// Takes over the connection state of an earlier packet.
+    /// Notes whether an earlier packet of the same connection was excluded from tracking.
     pub(super) fn continue_from(&mut self, earlier: &PacketState<'_>) {
         self.has_tracked_history &= earlier.untracked == Tristate::No;
     }
@@ -88,6 +91,7 @@ impl<'a> PacketState<'a> {
                 Bits::known(UNTRACKED.to_le_bytes())
             }
             Load::CtState if self.untracked == Tristate::Unknown => Bits::unknown(4),
+            // The kernel reports a packet that has no connection yet as invalid.
             Load::CtState if !self.has_passed_conntrack => Bits::known(INVALID.to_le_bytes()),
             Load::CtState | Load::CtStatus | Load::CtDirection | Load::CtMark
                 if !self.is_tracked() =>
@@ -201,7 +205,7 @@ impl<'r> Evaluation<'r, '_, '_> {
             Expr::Unknown { name, to } => {
                 self.add_doubt(|| format!("`{name}`"));
                 if let Some(to) = to {
-                    self.registers.write(*to, &Bits::unknown(16));
+                    self.registers.write(*to, &Bits::unknown(REGISTER_BYTES));
                 } else if self.is_last(expr) {
                     // At the end of a rule, the expression may be an action instead of a match.
                     return self.finish(Action::Unknown(name));
@@ -301,6 +305,7 @@ impl<'r> Evaluation<'r, '_, '_> {
 
 /// Whether a set holds the value of a register, and the elements that may hold it.
 fn look_up<'r>(set: &'r Set, registers: &Registers, reg: u32) -> (Tristate, Vec<&'r Element>) {
+    // All keys of a set have the same length.
     let length = set
         .elements
         .iter()
@@ -315,7 +320,10 @@ fn mapped_value(candidates: &[&Element]) -> Bits {
         [element] => element.data.as_ref(),
         _ => None,
     };
-    data.map_or_else(|| Bits::unknown(16), |data| Bits::known(&data.0))
+    data.map_or_else(
+        || Bits::unknown(REGISTER_BYTES),
+        |data| Bits::known(&data.0),
+    )
 }
 
 fn compare(register: &Bits, op: Op, data: &Bytes) -> Tristate {

@@ -42,16 +42,27 @@ pub struct Element {
     pub conditional: bool,
 }
 
+impl Element {
+    fn is_catch_all(&self) -> bool {
+        self.key.is_none()
+    }
+}
+
 impl Set {
     /// Returns whether the key is in the set, and the elements that it may match.
     pub(super) fn find(&self, key: &Bits) -> (Tristate, Vec<&Element>) {
+        // An element that was not read may match.
         let mut found = if self.cut {
             Tristate::Unknown
         } else {
             Tristate::No
         };
         let mut candidates = Vec::new();
-        for element in self.elements.iter().filter(|element| element.key.is_some()) {
+        for element in self
+            .elements
+            .iter()
+            .filter(|element| !element.is_catch_all())
+        {
             match self.holds(element, key) {
                 Tristate::Yes if !element.conditional => return (Tristate::Yes, vec![element]),
                 Tristate::Yes | Tristate::Unknown => {
@@ -62,7 +73,7 @@ impl Set {
             }
         }
 
-        if let Some(catch_all) = self.elements.iter().find(|element| element.key.is_none()) {
+        if let Some(catch_all) = self.elements.iter().find(|element| element.is_catch_all()) {
             candidates.push(catch_all);
             found = if catch_all.conditional {
                 Tristate::Unknown
@@ -80,7 +91,8 @@ impl Set {
         let Some(Bytes(last)) = &element.last else {
             return key.equals(from);
         };
-        if self.fields.len() < 2 {
+        let is_concatenated = self.fields.len() > 1;
+        if !is_concatenated {
             return key.within(from, last);
         }
 

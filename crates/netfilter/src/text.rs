@@ -60,7 +60,7 @@ impl Rule {
 
         let mut words: Vec<String> = Vec::new();
         for condition in &conditions {
-            // A port implies its protocol.
+            // `tcp dport 80` already names the protocol, so `meta l4proto tcp` is left out.
             if condition.field == Field::Protocol && has_ports && protocol.is_some() {
                 continue;
             }
@@ -102,6 +102,7 @@ impl Rule {
 
 /// The `--reject-with` option for an nft rejection. It is empty for the default.
 fn reject_with(argument: &str, table: &Table) -> String {
+    // The argument ends with the kind, as in `with icmp host-prohibited`.
     let kind = argument.rsplit(' ').next().unwrap_or_default();
     match (argument, table.family) {
         ("with tcp reset", _) => " --reject-with tcp-reset".to_owned(),
@@ -111,6 +112,7 @@ fn reject_with(argument: &str, table: &Table) -> String {
     }
 }
 
+/// The protocol that the rule requires, if it names exactly one.
 fn only_protocol(conditions: &[Condition]) -> Option<String> {
     let condition = conditions
         .iter()
@@ -128,6 +130,7 @@ impl Condition {
             (Some(value), _) if value.contains(':') => "ip6",
             _ => "ip",
         };
+        // Without a single protocol, nft names a port by `th`, the transport header.
         let field = match &self.field {
             Field::Family => "meta nfproto".to_owned(),
             Field::Protocol => "meta l4proto".to_owned(),
@@ -167,6 +170,7 @@ impl Condition {
     fn as_iptables(&self) -> Option<String> {
         let not = if self.negated { "! " } else { "" };
         let all = self.values.join(",");
+        // iptables writes the port range `80-90` as `80:90`.
         let ranges = all.replace('-', ":");
         // iptables has no syntax for a named nft set, such as `@lan`.
         let is_named_set = all.starts_with('@');
@@ -186,6 +190,7 @@ impl Condition {
             Field::DestinationPort if !is_named_set => {
                 format!("-m multiport {not}--dports {ranges}")
             }
+            // The value is the name of the ipset, which is empty if it could not be read.
             Field::IpSet(ends) if !all.is_empty() => {
                 format!("-m set {not}--match-set {all} {ends}")
             }

@@ -17,15 +17,13 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
         Xt::OutInterface(name) => matches_interface(name, &packet.interface_name(Direction::Out)),
         // Protocol 0 is `-p all`.
         Xt::Protocol(number) => Tristate::new(*number == 0 || *number == packet.number()),
+        // No evaluated packet is a fragment.
         Xt::Fragment => Tristate::No,
         Xt::SourcePorts(range) => range.contains(&packet.load(SOURCE_PORT)),
         Xt::DestinationPorts(range) => range.contains(&packet.load(DESTINATION_PORT)),
         Xt::TcpFlags { .. } if packet.protocol != Protocol::Tcp => Tristate::No,
         Xt::TcpFlags { mask, value } => packet
-            .load(Load::Transport {
-                offset: 13,
-                length: 1,
-            })
+            .load(TCP_FLAGS)
             .masked(&[*mask], &[0])
             .equals(&[*value]),
         Xt::Multiport(ports) => {
@@ -52,6 +50,7 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
         // Local packets are routed, not bridged, and have no IPv6 extension headers.
         Xt::Bridged | Xt::ExtensionHeader(_) => Tristate::No,
         Xt::AddressTypes { which, kinds } => {
+            // `kinds` has one bit for each type of address.
             Tristate::new(u32::from(*kinds) & (1 << packet.address_type(*which)) != 0)
         }
         Xt::Numbers(tests) => Tristate::all(tests.iter().map(|test| test.matches(packet))),
@@ -63,6 +62,7 @@ pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristat
             Some(user) => Tristate::new((*from..=*to).contains(&user)),
             None => Tristate::Unknown,
         },
+        // A packet whose owner is known comes from a local socket.
         Xt::Socket if packet.owner.is_some() => Tristate::Yes,
         Xt::Socket => Tristate::Unknown,
         Xt::Set { index, sources, .. } => ipset::find(packet_state.ipsets, *index, sources, packet),
@@ -98,6 +98,9 @@ fn is_in_any_range(port: &Bits, ranges: &[Range16]) -> Tristate {
 
 /// iptables treats SNAT and DNAT as states, but the kernel keeps them in the status of the connection.
 fn matches_state(states: u32, packet_state: &PacketState<'_>) -> Tristate {
+    /// The bits of the real states, which lie below `Xt::SNAT` and `Xt::DNAT`.
+    const KERNEL_STATES: u32 = 0xffff;
+
     let mut status = 0;
     if states & Xt::SNAT != 0 {
         status |= SOURCE_NAT;
@@ -106,7 +109,7 @@ fn matches_state(states: u32, packet_state: &PacketState<'_>) -> Tristate {
         status |= DESTINATION_NAT;
     }
 
-    let has_state = has_any_bit(&packet_state.load(Load::CtState), states & 0xffff);
+    let has_state = has_any_bit(&packet_state.load(Load::CtState), states & KERNEL_STATES);
     let has_status = has_any_bit(&packet_state.load(Load::CtStatus), status);
     has_state.or(has_status)
 }
@@ -137,6 +140,10 @@ pub(super) const SOURCE_PORT: Load = Load::Transport {
 pub(super) const DESTINATION_PORT: Load = Load::Transport {
     offset: 2,
     length: 2,
+};
+const TCP_FLAGS: Load = Load::Transport {
+    offset: 13,
+    length: 1,
 };
 
 /// A `+` at the end of the pattern matches any suffix. Otherwise the name's terminating zero must match too.

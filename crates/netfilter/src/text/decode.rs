@@ -9,6 +9,9 @@ use crate::registers::VERDICT_REGISTER;
 use crate::{Bytes, Element, Expr, Fib, Load, Op, Rule, Side, Table, Xt};
 use std::collections::BTreeMap;
 
+/// `IFNAMSIZ`: the size of an interface name in the kernel.
+const INTERFACE_NAME_BYTES: usize = 16;
+
 /// The content of a register.
 #[derive(Clone)]
 struct Register {
@@ -124,9 +127,9 @@ impl Decoder<'_> {
         if register.what == Load::CtState
             && let Some(mask) = &register.mask
         {
-            // `state & bits != 0` tests for any of several states.
-            let bits = little_endian(mask);
-            return self.add_condition(Field::State, op == Op::Eq, state_names(bits));
+            // `state & bits != 0` tests for any of several states, so `== 0` is the negated form.
+            let negated = op == Op::Eq;
+            return self.add_condition(Field::State, negated, state_names(little_endian(mask)));
         }
 
         let value = format_constant(&register, data);
@@ -151,7 +154,9 @@ impl Decoder<'_> {
             return self.add_opaque_condition(&format!("@{name}"));
         };
         // Only a simple anonymous set is printed with its elements. Other sets and maps are shown by name.
-        let is_inline = set.anonymous && set.fields.len() <= 1 && to.is_none();
+        let is_concatenated = set.fields.len() > 1;
+        let is_map = to.is_some();
+        let is_inline = set.anonymous && !is_concatenated && !is_map;
         if !is_inline {
             let map = if to == Some(VERDICT_REGISTER) {
                 "vmap "
@@ -283,6 +288,7 @@ fn address_keyword(which: Fib) -> &'static str {
 }
 
 /// The IPv4 header has the protocol at offset 9, and the addresses at 12 and 16. The IPv6 header has its addresses at 8 and 24.
+/// The transport header has the ports at 0 and 2, and the flags of TCP at 13.
 fn field_of(what: Load) -> Field {
     match what {
         Load::NfProto | Load::EtherType => Field::Family,
@@ -361,7 +367,7 @@ fn format_constant(register: &Register, data: &Bytes) -> String {
             match name.split_once('\0') {
                 Some((name, _)) => name.to_owned(),
                 // Without a terminating zero it is a prefix.
-                None if bytes.len() < 16 => format!("{name}+"),
+                None if bytes.len() < INTERFACE_NAME_BYTES => format!("{name}+"),
                 None => name.into_owned(),
             }
         }
@@ -374,6 +380,7 @@ fn format_constant(register: &Register, data: &Bytes) -> String {
     }
 }
 
+/// Formats an element as one value, a network or a range. Returns `None` for the catch-all element, which has no key.
 fn format_element(register: &Register, element: &Element) -> Option<String> {
     let first = element.key.as_ref()?;
     let from = format_constant(register, first);

@@ -3,7 +3,8 @@
 use crate::{Bytes, Net, Range16, Verdict, Xt};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// An address that is shortened or masked is formatted as a network.
+/// Formats an address, or a network if there is a mask or only the first bytes are given: `[10, 1]` is `10.1.0.0/16`.
+/// Up to four bytes are taken for IPv4.
 pub(super) fn format_address(bytes: &[u8], mask: Option<&Bytes>) -> String {
     let full_length = if bytes.len() <= 4 { 4 } else { 16 };
     let mut octets = bytes.to_vec();
