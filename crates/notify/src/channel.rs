@@ -58,13 +58,13 @@ impl Channel {
     pub(crate) fn new(text: &str) -> Result<Self, String> {
         const WRONG: &str = "the URL has to begin with http:// or https://, with ntfy+, slack+, discord+ or nothing before that";
 
-        // A prefix such as `slack+` names the service. A plus sign after the scheme belongs to the URL.
-        let (prefix, text) = text
+        // A prefix such as `slack+` names the service. A plus sign after the colon of the scheme belongs to the URL.
+        let (prefix, address) = text
             .trim()
             .split_once('+')
             .filter(|(name, _)| !name.contains(':'))
             .unwrap_or(("", text));
-        let mut url = Url::parse(text)
+        let mut url = Url::parse(address)
             .ok()
             .filter(|url| ["http", "https"].contains(&url.scheme()))
             .ok_or(WRONG)?;
@@ -180,7 +180,9 @@ impl Channel {
         }
 
         let outlook = match (self.service, response.status().as_u16()) {
+            // Slack and Discord answer 401 or 404 for a deleted webhook. From any receiver, 410 means "gone".
             (_, 410) | (Service::Slack | Service::Discord, 401 | 404) => Outlook::Gone,
+            // A timeout, a rate limit, or an error of the server.
             (_, 408 | 429 | 500..) => Outlook::Temporary,
             _ => Outlook::Rejected,
         };

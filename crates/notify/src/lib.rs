@@ -19,6 +19,9 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::FailOn;
 use tracker::Rules;
 
+/// A longer `--notify-after` counts as one day.
+const MAX_NOTIFY_AFTER_SECONDS: u64 = 24 * 60 * 60;
+
 /// Notifies all channels. Each has its own thread, so a slow one delays neither a run nor another channel.
 pub struct Notifier {
     outboxes: Vec<Arc<Outbox>>,
@@ -42,6 +45,7 @@ impl Notifier {
             if options.notify_test {
                 send_test(&channel)?;
             }
+            // The URL is a secret, so the file is named after the start of its digest.
             let path = state_dir.join(format!("notified-{:.16}.json", swarm_os::sha256::of(url)));
             outboxes.push(start_outbox(&path, channel)?);
         }
@@ -60,7 +64,7 @@ impl Notifier {
             outboxes,
             rules: Rules {
                 lowest,
-                seconds: options.notify_after.as_secs().min(86_400) as i64,
+                seconds: options.notify_after.as_secs().min(MAX_NOTIFY_AFTER_SECONDS) as i64,
             },
         })
     }

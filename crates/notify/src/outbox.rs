@@ -12,7 +12,7 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_terminal::error::notice;
 
 const FORMAT: u32 = 1;
-/// With so many changes waiting, further ones are noticed only once there is room again.
+/// While this many changes are waiting, new diagnoses are ignored.
 const MAX_WAITING: usize = 5_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// After so many rejections in a row, only the next change leads to another try.
@@ -73,7 +73,7 @@ impl Outbox {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A failure is reported once and does not stop the deliveries, because a full disk is worth a message.
+    /// Writes the file. A failure is reported once and does not stop the deliveries, because users must hear of a full disk too.
     fn save(&self, state: &mut State) {
         let Some(path) = &self.path else { return };
         let written = write_state(path, state);
@@ -95,6 +95,7 @@ impl Outbox {
         } else {
             Vec::new()
         };
+        // A write that failed is tried again even if nothing has changed.
         if !events.is_empty() || state.is_unsaved {
             state.waiting.extend(events);
             self.save(&mut state);
@@ -128,7 +129,7 @@ impl Outbox {
         loop {
             let state = self.wait_for_more_than(0);
             let (count, body) = channel.message(&state.waiting);
-            let waiting = state.waiting.len();
+            let queue_length = state.waiting.len();
             drop(state);
 
             let Err(refusal) = channel.send(body) else {
@@ -151,7 +152,7 @@ impl Outbox {
 
             if rejections >= MAX_REJECTIONS {
                 warn("check its URL; trying again at the next change");
-                drop(self.wait_for_more_than(waiting));
+                drop(self.wait_for_more_than(queue_length));
             } else {
                 pause = (pause * 2).min(LONGEST_PAUSE).max(refusal.retry_after);
                 warn(&format!("trying again in {} s", pause.as_secs()));
@@ -175,6 +176,7 @@ fn read_state(path: &Path) -> io::Result<Option<State>> {
         format: u32,
     }
 
+    // The file has no size limit of its own, and shares that of a baseline.
     let content = match swarm_os::input::BASELINE.bytes(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         content => content?,

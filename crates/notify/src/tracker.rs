@@ -8,6 +8,9 @@ use swarm_model::{Finding, Risk, Severity, Subject, shell_quote};
 
 /// How long a resolved cause is remembered, in case it returns.
 const MAX_RESOLVED_AGE: SignedDuration = SignedDuration::from_hours(6);
+/// The time that a returning cause has to stay away grows to at most 64 times the usual one.
+const MAX_DOUBLINGS: u32 = 6;
+const MAX_SUMMARY_COLUMNS: usize = 400;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Rules {
@@ -38,7 +41,7 @@ struct Tracked {
     is_announced: bool,
     /// How often it was announced as gone. Each time doubles how long it has to stay away.
     resolutions: u32,
-    /// Absent for a node that was not examined, and in the files of earlier releases.
+    /// Where the cause was last found. `None` for a node that was not examined, and in the files of earlier releases.
     #[serde(default)]
     sighting: Option<Sighting>,
 }
@@ -64,7 +67,7 @@ impl Tracked {
             return None;
         }
 
-        // A crash loop is not seen in every run, so only a longer gap starts the count again.
+        // A crash loop is not seen in every run, so the waiting time starts again only after a gap of more than half of it.
         if let Some(since) = self.absent_since
             && seconds_between(since, now) * 2 > rules.seconds
         {
@@ -84,7 +87,7 @@ impl Tracked {
     /// Returns the resolution once an announced cause has stayed away long enough.
     fn note_absent(&mut self, now: Timestamp, rules: Rules) -> Option<Event> {
         let since = *self.absent_since.get_or_insert(now);
-        let required_seconds = rules.seconds << self.resolutions.min(6);
+        let required_seconds = rules.seconds << self.resolutions.min(MAX_DOUBLINGS);
         if !self.is_announced || seconds_between(since, now) < required_seconds {
             return None;
         }
@@ -181,7 +184,7 @@ impl Tracker {
     }
 }
 
-/// A node that cannot be examined is worth a message, because its problems would get none.
+/// A node that cannot be examined is announced, because its own problems would go unnoticed.
 fn events_for_missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
     let host = &diagnosis.header.host;
     let nodes = diagnosis
@@ -202,7 +205,7 @@ fn events_for_missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event
 }
 
 fn shorten(summary: &str) -> String {
-    swarm_terminal::text::cut_end(summary, 400, false).into_owned()
+    swarm_terminal::text::cut_end(summary, MAX_SUMMARY_COLUMNS, false).into_owned()
 }
 
 /// Describes a finding only by the title of its check, so that nothing from the swarm is quoted.
@@ -240,7 +243,8 @@ fn event_for_finding(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     };
 
     // A message may be cut or read late, so the commands are left to a new run.
-    let nodes = if diagnosis.header.members.is_empty() {
+    let is_single_node_run = diagnosis.header.members.is_empty();
+    let nodes = if is_single_node_run {
         ""
     } else {
         " --all-nodes"
