@@ -93,12 +93,14 @@ fn parse_time_ago(text: &str) -> Option<SignedDuration> {
 }
 
 fn parse_day_and_time(text: &str) -> Option<(Day, Time)> {
+    // syslog writes `Apr  2 03:00:00`.
     if let Ok(syslog) = jiff::fmt::strtime::parse("%b %e %H:%M:%S", text)
         && let (Some(month), Some(day), Ok(time)) = (syslog.month(), syslog.day(), syslog.to_time())
     {
         return Some((Day::OfYear(month, day), time));
     }
 
+    // A day without a time means midnight.
     let (first_word, time) = text.split_once(' ').unwrap_or((text, "0:00"));
     let day = match first_word {
         "today" => Day::Before(0),
@@ -112,7 +114,7 @@ fn parse_day_and_time(text: &str) -> Option<(Day, Time)> {
 }
 
 fn parse_iso_or_time_alone(text: &str) -> Option<(Day, Time)> {
-    // A third sign would begin an offset, which `DateTime` ignores.
+    // The date has two dashes. A third `-` or `+` would begin an offset, which `DateTime` would silently ignore.
     if let Ok(local) = text.parse::<DateTime>()
         && text.matches(['-', '+']).count() == 2
     {
@@ -121,7 +123,7 @@ fn parse_iso_or_time_alone(text: &str) -> Option<(Day, Time)> {
     Some((Day::Last, parse_time_of_day(text)?))
 }
 
-/// RFC 3339, `@SECONDS`, or a time as Go prints it.
+/// RFC 3339, `@SECONDS`, or a time as Go prints it: `2026-04-02 03:00:00 +0200 CEST`.
 fn parse_timestamp(text: &str) -> Option<Timestamp> {
     if let Some(seconds) = text.strip_prefix('@') {
         return Timestamp::from_second(seconds.parse().ok()?).ok();
@@ -183,8 +185,11 @@ impl Moment {
                 let first_day = zone.to_datetime(since).date();
                 let on_first_day = time_on(first_day);
 
-                // An end that would be tomorrow stays before the start, and is refused: the two were probably swapped.
-                if on_first_day > Some(since) || first_day >= today {
+                let is_after_start = on_first_day > Some(since);
+                // An end is never moved into the future. It stays before the start, and the caller refuses it,
+                // because the two times were probably swapped.
+                let next_day_is_future = first_day >= today;
+                if is_after_start || next_day_is_future {
                     return on_first_day;
                 }
                 time_on(first_day.tomorrow().ok()?)
@@ -193,6 +198,7 @@ impl Moment {
     }
 }
 
+/// The latest date with this month and day, in this year or the last, that is not after today.
 fn last_date_with(month: i8, day: i8, today: Date) -> Option<Date> {
     [today.year(), today.year() - 1]
         .into_iter()
@@ -209,6 +215,7 @@ pub fn local_zone() -> TimeZone {
 
 fn zone_from_variable() -> Option<TimeZone> {
     let value = std::env::var("TZ").ok()?;
+    // `TZ` names a file, as in `:Europe/Berlin`, or is a POSIX rule such as `CET-1CEST,M3.5.0,M10.5.0/3`.
     let name = value.trim_start_matches(':');
     read_zone_file(&Path::new("/usr/share/zoneinfo").join(name))
         .or_else(|| TimeZone::posix(name).ok())

@@ -65,6 +65,7 @@ pub struct Preflight {
     pub fixing: Fixing,
 }
 
+/// Hides the options of fixes from the help, because they have no effect on a preflight.
 fn hide_fix_option(option: Arg) -> Arg {
     let hidden = option.is_hide_set() || option.get_help_heading() == Some("Fix options");
     option.hide(hidden)
