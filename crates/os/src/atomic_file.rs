@@ -11,7 +11,7 @@ pub fn write(
     path: &Path,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
-    // The target of a link is replaced, and not the link.
+    // The target of a link is replaced, and not the link. A new file is created, but a dangling link is an error.
     let target = match fs::canonicalize(path) {
         Ok(target) => target,
         Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => path.to_owned(),
@@ -38,6 +38,7 @@ pub fn write(
     write_and_sync(file, content, old.map(|old| old.permissions()))?;
 
     temporary.persist(&target)?;
+    // The rename survives a crash only once the folder is synced.
     File::open(parent_folder(&target))?.sync_all()
 }
 
@@ -48,7 +49,8 @@ fn parent_folder(target: &Path) -> &Path {
         .unwrap_or(Path::new("."))
 }
 
-/// The file is in the target's folder, and so on the same file system. It has its own suffix, because collectors read `*.prom`.
+/// The file is in the target's folder, because a rename cannot cross file systems. It ends in `.partial`, so that Prometheus's
+/// textfile collector, which reads `*.prom`, does not see it.
 fn create_temporary_beside(target: &Path) -> io::Result<NamedTempFile> {
     let name = target
         .file_name()

@@ -31,10 +31,9 @@ pub fn use_host() {
     }
 
     let Err(denied) = enter_host() else { return };
+    let is_host_mounted = Path::new(HOST_FILES).join("proc/1").exists();
     // If the chroot fails too, the facts of the host stay unknown.
-    if Path::new(HOST_FILES).join("proc/1").exists()
-        && chroot(HOST_FILES).and_then(|()| chdir("/")).is_ok()
-    {
+    if is_host_mounted && chroot(HOST_FILES).and_then(|()| chdir("/")).is_ok() {
         USES_HOST_FILES.store(true, Ordering::Relaxed);
         notice(&format!(
             "{denied}; use docker run --privileged to complete all checks"

@@ -36,7 +36,7 @@ pub fn load_no_modules() {
             fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
         }
 
-        // These two services are part of glibc itself from 2.34 on.
+        // The services `files` and `dns` are part of glibc itself from 2.34 on.
         let built_in = [
             (c"hosts", c"files dns"),
             (c"passwd", c"files"),
@@ -95,7 +95,8 @@ impl From<User> for Account {
     }
 }
 
-/// Returns the output of `getent`. `None` in a dynamic binary, which has already asked all modules itself.
+/// Returns the output of `getent`, or `None` if it cannot be run. A dynamic binary gets `None` too, because it has already
+/// asked all modules itself.
 fn run_getent(database: &str, key: &str) -> Option<String> {
     if !IS_STATIC_GLIBC {
         return None;
@@ -138,7 +139,7 @@ fn parse_addresses(answer: &str) -> Vec<IpAddr> {
 
 fn parse_account(answer: &str) -> Option<Account> {
     let fields: Vec<&str> = answer.lines().next()?.split(':').collect();
-    let [name, _, uid, gid, _, home, _] = fields[..] else {
+    let [name, _password, uid, gid, _comment, home, _shell] = fields[..] else {
         return None;
     };
     Some(Account {

@@ -86,6 +86,7 @@ fn ignores_hangup() -> bool {
     let mask = status
         .lines()
         .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    // `SigIgn` is the mask of ignored signals, in which signal 1 is the lowest bit.
     mask.is_some_and(|mask| mask & (1 << (libc::SIGHUP - 1)) != 0)
 }
 
@@ -129,6 +130,7 @@ fn clean_up_and_exit(code: ExitCode) {
     std::process::exit(number.into());
 }
 
+/// Waits for [`EXIT_GRACE`], and then for as long as something is left on other hosts.
 fn wait_for_remote_cleanup() -> MutexGuard<'static, Vec<Leftover>> {
     loop {
         std::thread::sleep(EXIT_GRACE);
