@@ -37,7 +37,7 @@ impl Literals {
         }
 
         let Some(automaton) = self.automaton.get_or_init(|| self.build_automaton()) else {
-            // There are too many to search for, so any part of the text may be one.
+            // There are too many to search for, so the whole text counts as found.
             return std::iter::once(0..text.len()).collect();
         };
 
@@ -88,10 +88,12 @@ pub(crate) fn is_distinctive(word: &str) -> bool {
         return word.len() >= 8 && word.chars().all(char::is_numeric);
     }
 
+    // An exclamation mark at the end may only end a sentence.
     let has_symbol = word
         .trim_end_matches('!')
         .contains(['!', '@', '#', '^', '+', '~']);
     let is_compound = word.trim_matches('-').matches(['-', '_']).count() >= 2;
+    // Paths and domains are long too, but are not unusual.
     let is_long = word.len() >= 20 && !word.contains(['.', '/']);
     word.len() >= 6 && (has_digit || has_symbol || is_compound || is_long)
 }

@@ -42,7 +42,8 @@ pub(super) fn programs() -> impl Iterator<Item = &'static str> {
 /// Finds the password of the flag at the cursor: `-p value`, `-pvalue` or `-u user:password`, in a line or a list.
 pub(super) fn flag_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     let Cursor { text, pos, .. } = *cursor;
-    if text[..pos].ends_with(is_name_char) {
+    let is_inside_word = text[..pos].ends_with(is_name_char);
+    if is_inside_word {
         return None;
     }
     // An iptables rule has such flags too, and its comment may name one of the programs.
@@ -69,7 +70,7 @@ fn long_flag_password(cursor: &Cursor<'_>, flag: Range<usize>) -> Option<Range<u
     }
 
     let password = password_in_login(text, value_after_flag(cursor, flag.end)?)?;
-    (is_curl_login || is_password(text, pos, &password)).then_some(password)
+    (is_curl_login || is_password_rather_than_group(text, pos, &password)).then_some(password)
 }
 
 fn short_flag_password(cursor: &Cursor<'_>, flag: Range<usize>) -> Option<Range<usize>> {
@@ -93,11 +94,13 @@ fn short_flag_password(cursor: &Cursor<'_>, flag: Range<usize>) -> Option<Range<
     };
     match form {
         FlagValue::Login => password_in_login(text, value),
+        // In `mysql -p -e x` the flag has no value, and the next flag follows.
         FlagValue::Password if text[value.clone()].starts_with('-') => None,
         FlagValue::Password => Some(value),
     }
 }
 
+/// Whether a flag, without its dash, uses the option with this letter.
 fn has_letter(flag: &str, letter: u8, form: FlagValue) -> bool {
     // In a group such as `-fsSu`, the last letter takes the value.
     let ends_group = form == FlagValue::Login
@@ -138,6 +141,7 @@ pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     }
 }
 
+/// Finds the value in `echo value | docker login --password-stdin`, unless it is a variable.
 fn piped_password(text: &str, pos: usize) -> Option<Range<usize>> {
     let (_, after) = split_off_command(&text[pos..])?;
     let feeds_stdin_flag = after.starts_with('|') && after.contains("-stdin");
@@ -193,19 +197,24 @@ fn unknown_program_password(cursor: &Cursor<'_>, end: usize) -> Option<Range<usi
 
     let text = cursor.text;
     let reach = floor_char_boundary(text, end + REACH);
-    let line = text[end..reach]
+    let line_end = text[end..reach]
         .find('\n')
         .map_or(reach, |length| end + length);
     // A `-j` later on the line shows that this is an iptables rule.
-    if text[end..line].contains(" -j ") {
+    if text[end..line_end].contains(" -j ") {
         return None;
     }
 
     let found = value_after_flag(cursor, end)?;
     let value = &text[found.clone()];
-    let is_plain = value.bytes().any(|b| b.is_ascii_alphabetic())
-        && !value.starts_with(['-', '$', '{', '%', '!']);
-    (is_plain && !value.contains(['/', ':']) && !PROTOCOLS.contains(&value)).then_some(found)
+    let has_letters = value.bytes().any(|b| b.is_ascii_alphabetic());
+    let is_flag_or_placeholder = value.starts_with(['-', '$', '{', '%', '!']);
+    let is_path_or_port_mapping = value.contains(['/', ':']);
+    let is_password = has_letters
+        && !is_flag_or_placeholder
+        && !is_path_or_port_mapping
+        && !PROTOCOLS.contains(&value);
+    is_password.then_some(found)
 }
 
 /// The value after a flag that ends at `end`: after `=` or a space, or in the next item of a list.
@@ -221,8 +230,8 @@ fn value_after_flag(cursor: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
     bare_next_item(cursor, end)
 }
 
-/// Whether the value in `--user name:value` is a password. It could also be a group.
-fn is_password(text: &str, pos: usize, found: &Range<usize>) -> bool {
+/// Whether the value in `--user name:value` is a password. In `1000:1000`, in `app:app` and after `docker`, it is a group.
+fn is_password_rather_than_group(text: &str, pos: usize, found: &Range<usize>) -> bool {
     const PROGRAMS_WITH_GROUPS: [&str; 8] = [
         "docker", "podman", "chown", "install", "gosu", "su-exec", "setpriv", "nerdctl",
     ];
@@ -238,6 +247,7 @@ fn is_password(text: &str, pos: usize, found: &Range<usize>) -> bool {
             .any(|program| follows_program(text, pos, program))
 }
 
+/// The password in `user:password`, or in smbclient's `user%password`.
 fn password_in_login(text: &str, login: Range<usize>) -> Option<Range<usize>> {
     text[login.clone()]
         .find([':', '%'])

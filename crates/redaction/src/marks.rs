@@ -9,7 +9,8 @@ pub(crate) fn replace_ranges(text: &str, mut places: Vec<Range<usize>>, mark: &s
     let mut clean = String::new();
     let mut copied = 0;
     for place in places {
-        if place.start > copied || clean.is_empty() {
+        let is_first = clean.is_empty();
+        if is_first || place.start > copied {
             clean.push_str(&text[copied..place.start]);
             clean.push_str(mark);
         }
@@ -25,9 +26,11 @@ pub(crate) fn find_removed(whole: &str, kept: &str) -> Vec<Range<usize>> {
     // A mark may have more than three asterisks.
     let mut pieces: Vec<&str> = pieces.map(|piece| piece.trim_start_matches('*')).collect();
     let Some(last) = pieces.pop() else {
+        // There is no mark.
         return Vec::new();
     };
 
+    // All removed ranges lie between the text before the first mark and the text after the last.
     let mut pos = first.map_or(0, str::len);
     let end = pos
         + whole[pos..]

@@ -75,7 +75,7 @@ const NO_PASSWORDS: &[&str] = &[
     "underpass",
 ];
 
-/// Last words that make a name that of an address or a route: `AUTH_HOST`, `routers.auth.rule`.
+/// A name that ends in one of these words holds an address or a route: `AUTH_HOST`, `routers.auth.rule`.
 const ADDRESSES: &str = "addr address certresolver domain endpoint entrypoints host hostname hosts issuer method middlewares port rule \
                          sourcerange";
 /// Last words that make a name harmless, unless it also names a credential: `AUTH_SERVER`, but not `PASSWORD_SERVER`.

@@ -12,8 +12,9 @@ pub fn redact_output(text: &str) -> Cow<'_, str> {
 }
 
 fn looks_generated(run: &str) -> bool {
+    const MIN_LENGTH: usize = 10;
     let has = |class: fn(&u8) -> bool| run.as_bytes().iter().any(class);
-    run.len() >= 10
+    run.len() >= MIN_LENGTH
         && has(u8::is_ascii_uppercase)
         && has(u8::is_ascii_lowercase)
         && has(u8::is_ascii_digit)
@@ -27,8 +28,9 @@ pub fn redact_tokens(text: &str) -> Cow<'_, str> {
 
 fn looks_like_token(run: &str) -> bool {
     const SHORTEST_TOKEN: usize = 20;
+    /// The lengths of a swarm ID and of a SHA-256 digest.
     const ID_LENGTHS: [usize; 2] = [25, 64];
-    /// `X509v3SubjectKeyIdentifier` has two numbers.
+    /// A long name such as `X509v3SubjectKeyIdentifier` has two numbers, and has to stay.
     const MIN_NUMBERS: usize = 3;
 
     let numbers = run

@@ -27,6 +27,7 @@ const MARK: &str = "***";
 /// linear in the length of the text.
 pub fn redact(text: &str) -> Cow<'_, str> {
     const MAX_ROUNDS: usize = 16;
+    // `redact_once` returns a borrowed text if it has replaced nothing.
     let Cow::Owned(mut clean) = redact_once(text) else {
         return Cow::Borrowed(text);
     };
@@ -61,6 +62,7 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
                 continue;
             };
 
+            // The cursor moves on by at least one byte, so that the loop ends.
             cursor.advance(secret.end.max(pos + 1));
             if is_harmless_value(&text[secret.clone()]) {
                 continue;
@@ -109,6 +111,7 @@ fn url_login_and_path(text: &str, url: &Range<usize>) -> Option<[Range<usize>; 2
         .map_or(url.end, |slash| server_start + slash);
 
     let server = &text[server_start..server_end];
+    // A missing port is replaced with one that passes the test below.
     let (host, port) = server.split_once(':').unwrap_or((server, "0"));
     if !crate::is_plain(host) || port.parse::<u16>().is_err() {
         return None;
@@ -153,6 +156,7 @@ fn next_candidate(text: &str, after: usize) -> usize {
     let is_candidate = |pos: &usize| match text.as_bytes()[*pos] {
         b'S' => true,
         b'a'..=b'z' | b'A'..=b'Z' => starts_word(text, *pos),
+        // These frequent bytes trigger no rule.
         b'0'..=b'9' | b' ' | b'"' | b',' | b'{' | b'}' | b'/' => false,
         _ => true,
     };

@@ -25,7 +25,7 @@ pub(crate) struct Cursor<'t> {
     pub(crate) colons: usize,
     /// The number of backslashes right before the position.
     backslashes: usize,
-    /// For each depth of quotes (0, 1, 3, 7, ...), whether a string of that depth is open.
+    /// For each level of nesting, whether a string is open. See [`nesting_level`].
     open: [bool; DEPTHS],
 }
 
@@ -60,10 +60,10 @@ impl<'t> Cursor<'t> {
             }
             match byte {
                 b'"' => {
-                    let depth = nesting_level(quote_depth(self.backslashes));
-                    self.open[depth] = !self.open[depth];
-                    // This quote also ends the strings inside its own.
-                    self.open[depth + 1..].fill(false);
+                    let level = nesting_level(quote_depth(self.backslashes));
+                    self.open[level] = !self.open[level];
+                    // This quote also ends the strings that are nested in its string.
+                    self.open[level + 1..].fill(false);
                 }
                 b'[' | b'{' => self.has_bracket = true,
                 b':' => self.colons += 1,
@@ -91,14 +91,14 @@ impl<'t> Cursor<'t> {
     }
 
     pub(crate) fn is_list_item(&self) -> bool {
-        const INDENT: usize = 200;
-        let line =
-            &self.text[self.line_start..floor_char_boundary(self.text, self.line_start + INDENT)];
+        const MAX_INDENT: usize = 200;
+        let line = &self.text
+            [self.line_start..floor_char_boundary(self.text, self.line_start + MAX_INDENT)];
         line.trim_start_matches([' ', '\t']).starts_with("- ")
     }
 }
 
-/// Converts the depths 0, 1, 3, 7 to the nesting levels 0, 1, 2, 3.
+/// Converts the depth of a quote, which is the number of backslashes that escape it (0, 1, 3, 7), to its level (0, 1, 2, 3).
 fn nesting_level(depth: usize) -> usize {
     ((depth + 1).trailing_zeros() as usize).min(DEPTHS - 1)
 }
@@ -143,6 +143,7 @@ pub(crate) fn word_value(cursor: &Cursor<'_>, start: usize) -> Range<usize> {
 pub(crate) fn value(cursor: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) -> Range<usize> {
     let text = cursor.text;
     if let Some(quote) = Quote::after(text, start) {
+        // In `["TOKEN=","x"]` the quote ends the enclosing string, so the value is empty.
         let end = if quote.closes(cursor, start) {
             quote.start
         } else {
@@ -236,6 +237,8 @@ impl Quote {
 }
 
 /// How many of the backslashes before a quote escape it. The others are escaped backslashes.
+///
+/// Each level of nesting doubles the backslashes and adds one, so the depth is the run of ones at the low end of their count.
 fn quote_depth(backslashes: usize) -> usize {
     (1 << backslashes.trailing_ones()) - 1
 }

@@ -1,4 +1,4 @@
-//! Searches for a few hundred words at once, ignoring case. Building an automaton would take longer than a usual run searches.
+//! Searches for a few hundred words at once, ignoring case. Building an automaton would take longer than all searches of a usual run.
 //!
 //! The words are split into at most 128 groups, each with one bit. A table lookup for each of the first bytes at a position
 //! rules out most groups, and only the words of the remaining groups are compared.
@@ -64,6 +64,7 @@ impl Search {
     /// A word of these groups with which the text begins.
     #[cold]
     fn first_word(&self, text: &[u8], mut groups: u128) -> Option<&'static str> {
+        // Once no bit is left, `trailing_zeros` is 128, which is past the last group.
         while let Some(words) = self.groups.get(groups.trailing_zeros() as usize) {
             if let Some(word) = words
                 .iter()

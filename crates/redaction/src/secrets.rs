@@ -84,10 +84,11 @@ impl Secrets {
     }
 
     fn add_with_encodings(&mut self, value: &str) {
-        // With the password `password`, "password authentication failed" would lose its meaning and give the password away.
+        // A common word is not masked: "*** authentication failed" would lose its meaning, and show that the password is `password`.
         let is_common = value.chars().all(char::is_alphabetic)
             && (crate::is_ordinary(value) || value.eq_ignore_ascii_case("password"));
-        if value.len() < MIN_LENGTH || is_common || value.parse::<u16>().is_ok() {
+        let may_be_port = value.parse::<u16>().is_ok();
+        if value.len() < MIN_LENGTH || is_common || may_be_port {
             return;
         }
 

@@ -89,7 +89,8 @@ impl Iterator for Suspects<'_> {
             let found = self.next_trigger.take()?;
             self.next_trigger = TRIGGER_SEARCH.find(self.text, found.end);
             let reach = (found.end + REACH).min(self.text.len());
-            if reach > self.end {
+            let is_in_last_part = reach <= self.end;
+            if !is_in_last_part {
                 // Extend the part to whole lines. Searching only `before` keeps the time linear, however long the line is.
                 let start = memrchr(b'\n', before).map_or(self.end, |pos| self.end + pos + 1);
                 self.end = memchr(b'\n', &self.text[reach..])

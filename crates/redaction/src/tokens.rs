@@ -76,7 +76,10 @@ pub(super) fn prefixes() -> impl Iterator<Item = &'static str> {
 pub(super) fn token(text: &str, pos: usize) -> Option<Range<usize>> {
     static ANY_PREFIX: LazyLock<Search> =
         LazyLock::new(|| Search::new(prefixes().chain(["bearer ", "eyJ"]).collect()));
+    const MIN_WEBHOOK_SECRET: usize = 8;
+
     let rest = &text[pos..];
+    // A prefix counts only at the start of a word.
     if !ANY_PREFIX.begins(rest.as_bytes())
         || text[..pos].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
     {
@@ -88,7 +91,7 @@ pub(super) fn token(text: &str, pos: usize) -> Option<Range<usize>> {
         let end = skip_while(text, start, |b| {
             b.is_ascii_alphanumeric() || b"-_/@.:".contains(&b)
         });
-        return (end - start >= 8).then_some(start..end);
+        return (end - start >= MIN_WEBHOOK_SECRET).then_some(start..end);
     }
     if begins(rest, "Bearer ") || begins(rest, "bearer ") {
         return bearer_token(text, pos + "Bearer ".len());
@@ -118,10 +121,11 @@ fn bearer_token(text: &str, start: usize) -> Option<Range<usize>> {
 
 /// A JSON web token is `header.payload.signature`, and its first two parts start with `eyJ`.
 fn json_web_token(text: &str, start: usize) -> Option<Range<usize>> {
+    const MIN_HEADER_LENGTH: usize = 9;
     let header_end = skip_while(text, start, |b| {
         b.is_ascii_alphanumeric() || b"-_".contains(&b)
     });
-    if header_end - start <= 8 || !text[header_end..].starts_with(".eyJ") {
+    if header_end - start < MIN_HEADER_LENGTH || !text[header_end..].starts_with(".eyJ") {
         return None;
     }
 
@@ -132,14 +136,17 @@ fn json_web_token(text: &str, start: usize) -> Option<Range<usize>> {
 
 /// Finds the token of a Telegram bot, `NUMBER:AA...`, from its colon.
 pub(super) fn bot_token(text: &str, pos: usize) -> Option<Range<usize>> {
+    /// The shortest token, counted from the colon.
     const LENGTH: usize = 35;
+    const MIN_BOT_ID_DIGITS: usize = 8;
+
     let digits = text.as_bytes()[..pos]
         .iter()
         .rev()
         .take_while(|b| b.is_ascii_digit())
         .take(LENGTH)
         .count();
-    if digits < 8 || !text[pos + 1..].starts_with("AA") {
+    if digits < MIN_BOT_ID_DIGITS || !text[pos + 1..].starts_with("AA") {
         return None;
     }
 
@@ -171,7 +178,7 @@ pub(super) fn password_hash(text: &str, pos: usize) -> Option<Range<usize>> {
         None => {
             let kind = rest.strip_prefix('$')?;
             let start = pos + 1 + KINDS.iter().find(|name| kind.starts_with(**name))?.len();
-            // A compose file doubles each dollar. Both are kept, because a single one would be an error there.
+            // A compose file doubles each dollar. The second dollar stays visible too, because a single `$` would be an error there.
             start + usize::from(text[start..].starts_with('$'))
         }
     };

@@ -19,7 +19,7 @@ const MIN_WORD_LENGTH: usize = 4;
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Withheld {
     words: Literals,
-    /// Runs in a row, joined by blanks, and which of them are withheld.
+    /// Each phrase is a few consecutive runs of letters and digits, joined by blanks. Its flags say which runs are withheld.
     phrases: BTreeMap<String, [bool; PHRASE_LENGTH]>,
     /// The first run of each phrase.
     beginnings: BTreeSet<String>,
@@ -84,6 +84,7 @@ impl Withheld {
                 .rsplit(|char| ends_word(char) || "…=:,(".contains(char))
                 .next()
                 .unwrap_or_default();
+            // The words are sorted, so if any word starts with the fragment, the next one in order does.
             let next = self.words.texts().range(fragment.to_owned()..).next();
             if fragment.len() >= MIN_WORD_LENGTH
                 && next.is_some_and(|word| word.starts_with(fragment))
@@ -96,6 +97,7 @@ impl Withheld {
 
     /// Learns the words of `whole` that are missing in `kept`. `before` is the value's name, or the argument before it.
     pub(crate) fn learn(&mut self, before: &str, whole: &str, kept: &str) {
+        // Even a value that is kept whole forms a phrase if the argument before it was a withheld single word.
         if whole == kept && self.single_words.is_empty() {
             return;
         }
@@ -112,7 +114,9 @@ impl Withheld {
             let mut start = place.start;
             for piece in whole[place].split_inclusive(ends_word) {
                 let word = piece.trim_end_matches(ends_word);
-                let needs_phrase = word.len() >= MIN_WORD_LENGTH && !self.learn_word(word);
+                let is_long_enough = word.len() >= MIN_WORD_LENGTH;
+                let is_learnt = is_long_enough && self.learn_word(word);
+                let needs_phrase = is_long_enough && !is_learnt;
                 is_withheld[start..start + word.len()].fill(needs_phrase);
                 start += piece.len();
             }
@@ -147,6 +151,7 @@ impl Withheld {
         if let [(only, true)] = sequence[..] {
             self.single_words.insert(only.to_owned());
         }
+        // A short value is one phrase as a whole, but a phrase has at least two runs.
         for window in sequence.windows(sequence.len().clamp(2, PHRASE_LENGTH)) {
             let (runs, withheld): (Vec<&str>, Vec<bool>) = window.iter().copied().unzip();
             if withheld.contains(&true) {

@@ -13,7 +13,8 @@ fn samples(text: &str) -> impl Iterator<Item = String> {
         .map(|line| line.replace('⏎', "\n"))
 }
 
-/// A secret as a placeholder describes it. No sample has one of its own, so none can be a real one.
+/// Generates the secret for a placeholder such as `h32`: a letter for the alphabet, then the length. The samples hold only
+/// placeholders, so the corpus cannot contain a real secret.
 fn made_up(kind: &str, dice: &mut Mutator) -> String {
     let letters = match kind.chars().next() {
         Some('A') => "ABCDEFGHJKLMNPQRSTUVWXYZ23456789",
@@ -28,13 +29,13 @@ fn made_up(kind: &str, dice: &mut Mutator) -> String {
         .get(1..)
         .and_then(|length| length.parse().ok())
         .unwrap_or(9);
-    // A letter first, where the kind has any: it is no flag, and no number.
+    // The secret starts with a letter if its alphabet has one, so that it looks like neither a flag nor a number.
     let first = letters.chars().find(char::is_ascii_alphabetic);
     let rest = (1..length).map(|_| char::from(letters.as_bytes()[dice.below(letters.len())]));
     first.into_iter().chain(rest).collect()
 }
 
-/// The sample with secrets in the places of its placeholders.
+/// Replaces each placeholder such as `§h32§` with a secret. Returns the text and the secrets.
 fn filled(sample: &str, dice: &mut Mutator) -> (String, Vec<String>) {
     let mut secrets = Vec::new();
     let mut text = String::new();

@@ -38,6 +38,7 @@ fn a_secret_of_any_shape_is_withheld() {
             assert_eq!(harmless().entry(&kept), kept, "twice is as once: {entry}");
             let value = entry.strip_prefix("X=").unwrap_or_default();
             let argument = harmless().argument(&["tool".to_owned()], value);
+            // Even the start of a secret must not be left.
             if kept.contains(&secret[..6]) || argument.contains(&secret[..6]) {
                 left.push(format!("{entry}\n  -> {kept}"));
             }

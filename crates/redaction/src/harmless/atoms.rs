@@ -9,6 +9,8 @@ use crate::scan::floor_char_boundary;
 
 /// The limit for a template, or for a variable with its default.
 const MAX_ATOM_BYTES: usize = 400;
+/// A run of this length in a template could be a token rather than the name of a field.
+const LONG_TEMPLATE_RUN: usize = 24;
 
 struct Atom {
     /// The number of bytes in the original text.
@@ -61,10 +63,11 @@ impl Harmless {
         if let Some(template) = text.strip_prefix("{{") {
             let (inner, _) = template.split_once("}}")?;
             let is_harmless = !inner.contains('\n')
-                && runs(inner).all(|run| is_identifier(run) && run.len() < 24);
+                && runs(inner).all(|run| is_identifier(run) && run.len() < LONG_TEMPLATE_RUN);
             return is_harmless.then(|| Atom::unchanged(&text[..inner.len() + "{{}}".len()]));
         }
 
+        // A compose file writes a literal dollar as `$$`.
         let after_dollar = text.strip_prefix("$$").or_else(|| text.strip_prefix('$'))?;
         if let Some(braced) = after_dollar.strip_prefix('{') {
             return self.parse_braced_variable(kind, text, text.len() - braced.len());
@@ -72,6 +75,7 @@ impl Harmless {
 
         let (variable, rest) = split_variable_name(after_dollar);
         let is_inside_word = preceding.ends_with(|char: char| char.is_ascii_alphanumeric());
+        // A password may contain a dollar, so a name that is not in capitals counts only if it is a common word of its own.
         let is_harmless = is_variable(variable)
             || (!is_inside_word && variable.len() > 2 && is_ordinary(variable));
         is_harmless.then(|| Atom::unchanged(&text[..text.len() - rest.len()]))
@@ -103,11 +107,15 @@ impl Harmless {
             return Some(Atom::unchanged(&text[..length]));
         }
 
-        let kind = match (kind, ValueKind::new(variable, self.is_setting)) {
+        // The variable's name decides the kind of its default, unless the whole value is secret or the name says nothing.
+        let default_kind = match (kind, ValueKind::new(variable, self.is_setting)) {
             (ValueKind::Secret, _) | (_, ValueKind::Other) => kind,
             (_, variable_kind) => variable_kind,
         };
-        let kept = format!("{head}{}}}", self.filter_text(kind, default, Syntax::Value));
+        let kept = format!(
+            "{head}{}}}",
+            self.filter_text(default_kind, default, Syntax::Value)
+        );
         Some(Atom { length, kept })
     }
 }
@@ -130,7 +138,8 @@ fn split_variable_name(text: &str) -> (&str, &str) {
 }
 
 fn is_sentence(text: &str) -> bool {
+    const LONG_WORD: usize = 16;
     text.contains(' ')
         && runs(text)
-            .all(|run| run.len() < 16 && run.chars().all(|char| char.is_ascii_alphabetic()))
+            .all(|run| run.len() < LONG_WORD && run.chars().all(|char| char.is_ascii_alphabetic()))
 }

@@ -34,6 +34,7 @@ impl Context {
 
     fn start_line(&mut self, line: &str) {
         if self.syntax == Syntax::File {
+            // A directive is a word with an argument after it, as in `listen 80`.
             let mut words = line.split_whitespace();
             let starts_with_letter = words
                 .next()
@@ -85,6 +86,7 @@ impl Word<'_> {
         let following = self.following();
         let has_value = rest.len() + self.rest_of_line.len() > context.tail_bytes;
 
+        // Base64 also ends in `=`, so without a value only a name such as `DB_HOST=` counts.
         let is_assignment = following.starts_with('=') && (has_value || is_variable(name));
         let is_json_key = !rest.is_empty() && following.starts_with(':');
         let is_yaml_key = rest.is_empty() && self.text.ends_with(':');
@@ -122,7 +124,9 @@ impl Harmless {
     }
 
     fn filter_chunk(&mut self, context: &mut Context, chunk: &str, rest_of_line: &str) -> String {
-        if context.syntax == Syntax::Command && is_among("&& || | ; exec", chunk) {
+        let precedes_program =
+            context.syntax == Syntax::Command && is_among("&& || | ; exec", chunk);
+        if precedes_program {
             context.is_first = true;
             context.named = None;
             return chunk.to_owned();
@@ -151,7 +155,8 @@ impl Harmless {
             let delimiters = &rest_of_chunk[..rest_of_chunk.len() - rest.len()];
 
             let mut harmless = self.keep_as_key(context, &word);
-            if harmless.is_none() {
+            let is_value = harmless.is_none();
+            if is_value {
                 has_value |= runs(text).next().is_some() || text.contains(ATOM);
                 harmless = self.filter_word(context.kind(), text);
 
@@ -159,7 +164,7 @@ impl Harmless {
                     // The value of an attribute or an option ends here.
                     context.named = None;
                 } else if text.contains("://") && rest_of_chunk.starts_with(',') && !has_login {
-                    // More hosts follow, as in `gcomm://db1,db2`.
+                    // More hosts follow, as in `gcomm://db1,db2`. In a URL with a login, the comma may be part of the password.
                     context.named = Some(ValueKind::Host);
                 }
             }
@@ -172,6 +177,7 @@ impl Harmless {
             }
         }
 
+        // A name applies to one value, so the next chunk starts without it.
         if has_value && !expects_more(chunk, &kept) {
             context.named = None;
         }
@@ -189,12 +195,14 @@ impl Harmless {
         let is_assigned = following.starts_with('=');
 
         // After a secret name, a word is taken for the secret unless it clearly starts another setting.
-        let may_start_setting = word.text.starts_with("--") || word.text.len() <= 2 || is_assigned;
+        let may_be_short_flag = word.text.len() <= "-v".len();
+        let may_start_setting = word.text.starts_with("--") || may_be_short_flag || is_assigned;
         let follows_secret_name = context.named == Some(ValueKind::Secret);
         if context.outer == ValueKind::Secret || (follows_secret_name && !may_start_setting) {
             return None;
         }
 
+        // The value of `user` is normally withheld as a login, but not in `user nginx;`.
         if context.syntax == Syntax::File
             && word.text == "user"
             && begins_with_system_account(following)
@@ -217,6 +225,7 @@ impl Harmless {
             return None;
         }
 
+        // A key or a directive describes the value after it. The name of a program says nothing about its arguments.
         if is_key || context.syntax == Syntax::File {
             context.named = Some(ValueKind::new(name, self.is_setting));
         }

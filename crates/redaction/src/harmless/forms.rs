@@ -45,7 +45,7 @@ fn is_transition(left: u8, right: u8) -> bool {
         || (left.is_ascii_lowercase() && right.is_ascii_uppercase())
 }
 
-/// Whether a run of letters and digits looks generated rather than written.
+/// Whether a run of letters and digits looks generated: it has at least four transitions, and more than one per four bytes.
 pub(crate) fn is_random(run: &str) -> bool {
     let transitions = count_transitions(run);
     transitions >= 4 && transitions * 4 > run.len()
@@ -61,7 +61,8 @@ fn has_only(word: &str, punctuation: &str) -> bool {
 
 /// Whether a word looks like the name of a variable, a label or an option.
 pub(super) fn is_identifier(word: &str) -> bool {
-    has_only(word, "-_./:+") && runs(word).all(|run| run.len() <= 40 && !is_random(run))
+    const MAX_RUN_LENGTH: usize = 40;
+    has_only(word, "-_./:+") && runs(word).all(|run| run.len() <= MAX_RUN_LENGTH && !is_random(run))
 }
 
 /// Whether a word looks like a host or file name that a person chose.
@@ -69,6 +70,7 @@ pub fn is_plain(word: &str) -> bool {
     has_only(word, "-_.") && runs(word).all(looks_handwritten)
 }
 
+/// Whether a run is short and has few transitions and digits, as `web01` or `myApp` has.
 fn looks_handwritten(run: &str) -> bool {
     run.len() <= 24
         && count_transitions(run) <= 2
@@ -77,8 +79,9 @@ fn looks_handwritten(run: &str) -> bool {
 
 /// Whether a word consists of common configuration words and small numbers.
 pub fn is_ordinary(word: &str) -> bool {
-    let has_word = runs(word).any(|run| run.len() > 2) || runs(word).count() <= 2;
-    has_only(word, "-_.") && has_word && runs(word).all(is_ordinary_run)
+    // Each run of `a1-b2-c3` is ordinary alone, but together they could be a secret.
+    let is_chain_of_tiny_runs = runs(word).all(|run| run.len() <= 2) && runs(word).count() > 2;
+    has_only(word, "-_.") && !is_chain_of_tiny_runs && runs(word).all(is_ordinary_run)
 }
 
 /// A word of the vocabulary or at most one letter, followed by at most two digits.
@@ -104,6 +107,7 @@ pub(super) fn is_number(word: &str, kind: ValueKind) -> bool {
         return false;
     }
 
+    // A range such as `80-90` has two parts, and a version such as `1.2.3.4` up to four.
     let max_parts = if digits.contains('-') { 2 } else { 4 };
     let mut parts = digits.split(['.', '-']);
     parts.clone().count() <= max_parts && parts.all(|part| is_harmless_integer(part, kind))
@@ -117,8 +121,10 @@ fn is_harmless_integer(digits: &str, kind: ValueKind) -> bool {
         return false;
     };
 
+    // Sizes and limits are usually round, such as 1048576 or 250000.
     let is_round = number.is_multiple_of(1 << 16) || digits.trim_end_matches('0').len() <= 3;
-    kind == ValueKind::Quantity || number <= 65_535 || is_round
+    let may_be_port = number <= 65_535;
+    kind == ValueKind::Quantity || may_be_port || is_round
 }
 
 /// Whether a word is a port, or a variable in its place.

@@ -34,6 +34,7 @@ impl ValueKind {
     pub(super) fn new(name: &str, is_setting: fn(&str) -> bool) -> Self {
         let words = words(name);
         let is_word = |word: &&String| !word.bytes().all(|byte| byte.is_ascii_digit());
+        // Numbers at the end are ignored, so `DB_HOST_1` and `DB_HOST2` both end in `host`.
         let last = words
             .iter()
             .rfind(is_word)

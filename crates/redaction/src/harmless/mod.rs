@@ -96,8 +96,10 @@ impl Harmless {
     /// Filters an argument that follows the arguments in `before`.
     pub fn argument(&mut self, before: &[String], argument: &str) -> String {
         match before {
+            // The argument is a command line in a health check, and after `sh -c`.
             [first] if is_among("CMD CMD-SHELL", first) => self.command(argument),
             [.., shell, flag] if is_shell(shell) && flag.starts_with('-') => self.command(argument),
+            // A flag without a value of its own names this argument, unless the argument is the next flag.
             [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
                 let kind = ValueKind::new(flag.trim_start_matches('-'), self.is_setting);
                 let is_flag = argument.starts_with("--")

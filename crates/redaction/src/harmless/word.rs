@@ -11,6 +11,11 @@ use super::{ATOM, Harmless, WITHHELD};
 const USERS: &str = "admin administrator guest root user";
 /// Options of the JVM that have their value attached.
 const JVM_OPTIONS: [&str; 5] = ["-Xms", "-Xmx", "-Xss", "-Xmn", "-XX:"];
+/// One-letter options that take a password, as in `mysql -p` and `redis-cli -a`.
+const PASSWORD_LETTERS: &str = "apPw";
+/// The one-letter option that takes a login, as in `curl -u`.
+const LOGIN_LETTER: char = 'u';
+const MAX_SCHEME_LENGTH: usize = 32;
 
 /// The test for the path segments of an internal server, which may be any plain words without digits.
 fn is_plain_without_digits(part: &str) -> bool {
@@ -42,11 +47,14 @@ impl Harmless {
             return Some(word.to_owned());
         }
         if let Some((scheme, rest)) = word.split_once("://") {
-            let is_scheme = scheme.split([':', '+']).all(is_plain) && scheme.len() <= 32;
+            // A scheme may have several parts, as in `jdbc:postgresql` or `mongodb+srv`.
+            let is_scheme =
+                scheme.split([':', '+']).all(is_plain) && scheme.len() <= MAX_SCHEME_LENGTH;
             return is_scheme
                 .then(|| format!("{scheme}://{}", self.filter_url(kind, scheme, rest)));
         }
         if kind == ValueKind::Secret {
+            // Under a secret name, only the path of a mounted secret is kept.
             return word
                 .starts_with("/run/secrets/")
                 .then(|| self.filter_path(word, is_plain));
@@ -56,6 +64,7 @@ impl Harmless {
             return Some(word.to_owned());
         }
         if let Some((user, host)) = word.rsplit_once('@') {
+            // A choice such as `office@file` names no user. Anywhere else, the part before `@` may be a login.
             let user_kind = match kind {
                 ValueKind::Choice => ValueKind::Choice,
                 _ => ValueKind::Other,
@@ -88,8 +97,8 @@ impl Harmless {
         let is_letters = name.chars().all(|char| char.is_ascii_alphabetic());
         // `-fsSL` is a group of short options, unless its first letter is one that takes a password.
         let is_short =
-            name.len() <= 2 || (is_letters && name.len() <= 5 && !"apPw".contains(first));
-        // `-retry-join` is a long option with one dash.
+            name.len() <= 2 || (is_letters && name.len() <= 5 && !PASSWORD_LETTERS.contains(first));
+        // `-retry-join` is a long option with one dash, but `-ptiger-lily` may be `-p` with a password.
         let is_words =
             name.contains(['-', '.']) && !name.contains(char::is_numeric) && first != 'p';
         if is_identifier(name) && (is_long || is_short || is_words || is_ordinary(name)) {
@@ -97,7 +106,7 @@ impl Harmless {
         }
 
         let attached = name.strip_prefix(first)?;
-        let kind = if "apPwu".contains(first) {
+        let kind = if PASSWORD_LETTERS.contains(first) || first == LOGIN_LETTER {
             ValueKind::Secret
         } else {
             ValueKind::Other
@@ -116,6 +125,7 @@ impl Harmless {
             self.hosts.insert(word.to_owned());
         }
 
+        // Swarm resolves `tasks.SERVICE` to the tasks of a service.
         let is_tasks_name = word.strip_prefix("tasks.").is_some_and(is_plain);
         is_host
             || is_tasks_name
@@ -128,14 +138,15 @@ impl Harmless {
     pub(super) fn knows(&self, word: &str) -> bool {
         let lower = word.to_ascii_lowercase();
         let stem = lower.trim_end_matches(|char: char| char.is_ascii_digit() || char == ATOM);
+        // The number is up to three digits, or one atom, as in `kafka-{{.Task.Slot}}`.
         let is_numbered =
             lower.len() - stem.len() <= 3 && self.names.contains(stem.trim_end_matches(['-', '.']));
         self.names.contains(&lower) || is_numbered || is_ordinary(word)
     }
 
     fn filter_name(&mut self, kind: ValueKind, word: &str) -> String {
-        let is_empty = word.chars().all(|char| char == ATOM);
-        if is_empty || self.accept_name(kind, word) {
+        let has_only_atoms = word.chars().all(|char| char == ATOM);
+        if has_only_atoms || self.accept_name(kind, word) {
             word.to_owned()
         } else {
             self.withhold(word)
@@ -145,7 +156,7 @@ impl Harmless {
     /// Filters the part of a URL after its scheme.
     fn filter_url(&mut self, kind: ValueKind, scheme: &str, rest: &str) -> String {
         let (user, rest) = match rest.rsplit_once('@') {
-            // With HTTP a user alone is a token.
+            // A known user name is kept, except with HTTP, where a user without a password may be a token.
             Some((user, rest)) if !scheme.starts_with("http") && self.knows(user) => {
                 (format!("{user}@"), rest)
             }
@@ -180,8 +191,11 @@ impl Harmless {
         };
 
         let is_harmless = match authority.split_once(':') {
+            // A choice, such as `Europe/Berlin`.
             _ if kind == ValueKind::Choice => is_plain,
+            // A path on a file server, such as `filer:/srv/assets`.
             Some((_, "")) => is_plain,
+            // A path on an internal server, such as `orders:8080/api`.
             Some((host, _)) if !is_domain(host) => is_plain_without_digits,
             _ => is_ordinary,
         };
@@ -194,10 +208,12 @@ impl Harmless {
         let host = parts.next()?;
         let rest: Vec<&str> = parts.collect();
         let is_login = !rest.is_empty() && self.starts_login(host);
+        // What looks like `user:password` is withheld, unless a host is expected or the "user" is a known name.
         if is_login && kind != ValueKind::Host && !self.names.contains(host) {
             return None;
         }
 
+        // A port shows that the word before it is a host, unless that word has capitals.
         let has_port =
             matches!(rest[..], [port] if is_port(port)) && !host.contains(char::is_uppercase);
         let is_host = host.chars().all(|char| char == ATOM || char == '*')

@@ -19,8 +19,10 @@ fn ends_with_ignore_case(text: &str, suffix: &str) -> bool {
 /// Finds the password in a line of `.pgpass`, `host:port:database:user:password`, from its last colon.
 pub(super) fn pgpass(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     const MAX_LINE: usize = 512;
+    /// The cursor is at the fourth colon, and counts only those before it.
+    const EARLIER_COLONS: usize = 3;
     let Cursor { text, pos, .. } = *cursor;
-    if cursor.colons != 3 || pos - cursor.line_start > MAX_LINE {
+    if cursor.colons != EARLIER_COLONS || pos - cursor.line_start > MAX_LINE {
         return None;
     }
 
@@ -62,6 +64,7 @@ pub(super) fn directive(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     let before = text
         .get(cursor.line_start.max(pos.saturating_sub(REACH))..pos)
         .unwrap_or_default();
+    // netrc writes `login bob password value`, and HAProxy `user bob password value`.
     let has_user = before.ends_with(' ')
         && (before.contains("login ") || before.trim_start().starts_with("user "));
     (is_alone || has_user).then_some(start..end)
@@ -77,7 +80,7 @@ pub(super) fn redis_directive(cursor: &Cursor<'_>) -> Option<Range<usize>> {
         ("sentinel-pass ", 0),
         ("auth-pass ", 1),
     ];
-    /// These precede a real directive, but not its name in a sentence.
+    /// In the middle of a line, a name is a directive only after one of these. Elsewhere it may be a word in a sentence.
     const PREFIXES: [&str; 6] = [
         "\"",
         "'",

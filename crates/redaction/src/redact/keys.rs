@@ -28,7 +28,7 @@ pub(super) fn gossip_keys(text: &str, pos: usize) -> Option<Range<usize>> {
         return None;
     }
 
-    let start = pos + 2;
+    let start = pos + ":[".len();
     let mut depth = 1;
     let end = skip_while(text, start, |byte| {
         match byte {
@@ -55,6 +55,7 @@ pub(super) fn esp_key(text: &str, pos: usize) -> Option<Range<usize>> {
 pub(super) fn private_key(text: &str, pos: usize) -> Option<Range<usize>> {
     let label = text[pos..].strip_prefix("-----BEGIN ")?;
     let (label, body) = label.split_once("-----")?;
+    // The label is like `EC PRIVATE KEY` or `PGP PRIVATE KEY BLOCK`.
     let is_private_key = label.trim_end_matches(" BLOCK").ends_with("PRIVATE KEY")
         && label.bytes().all(|b| b == b' ' || b.is_ascii_uppercase());
     if !is_private_key {
@@ -71,6 +72,7 @@ pub(super) fn private_key(text: &str, pos: usize) -> Option<Range<usize>> {
     Some(start..start + text[start..end].trim_end_matches('\\').len())
 }
 
+/// Finds where a key without an `-----END` line stops: at the first later line that is not only base64.
 fn end_of_base64_lines(text: &str, start: usize) -> usize {
     let mut end = start;
     loop {
@@ -82,12 +84,14 @@ fn end_of_base64_lines(text: &str, start: usize) -> usize {
             text.as_bytes().get(line_end),
             None | Some(b'\n' | b'\r' | b'"')
         );
-        if end > start && !is_only_base64 {
+        let is_first_line = end == start;
+        if !is_first_line && !is_only_base64 {
             return end;
         }
 
         end = skip_while(text, line_end, |b| matches!(b, b'\n' | b'\r'));
-        if end == line_end {
+        let has_line_break = end > line_end;
+        if !has_line_break {
             return end;
         }
     }

@@ -13,8 +13,11 @@ pub(super) fn assigned_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     let before = text[..pos].trim_end_matches(' ');
     let after = &text[pos + 1..];
     let name = name_before(text, before.len());
+    if !is_secret_variable(text, name.clone(), after) {
+        return None;
+    }
     // A PEM block has a rule of its own.
-    if !is_secret_variable(text, name.clone(), after) || after.starts_with("-----BEGIN ") {
+    if after.starts_with("-----BEGIN ") {
         return None;
     }
 
@@ -24,6 +27,7 @@ pub(super) fn assigned_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
         return None;
     }
 
+    // Spaces after `=` are skipped in `name = value`, but `name= word` has an empty value.
     let is_spaced = before.len() < pos;
     let start = if is_spaced {
         skip_while(text, pos + 1, |b| b == b' ')
@@ -37,6 +41,7 @@ pub(super) fn assigned_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     if text[..name.start].ends_with('\'') {
         return Some(start..bare_end(text, start, |b| b == b'\''));
     }
+    // Outside quotes, `token==x` is a comparison. Inside them, it was a value that starts with `=`.
     if is_comparison {
         return None;
     }
@@ -47,6 +52,7 @@ fn is_secret_variable(text: &str, range: Range<usize>, value: &str) -> bool {
     let name = &text[range.clone()];
     // `PWD` is also the working directory, whose value starts with a slash.
     let is_password = name.eq_ignore_ascii_case("pwd") && !value.starts_with(['/', '"']);
+    // XML may have the name in another attribute: `name="password" value="..."`.
     let is_xml_pair = name == "value" && ends_with_secret_attribute(text[..range.start].trim_end());
     is_password || is_xml_pair || is_secret(name) || is_jaas_user(text, range)
 }
@@ -85,7 +91,8 @@ fn is_consul_token(text: &str, name: Range<usize>) -> bool {
 /// Finds the value of `--password value` in a command, or in a JSON or YAML list.
 pub(super) fn flag_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     let Cursor { text, pos, .. } = *cursor;
-    if text[..pos].ends_with(is_name_char) {
+    let is_inside_word = text[..pos].ends_with(is_name_char);
+    if is_inside_word {
         return None;
     }
 
@@ -94,7 +101,9 @@ pub(super) fn flag_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
         b.is_ascii_alphanumeric() || b"-_.".contains(&b)
     });
     let name = &text[start..end];
-    if !is_secret(name) || name.ends_with("stdin") {
+    // `--password-stdin` takes no value.
+    let takes_secret = is_secret(name) && !name.ends_with("stdin");
+    if !takes_secret {
         return None;
     }
 
@@ -118,6 +127,7 @@ pub(super) fn json_value(text: &str, pos: usize) -> Option<Range<usize>> {
     let closed = Quote::before(text, text[..pos].trim_end_matches(' ').len())?;
     let name = name_before(text, closed.start);
     let opening = Quote::before(text, name.start)?;
+    // Quotes that are escaped differently belong to different strings, so they do not enclose a key.
     if opening.depth != closed.depth {
         return None;
     }
@@ -181,6 +191,7 @@ pub(super) fn yaml_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
     let follows_escaped_newline = text[..name.start]
         .trim_end_matches([' ', '-'])
         .ends_with("\\n");
+    // A string may start with YAML, as in `"password: value"`. Only passwords count there.
     let begins_string = text[..name.start].ends_with('"') && lowercase_name.contains("passw");
     let starts_line = cursor.is_first_word(name.start) || follows_escaped_newline || begins_string;
     // YAML's flow style: `{name: value, ...}`.
@@ -253,7 +264,9 @@ pub(super) fn go_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
         b' ' => cursor.has_bracket,
         _ => false,
     };
-    if !starts_field || text[pos + 1..].starts_with([' ', ':', '/']) || !is_secret(&text[name]) {
+    // A colon followed by one of these belongs to prose, to a `::` or to a URL.
+    let has_attached_value = !text[pos + 1..].starts_with([' ', ':', '/']);
+    if !starts_field || !has_attached_value || !is_secret(&text[name]) {
         return None;
     }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 /// Finds the `user:password` of a URL. With HTTP a user alone counts too, because it may be a token.
 pub(super) fn userinfo(text: &str, pos: usize) -> Option<Range<usize>> {
     let rest = text[pos..].strip_prefix("://")?;
-    let start = pos + 3;
+    let start = pos + "://".len();
     // Stopping at the next URL keeps the time linear.
     let rest = rest.split("://").next().unwrap_or_default();
     let authority = &rest[..authority_length(rest)];
@@ -36,6 +36,7 @@ fn authority_length(text: &str) -> usize {
     for (index, char) in text.char_indices() {
         let is_end = match char {
             '/' | '?' | '#' | '"' | '\'' | '<' | '>' | '`' => true,
+            // An escape such as `\n` ends the URL, but `\u0026` is a character in it.
             '\\' => !text[index..].starts_with("\\u"),
             _ => char.is_whitespace(),
         };
@@ -55,6 +56,7 @@ fn end_of_spaced_password(rest: &str, space: usize) -> Option<usize> {
         .all(|b| b.is_ascii_digit());
     let is_variable = after_colon.starts_with(['$', '%', '{']) || user.contains("${");
     let is_ipv6 = user.starts_with('[');
+    // Such a colon starts no password, as in `tcp://host:2377: refused for me@home` or `http://host:$PORT && mail me@home`.
     if is_port || is_variable || is_ipv6 {
         return None;
     }
