@@ -7,7 +7,7 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Writes the explanation of a check: its doc comment, the facts it reads, and the checks that may be its cause.
 pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
-    // The explanations are part of the program, so they are shown as written in every locale.
+    // The explanations are our own text, so their characters are not replaced with ASCII in any locale.
     let mut writer = ReportWriter::new(
         out,
         Terminal {
@@ -32,7 +32,7 @@ pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Resu
 
     let needs: Vec<&str> = meta.needs.iter().map(|need| need.name()).collect();
     writer.flow(
-        Indent(0, 7),
+        Indent(0, "Reads: ".len()),
         &[
             Span::new(Style::Bold, "Reads: "),
             Span::plain(needs.join(", ")),
@@ -42,7 +42,7 @@ pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Resu
     let causes = swarm_checks::possible_causes(meta).join(", ");
     if !causes.is_empty() {
         writer.flow(
-            Indent(0, 11),
+            Indent(0, "Caused by: ".len()),
             &[Span::new(Style::Bold, "Caused by: "), Span::plain(causes)],
         )?;
     }
@@ -64,6 +64,7 @@ fn write_markdown(writer: &mut ReportWriter<'_>, text: &str) -> io::Result<()> {
         } else if in_code_block {
             writer.line(4, Style::Cyan, line)?;
         } else if line.starts_with("    ") {
+            // An indented code block keeps its own indentation.
             writer.line(0, Style::Cyan, line)?;
         } else if line.starts_with('#') {
             writer.flow(

@@ -179,7 +179,8 @@ fn write_rows(writer: &mut ReportWriter<'_>, matrix: &Matrix, wide: bool) -> io:
 fn write_with_colored_symbols(writer: &mut ReportWriter<'_>, table: &Table) -> io::Result<()> {
     let styles = ALL_STATES.map(|state| (writer.symbol(symbol(state)), style(state)));
     for (index, line) in table.lines().enumerate() {
-        if index == 0 {
+        let is_header = index == 0;
+        if is_header {
             writer.flow(Indent(0, 0), &[Span::solid(Style::Faint, line.trim_end())])?;
             continue;
         }
