@@ -173,6 +173,8 @@ fn leading_field(steps: &[Step]) -> Option<(&str, &[Step])> {
     }
 }
 
+/// Returns the source of a fact, or the first gap in it along the steps `rest`. The source is `None` if the name was not
+/// that of a converted fact, as in `host.name`.
 fn source_of<'a>(
     converted: Option<&'a ConvertedFact>,
     rest: &[Step],
@@ -189,6 +191,7 @@ fn source_of<'a>(
 
 /// Follows the steps into a value, and returns the first nested fact that is a gap.
 fn find_gap<'a>(value: &'a (dyn Val + 'a), steps: &'a [Step]) -> Option<Gap> {
+    // A nested fact that could not be collected is a map that has its gap as JSON under `GAP_KEY`.
     if let Some(text) = values::field(value, GAP_KEY).and_then(values::text) {
         return serde_json::from_str(text).ok();
     }

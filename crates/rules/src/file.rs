@@ -95,7 +95,8 @@ pub fn read(path: &Path, is_taken: &dyn Fn(&str) -> bool) -> Result<Declared, Ve
     })?;
 
     let file = path.display().to_string();
-    if super::errors::has_errors(&text) {
+    let declares_known_errors = super::errors::has_errors(&text);
+    if declares_known_errors {
         return super::errors::read(&text, &file, is_taken).map(Declared::Errors);
     }
     if has_program_table(&text) {
@@ -237,8 +238,8 @@ impl Validator<'_> {
             .remedy
             .and_then(|remedy| self.parse_remedy(&remedy, &variables));
         // The single values that the condition reads serve as evidence if the rule names none.
-        let values = when.iter().flat_map(|when| &when.values);
-        let values = values
+        let value_texts = when.iter().flat_map(|when| &when.values);
+        let values = value_texts
             .filter_map(|text| Expression::parse(text, &variables).ok())
             .collect();
 
@@ -273,6 +274,7 @@ impl Validator<'_> {
         variables: &Variables,
     ) -> Option<Expression> {
         let Some(written) = written else {
+            // A log rule needs no condition, because its pattern already decides.
             if subjects != Subjects::Log {
                 self.report(0, "missing field `when`".to_owned());
             }
@@ -467,8 +469,9 @@ impl Validator<'_> {
         match built {
             Ok(pattern) => Some(pattern),
             Err(error) => {
+                // The regex crate draws the pattern over several lines, and ends with one like "error: unclosed group".
                 let text = error.to_string();
-                let last = text
+                let reason = text
                     .lines()
                     .last()
                     .unwrap_or_default()
@@ -476,7 +479,7 @@ impl Validator<'_> {
                     .to_owned();
                 self.report(
                     written.span().start,
-                    format!("the pattern is not valid: {last}"),
+                    format!("the pattern is not valid: {reason}"),
                 );
                 None
             }
@@ -543,6 +546,7 @@ fn find_id_error(id: &str, is_taken: &dyn Fn(&str) -> bool) -> Option<String> {
     };
 
     let is_built_in = built_in().any(|check| check.meta.id.split('/').next() == Some(category));
+    // A broken rule file without a readable ID is reported as `rules/FILE`, so that category is reserved too.
     if is_built_in || category == "rules" {
         return Some(format!(
             "the category {category:?} belongs to swarm-doctor; use another, such as site"

@@ -49,6 +49,7 @@ impl LogLines {
     }
 }
 
+/// Without a time limit, every line counts. With one, a line that has no timestamp does not.
 fn is_recent(line: &Line, since: Option<Timestamp>) -> bool {
     match since {
         Some(since) => line.at.is_some_and(|time| time >= since),

@@ -37,7 +37,8 @@ impl Message {
                 plain.push('}');
                 rest = next;
             } else {
-                let (expression, next) = parse_braced(after, text.len() - after.len(), variables)?;
+                let brace_offset = text.len() - after.len();
+                let (expression, next) = parse_braced(after, brace_offset, variables)?;
                 parts.push(Part::Text(std::mem::take(&mut plain)));
                 parts.push(Part::Value(expression));
                 rest = next;
@@ -90,15 +91,16 @@ fn parse_braced<'a>(
     match Expression::parse(source, variables) {
         Ok(expression) => Ok((expression, rest)),
         Err(mut errors) => {
+            let expression_start = offset + "{".len();
             for error in &mut errors {
-                error.at += offset + 1;
+                error.at += expression_start;
             }
             Err(errors)
         }
     }
 }
 
-/// Skips braces in string literals, and nested pairs of braces.
+/// Returns the text before and after the closing brace. Braces in string literals and nested pairs of braces are skipped.
 fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0_usize;
     let mut quote = None;

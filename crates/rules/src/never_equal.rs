@@ -21,7 +21,7 @@ pub(super) fn reason(path: &Path, shape: Shape, constant: &LiteralValue) -> Opti
         return Some(format!("is one of {}", choices.join(", ")));
     }
 
-    // The docker command prints these words with a capital, and the API does not.
+    // The docker command prints the values of these fields with a capital (`Running`), but the API does not (`running`).
     if let LiteralValue::String(text) = constant
         && let [Step::Field(field)] = &path.steps[..]
         && ["state", "desired", "availability"].contains(&field.as_str())
@@ -34,6 +34,7 @@ pub(super) fn reason(path: &Path, shape: Shape, constant: &LiteralValue) -> Opti
 
 fn describe_type_mismatch(unresolved: &'static Value, constant: &LiteralValue) -> Option<String> {
     let schema = resolve_schema(unresolved);
+    // The schema of an optional value is either `anyOf: [T, null]` or `type: [T, "null"]`.
     let is_optional = unresolved.get("anyOf").is_some() || schema["type"].is_array();
     let kind = schema["type"]
         .as_str()
@@ -44,6 +45,7 @@ fn describe_type_mismatch(unresolved: &'static Value, constant: &LiteralValue) -
         ("string", LiteralValue::Null) if !is_optional => {
             "is a text; compare it with \"\", or test a key with `in`"
         }
+        // These comparisons can be true.
         (_, LiteralValue::Null)
         | ("string", LiteralValue::String(_))
         | ("boolean", LiteralValue::Boolean(_))

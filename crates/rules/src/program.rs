@@ -94,10 +94,12 @@ impl ProgramCheck {
         } = found;
         let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
         let mut pieces = evidence.into_iter().take(MAX_EVIDENCE);
+        // A finding needs evidence, so the summary stands in if the program gave none.
         let first = pieces.next().unwrap_or_else(|| summary.clone());
 
         let finding = out.report(subject, summary, Evidence::value(runs, first));
         finding.on_nodes([host.name.clone()]);
+        // The program may lower the severity that the rule file states, but not raise it.
         if let Some(severity) = severity {
             finding.severity = finding.severity.min(severity.into());
         }

@@ -82,15 +82,16 @@ impl Check for Rule {
             context.add_variable_as_val("hosts", facts.host_list());
         }
 
-        let mut more = 0_usize;
+        let mut unreported = 0_usize;
         for case in self.cases(ctx.snapshot, &facts, out) {
-            self.judge_case(case, &facts, &context, out, &mut more);
+            self.judge_case(case, &facts, &context, out, &mut unreported);
         }
         if let Some(last) = out.found.last_mut()
-            && more > 0
+            && unreported > 0
         {
-            last.summary
-                .push_str(&format!("; {more} more subjects have the same problem"));
+            last.summary.push_str(&format!(
+                "; {unreported} more subjects have the same problem"
+            ));
         }
     }
 }
@@ -118,14 +119,14 @@ impl Rule {
             .any(|path| path.root == name)
     }
 
-    /// Counts the case in `more` instead of reporting it, once there are [`MAX_FINDINGS`].
+    /// Reports the case if the condition holds. Once there are [`MAX_FINDINGS`], it is only counted in `unreported`.
     fn judge_case(
         &self,
         case: Case<'_>,
         facts: &Facts,
         context: &Context<'_, '_>,
         out: &mut Findings<'_>,
-        more: &mut usize,
+        unreported: &mut usize,
     ) {
         let mut context = context.new_inner_scope();
         for (name, value) in case.variables {
@@ -143,7 +144,7 @@ impl Rule {
         evidence.extend(self.gather_evidence(facts, case.host, &context));
         evidence.truncate(MAX_EVIDENCE);
 
-        // Several probes of one link are one finding.
+        // Cases with the same subject, such as several probes of one link, share one finding.
         if let Some(existing) = out
             .found
             .iter_mut()
@@ -157,7 +158,7 @@ impl Rule {
         }
 
         if out.found.len() >= MAX_FINDINGS {
-            *more += 1;
+            *unreported += 1;
             return;
         }
         let mut evidence = evidence.into_iter();
@@ -182,6 +183,7 @@ impl Rule {
         host: Option<&HostFacts>,
         context: &Context<'_, '_>,
     ) -> Result<bool, Gap> {
+        // If a fact that the condition reads has a gap, the result is unknown and the condition is not evaluated.
         let source = self.find_source(when, facts, host)?;
         let what = match when.evaluate(context) {
             Ok(Value::Bool(holds)) => return Ok(holds),

@@ -10,6 +10,9 @@ use swarm_facts::only;
 
 static SCHEMA: LazyLock<Value> = LazyLock::new(swarm_facts::schema);
 
+/// How many references in a row are followed. Real chains are short; the limit keeps a cycle from being endless.
+const MAX_REFERENCES: usize = 16;
+
 /// The JSON Schema of the facts, as `schema facts` prints it.
 pub fn facts_schema() -> String {
     format!("{:#}\n", *SCHEMA)
@@ -98,8 +101,7 @@ impl Shape {
 /// The schema without references, and without the null of an optional value.
 pub(super) fn resolve_schema(schema: &'static Value) -> &'static Value {
     let mut schema = schema;
-    // A chain of references is short; the limit keeps a cycle from being endless.
-    for _ in 0..16 {
+    for _ in 0..MAX_REFERENCES {
         let reference = schema
             .get("$ref")
             .and_then(Value::as_str)
@@ -137,11 +139,11 @@ fn fields(schema: &'static Value) -> Fields {
         }
     }
 
+    // The schemas `true` and `{}` accept any value.
+    let is_unconstrained = schema.as_object().is_none_or(serde_json::Map::is_empty);
     if !known.is_empty() {
         Fields::Known(known)
-    } else if allows_type(schema, "object")
-        || schema.as_object().is_none_or(serde_json::Map::is_empty)
-    {
+    } else if allows_type(schema, "object") || is_unconstrained {
         Fields::Any
     } else {
         Fields::None
@@ -212,6 +214,7 @@ impl CachedSchema {
     }
 
     fn resolve_element(&self) -> Option<Box<Self>> {
+        // `additionalProperties` may also be a boolean, which does not describe the values.
         let map_values = self
             .schema
             .get("additionalProperties")

@@ -188,6 +188,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Map<'a>, SerializeError> {
+        // Only the elements of a list lose fields. A fact that is itself a map or a struct keeps all.
         let fields = if self.is_element { self.fields } else { None };
         let size = fields.map_or(length.unwrap_or_default(), BTreeSet::len);
         Ok(Map {
@@ -273,6 +274,7 @@ pub(super) struct Map<'a> {
     schema: Option<&'a CachedSchema>,
     fields: Option<&'a BTreeSet<String>>,
     entries: HashMap<CelMapKey<'static>, CelValue>,
+    /// The key whose value serde passes next.
     key: Option<String>,
 }
 
@@ -281,6 +283,7 @@ impl Map<'_> {
         self.fields.is_none_or(|fields| fields.contains(name))
     }
 
+    /// The schema of a struct's field, or else that of all values of a map.
     fn schema_of(&self, name: &str) -> Option<&CachedSchema> {
         let schema = self.schema?;
         schema.fields().get(name).or_else(|| schema.element())

@@ -14,7 +14,8 @@ pub(super) fn is_optional(shape: Shape) -> bool {
     schema["type"] == json!(["string", "null"]) && schema.get("format").is_none()
 }
 
-/// Replaces each of these fields by `FIELD == null ? "" : FIELD`, unless it is compared with `null`.
+/// Replaces each read of an optional text by `FIELD == null ? "" : FIELD`, unless it is compared with `null`.
+/// `field_ids` has the IDs of those reads in the syntax tree.
 pub(super) fn default_to_empty(node: &mut IdedExpr, field_ids: &[u64]) {
     for child in children(node) {
         default_to_empty(child, field_ids);

@@ -27,6 +27,9 @@ const FUNCTIONS: [&str; 13] = [
     "type",
 ];
 
+/// How many of the existing fields an error about an unknown field lists.
+const MAX_LISTED_FIELDS: usize = 12;
+
 /// A value in an expression: what it is, and where it comes from if that is known.
 #[derive(Clone)]
 pub(super) struct Typed {
@@ -59,12 +62,15 @@ impl Typed {
     }
 }
 
-/// The public fields are the results, which [`super::Expression`] describes.
+/// Collects what one expression reads. The public fields are the results.
 pub(super) struct Analyzer<'a> {
     text: &'a str,
     scope: BTreeMap<String, Typed>,
+    /// The variables and facts that are read. A gap in any of them makes the result unknown.
     pub(super) facts: BTreeSet<Path>,
+    /// The single values that are read, each with its text, such as `node.state`.
     pub(super) values: BTreeMap<Path, String>,
+    /// Every path that is read, and how often its whole value is used instead of a field or an element.
     pub(super) parts: BTreeMap<Path, usize>,
     pub(super) errors: Vec<ExpressionError>,
     pub(super) warnings: Vec<String>,
@@ -96,7 +102,9 @@ impl<'a> Analyzer<'a> {
             Expr::Select(select) => {
                 let operand = self.visit(&select.operand);
                 let field = self.visit_field(&operand, &select.field);
-                if !select.test && unset_text::is_optional(field.shape) {
+                // `has(node.name)` only tests whether the field exists, and does not use its value.
+                let is_presence_test = select.test;
+                if !is_presence_test && unset_text::is_optional(field.shape) {
                     self.optional_texts.push(node.id);
                 }
                 field
@@ -141,13 +149,15 @@ impl<'a> Analyzer<'a> {
         // named list counts as read in whole.
         self.record_read(&element);
         self.retract_whole_read(&element);
-        if matches!(
+        let is_plainly_named = matches!(
             comprehension.iter_range.expr,
             Expr::Ident(_) | Expr::Select(_)
-        ) {
+        );
+        if is_plainly_named {
             self.retract_whole_read(&range);
         }
 
+        // CEL expands `all`, `map` and the like into a loop with an accumulator, whose type is known only after the step.
         let outer = self.scope.clone();
         self.scope
             .insert(comprehension.accu_var.clone(), Typed::ANY);
@@ -167,6 +177,7 @@ impl<'a> Analyzer<'a> {
             return typed;
         }
 
+        // The name of a function is no mistake here, because some are also types, as in `type(x) == int`.
         if !FUNCTIONS.contains(&name) {
             // Names with `@` are the hidden accumulators of CEL's macros.
             let known: Vec<&str> = self
@@ -277,7 +288,8 @@ impl<'a> Analyzer<'a> {
         if typed.shape.is_fact() || is_root {
             self.facts.insert(path.clone());
         }
-        if !is_root && !path.steps.contains(&Step::Each) {
+        let is_single_value = !is_root && !path.steps.contains(&Step::Each);
+        if is_single_value {
             self.values.insert(path.clone(), path.to_string());
         }
     }
@@ -310,7 +322,8 @@ fn field_shape(operand: &Typed, name: &str) -> Result<Shape, String> {
 
     let known = match operand.shape.fields() {
         Fields::Known(known) => known,
-        // A value of unknown shape could be a fact with a gap, which would go unnoticed.
+        // A value of unknown shape could be a fact with a gap, which would go unnoticed. A log line has no known shape
+        // either, but it contains no facts.
         Fields::Any if is_any(operand) && !is_log_line => {
             return Err(format!(
                 "the fields of this value are not known, so {name:?} cannot be read"
@@ -324,7 +337,7 @@ fn field_shape(operand: &Typed, name: &str) -> Result<Shape, String> {
     }
 
     let hint = hint(name, known.keys().copied());
-    let examples: Vec<&str> = known.keys().copied().take(12).collect();
+    let examples: Vec<&str> = known.keys().copied().take(MAX_LISTED_FIELDS).collect();
     let more = if known.len() > examples.len() {
         ", ..."
     } else {
@@ -350,7 +363,8 @@ fn is_any(typed: &Typed) -> bool {
     matches!(typed.shape, Shape::Any)
 }
 
-/// The path of a list literal with this element: `nodes` for `nodes[]`. Other paths stay, because lookups skip the extra index.
+/// The path of a list literal such as `[x]`, given its element `x`. If `x` comes from `nodes[]`, the list counts as `nodes`.
+/// Any other path is kept: `[host]` counts as `host`, and a lookup skips the index in `[host][0]`.
 fn list_path(element: &Typed) -> Option<Path> {
     let mut path = element.path.clone()?;
     path.steps.pop_if(|step| *step == Step::Each);

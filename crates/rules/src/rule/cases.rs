@@ -68,10 +68,10 @@ impl Rule {
                 }
             }
             Subjects::Host | Subjects::Network | Subjects::Link | Subjects::Log => {
-                for (host, facts) in snapshot.hosts.iter().zip(&facts.hosts) {
-                    match self.host_cases(host, facts) {
+                for (host, host_facts) in snapshot.hosts.iter().zip(&facts.hosts) {
+                    match self.host_cases(host, host_facts) {
                         Ok(more) => cases.extend(more),
-                        Err(gap) => out.inconclusive(Subject::Node(facts.name.clone()), gap),
+                        Err(gap) => out.inconclusive(Subject::Node(host_facts.name.clone()), gap),
                     }
                 }
             }
@@ -100,6 +100,7 @@ impl Rule {
             return Ok(Vec::from_iter(log_case(pattern, host, facts)?));
         }
         let Some(field) = self.subjects.list_in_host() else {
+            // The rule is about the host itself.
             return Ok(vec![Case::for_host(facts)]);
         };
         let list = match facts.get(field) {
@@ -192,6 +193,7 @@ impl<'a> Names<'a> {
                 Subject::Node(NodeName(text_at(element, &["name"]))),
                 Vec::new(),
             ),
+            // A finding about a task is reported on its service, and shows on the task's node.
             Subjects::Task => {
                 let id = text_at(element, &["service"]);
                 let name = self
@@ -204,6 +206,7 @@ impl<'a> Names<'a> {
                     .map(|name| (*name).clone());
                 (Subject::Service(name), node.into_iter().collect())
             }
+            // Only `Subjects::Service` is left, because the other kinds have no list in the swarm.
             _ => (Subject::Service(text_at(element, &["name"])), Vec::new()),
         }
     }

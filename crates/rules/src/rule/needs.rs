@@ -91,8 +91,9 @@ impl Rule {
                 Some(Step::Field(name)) => {
                     fields.insert(name.clone());
                 }
-                // The element was only passed on the way to its fields, which have paths of their own.
+                // The element is never used as a whole. The fields that are read from it have paths of their own.
                 None if *whole_reads == 0 => {}
+                // The element is indexed or used as a whole, as in `n == node`, so any field may matter.
                 Some(Step::Each) | None => return None,
             }
         }
