@@ -78,7 +78,7 @@ impl Console {
         self.write(|writer| writer.flow(Indent(0, 2), &[Span::new(style, text)]));
     }
 
-    /// Writes lines, never wrapped.
+    /// Writes indented lines without wrapping them, so that they can be copied.
     pub fn lines(&self, lines: &[String]) {
         self.write(|writer| {
             lines

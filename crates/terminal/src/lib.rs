@@ -44,6 +44,11 @@ const TERMINALS_WITH_LINKS: [&str; 6] = [
     "Tabby",
 ];
 
+/// The first `VTE_VERSION` with links, 0.50. VTE is the library behind GNOME Terminal.
+const FIRST_VTE_WITH_LINKS: u32 = 5000;
+/// The first `KONSOLE_VERSION` with links, 20.12.
+const FIRST_KONSOLE_WITH_LINKS: u32 = 201_200;
+
 /// The capabilities of an output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terminal {
@@ -103,7 +108,7 @@ pub fn color_wanted(when: When, terminal: bool, variable: &dyn Fn(&str) -> Strin
 
 /// How the user would start this program again with the same rights.
 pub fn own_command() -> &'static str {
-    // In a shell from `sudo -i` the prefix is needless, but works.
+    // sudo sets this variable. It is also set in a shell from `sudo -i`, where another `sudo` is needless but harmless.
     if env::var_os("SUDO_UID").is_some() {
         "sudo swarm-doctor"
     } else {
@@ -113,14 +118,15 @@ pub fn own_command() -> &'static str {
 
 /// Whether the terminal is one that follows OSC 8 links. Others may print the escape.
 fn follows_links(variable: &dyn Fn(&str) -> String) -> bool {
+    let is_windows_terminal = || !variable("WT_SESSION").is_empty();
     TERMINALS_WITH_LINKS.contains(&variable("TERM_PROGRAM").as_str())
         || variable("VTE_VERSION")
             .parse()
-            .is_ok_and(|version: u32| version >= 5000)
+            .is_ok_and(|version: u32| version >= FIRST_VTE_WITH_LINKS)
         || variable("KONSOLE_VERSION")
             .parse()
-            .is_ok_and(|version: u32| version >= 201_200)
-        || !variable("WT_SESSION").is_empty()
+            .is_ok_and(|version: u32| version >= FIRST_KONSOLE_WITH_LINKS)
+        || is_windows_terminal()
         || matches!(
             variable("TERM").as_str(),
             "xterm-kitty" | "xterm-ghostty" | "foot" | "alacritty"

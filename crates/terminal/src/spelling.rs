@@ -14,6 +14,7 @@ pub fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
 
 /// The known name that was probably meant: one with a few typing errors, or without its category.
 pub fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    // At most half of the text may be wrong, or a short word would resemble any short name.
     let max_typos = MAX_TYPOS.min(text.len() / 2);
     known
         .map(|id| (count_typos(text, id), id))

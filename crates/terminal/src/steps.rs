@@ -62,9 +62,10 @@ fn write_step(
     )?;
 
     // The risk that is printed above the steps covers only the main ones, so a risky alternative states its own.
+    let is_high_risk = step.effect().needs_two_facts();
     if let Some(warning) = step.effect().warning()
         && step.is_alternative()
-        && step.effect().needs_two_facts()
+        && is_high_risk
     {
         let risk = format!("{} {warning}", risk_label(step.effect().risk()));
         writer.flow(

@@ -15,13 +15,15 @@ const STACKED_MARKS: usize = 3;
 /// With `ascii`, all other non-ASCII characters are escaped too, because a terminal in another encoding may take their
 /// bytes for an escape sequence.
 pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+    let is_printable_ascii = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+    if is_printable_ascii {
         return Cow::Borrowed(text);
     }
 
     let mut shown = String::with_capacity(text.len() + 16);
     let mut marks = 0;
     for char in text.chars() {
+        // Count the characters without width that follow each other, because they stack on one letter.
         marks = if columns_of(char) == 0 { marks + 1 } else { 0 };
         match char {
             '\n' if ascii => shown.push_str("\\n"),
@@ -138,12 +140,13 @@ pub fn cut(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
 
     let ellipsis = if ascii { " ... " } else { " … " };
     let room = limit.saturating_sub(columns(ellipsis));
+    // The start of the text gets two thirds of the room, and the end gets what is left.
     let (head, rest) = split_at_column(text, room * 2 / 3);
     let tail = last_columns(rest, room.saturating_sub(columns(head)));
 
     let head = whole_words_before(head, rest);
-    let skipped = text.len() - tail.len();
-    let tail = whole_words_after(text.get(..skipped).unwrap_or_default(), tail);
+    let tail_start = text.len() - tail.len();
+    let tail = whole_words_after(text.get(..tail_start).unwrap_or_default(), tail);
     Cow::Owned(format!(
         "{}{ellipsis}{}",
         head.trim_end(),

@@ -2,6 +2,8 @@
 
 use crate::spelling::hint;
 
+const NO_BREAK_SPACE: char = '\u{a0}';
+
 /// The line and the column of a byte offset, each counted from 1.
 pub fn line_and_column(text: &str, offset: usize) -> (u32, u32) {
     let before = text.get(..offset).unwrap_or(text);
@@ -23,7 +25,7 @@ pub fn describe_error(text: &str, error: &toml::de::Error) -> (usize, String) {
         .nth(line_number as usize - 1)
         .unwrap_or_default();
 
-    let message = if word_at(text, offset).contains('\u{a0}') {
+    let message = if word_at(text, offset).contains(NO_BREAK_SPACE) {
         "the line has a no-break space; replace it with a plain one".to_owned()
     } else if let Some(advice) = advice_for_common_mistake(line.trim(), &complaint) {
         advice
@@ -53,14 +55,12 @@ fn advice_for_common_mistake(line: &str, complaint: &str) -> Option<String> {
     let value = line
         .split_once('=')
         .map_or("", |(_, value)| value.trim_start_matches([' ', '[']));
+    let is_table_header = line.starts_with('[') && line.ends_with(']');
     if value.starts_with(['“', '”', '„', '‘', '’']) {
         Some("the value has typographic quotes; use straight ones (\")".to_owned())
     } else if complaint.ends_with("expected a TOML datetime") {
         Some("write the day without quotes, such as 2027-01-31".to_owned())
-    } else if complaint.ends_with("expected a sequence")
-        && line.starts_with('[')
-        && line.ends_with(']')
-    {
+    } else if complaint.ends_with("expected a sequence") && is_table_header {
         Some(format!(
             "write [{line}] with double brackets, because there can be several"
         ))

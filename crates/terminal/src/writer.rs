@@ -255,7 +255,8 @@ impl<'a> ReportWriter<'a> {
         for word in self.split_into_words(spans) {
             if !line.stretches.is_empty() {
                 let width: usize = word.iter().map(|stretch| columns(&stretch.text)).sum();
-                if line.width + 1 + width <= self.room(line.indent).max(1) {
+                let width_with_word = line.width + " ".len() + width;
+                if width_with_word <= self.room(line.indent).max(1) {
                     line.push(" ", &Stretch::space());
                 } else {
                     self.break_line(&mut line, wrap_indent)?;
@@ -277,6 +278,7 @@ impl<'a> ReportWriter<'a> {
         let mut rest = stretch.text.as_str();
         loop {
             let room = self.room(line.indent);
+            // An indentation may take up the whole page. A line then still gets one column, so that the loop ends.
             if !is_wider(rest, room.max(1).saturating_sub(line.width)) {
                 line.push(rest, stretch);
                 return Ok(());
@@ -317,6 +319,7 @@ impl<'a> ReportWriter<'a> {
                 text.split(' ').collect()
             };
             for (index, piece) in pieces.into_iter().enumerate() {
+                // Only a space starts a word, so the first piece continues the last word of the previous span.
                 if index > 0 {
                     words.push(Word::new());
                 }
