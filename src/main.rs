@@ -14,6 +14,7 @@ const USAGE_ERROR: u8 = 2;
 
 fn main() -> ExitCode {
     let started = Instant::now();
+    // The name service modules of the host would crash a static glibc. This must come before any lookup or thread.
     swarm_os::name_service::load_no_modules();
 
     let arguments = match cli::invocation(std::env::args_os()) {
@@ -65,9 +66,11 @@ fn run(Cli { command, debug }: Cli, started: Instant) -> ExitCode {
 
 /// A report says by itself what it could not read. Other commands that read this node need the hint.
 fn needs_sudo_hint(command: &Command) -> bool {
-    if command.output().is_some() || rustix::process::geteuid().is_root() {
+    let prints_report = command.output().is_some();
+    if prints_report || rustix::process::geteuid().is_root() {
         return false;
     }
+    // The hint is only for the engine at this host's default socket. `history` has no source, and reads this host too.
     command.is_about_this_host() && command.live_source().is_none_or(names_default_engine)
 }
 
@@ -80,7 +83,8 @@ fn print_docker_plugin_metadata(metadata: &str) -> ExitCode {
 
 /// clap returns `--help` and `--version` as errors too. A failed write is ignored, because there is nowhere left to report it.
 fn print_help_or_usage_error(error: &clap::Error) -> ExitCode {
-    if !error.use_stderr() {
+    let is_help_or_version = !error.use_stderr();
+    if is_help_or_version {
         let _ = error.print();
         return ExitCode::SUCCESS;
     }

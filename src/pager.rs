@@ -35,7 +35,7 @@ fn start_pager() -> Option<Child> {
     let mut command = Command::new(words.next()?);
     command.args(words).stdin(Stdio::piped());
     if std::env::var_os("LESS").is_none() {
-        // Show colours, and leave the text on the screen.
+        // Quit if the text fits (F), show colours (R), and leave the text on the screen (X).
         command.env("LESS", "FRX");
     }
     command.spawn().ok()

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 /// The pause between two runs of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until one passes or the time is over, and prints why it waits. The last run is returned.
+/// Repeats the examination until it passes or the time is over, and prints why it waits. Returns the last diagnosis.
 pub async fn wait(
     examine: impl AsyncFn() -> Result<Diagnosis, ExpectedError>,
     policy: &Policy,
@@ -29,6 +29,7 @@ pub async fn wait(
         let why = match reason_to_wait(&diagnosis, policy) {
             Some(why) if !left.is_zero() => why,
             _ => {
+                // This marks the run as incomplete if a rolling update or a job is still unfinished, and otherwise changes nothing.
                 diagnosis.give_up_waiting();
                 return Ok(diagnosis);
             }
@@ -45,6 +46,7 @@ pub async fn wait(
     }
 }
 
+/// Returns `None` if the run has passed and nothing is in progress, or if waiting cannot help.
 fn reason_to_wait(diagnosis: &Diagnosis, policy: &Policy) -> Option<String> {
     // Waiting does not bring a missing permission.
     let fails_as_incomplete = !policy.allow_unknown && diagnosis.outcome() == Outcome::Incomplete;
@@ -55,12 +57,13 @@ fn reason_to_wait(diagnosis: &Diagnosis, policy: &Policy) -> Option<String> {
     if diagnosis.exit_code(policy.fail_on, policy.allow_unknown) != ExitCode::Healthy {
         return Some(describe_failure(diagnosis));
     }
-    diagnosis
-        .awaited()
-        .next()
-        .map(|vital| vital.evidence.clone())
+
+    // The run passes, but a rolling update, a job or a task that has just started may still fail.
+    let mut unfinished_work = diagnosis.awaited();
+    unfinished_work.next().map(|work| work.evidence.clone())
 }
 
+/// Names the first root cause if there is a warning or an error, and otherwise the first incomplete check.
 fn describe_failure(diagnosis: &Diagnosis) -> String {
     if let Some(cause) = diagnosis.findings.first()
         && diagnosis.worst_severity() > Some(Severity::Info)

@@ -28,7 +28,7 @@ pub(crate) async fn examine_and_predict(
     .await?;
     let mut diagnosis = predict(&preflight.change, vec![member], policy)?;
 
-    // A reboot also ends the fixes that were made only until then.
+    // Some fixes last only until the next reboot, so a planned reboot reports them.
     let state_dir = &preflight.fixing.receipts.state_dir;
     if let Some(node) = &preflight.change.reboot
         && let Some(findings) = swarm_fix::temporary_fixes(node, source, state_dir).await

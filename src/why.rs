@@ -73,8 +73,9 @@ pub(crate) async fn follow_deployment(
             is_final,
         } = deployment.verdict(&examination);
 
-        // The sites get requests only now, because earlier ones would have tried the old version.
-        if answer.state() == State::Holds && why.sites && !policy.sites {
+        // `--sites` takes effect only once the deployment works, because earlier requests would have tested the old version.
+        let has_postponed_requests = why.sites && !policy.sites;
+        if answer.state() == State::Holds && has_postponed_requests {
             policy = policy.with_sites(true);
             examination = examination_by(&scope, save, &policy).await?;
             continue;

@@ -106,6 +106,7 @@ pub fn suggestion(error: &clap::Error) -> Option<String> {
         }
         ErrorKind::UnknownArgument => {
             let typed = typed_word(error, ContextKind::InvalidArg)?;
+            // Of the options, only `--fix` is searched for misspellings. Others get the message of clap.
             let meant = guess_meaning(typed, &GUESSED_OPTIONS, &["--fix".to_owned()])?;
             Some(format!(
                 "there is no option {typed:?}; did you mean `{meant}`?"
@@ -129,6 +130,7 @@ fn guess_meaning(typed: &str, guesses: &[(&[&str], &str)], known: &[String]) -> 
     }
 
     let similar = nearest(typed, known.iter().map(String::as_str))?;
+    // A known word can be rejected too, such as `--fix` after a command without that option. Suggesting it would not help.
     (similar != typed).then(|| similar.to_owned())
 }
 

@@ -286,12 +286,14 @@ impl Command {
             Self::Serve(serve) => &serve.source,
             _ => return None,
         };
-        (source.root == Path::new("/")).then_some(source)
+        let reads_a_directory = source.root != Path::new("/");
+        (!reads_a_directory).then_some(source)
     }
 
     /// Whether the command examines or changes the host that it runs on.
     pub fn is_about_this_host(&self) -> bool {
         let needs_host = match self {
+            // `history` has no source, but it reads the receipts on this host.
             Self::History(_) => return true,
             Self::Run(chosen) => !chosen.coverage.api_only,
             Self::Why(why) => !why.coverage.api_only,

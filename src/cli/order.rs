@@ -20,6 +20,7 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
         None => "run".into(),
     };
 
+    // Only the name of the program stays in `words`, if there is one.
     let arguments = words.split_off(words.len().min(1));
     match command.to_str() {
         Some("fix") if is_fix_without_check(&arguments, &cli) => {
@@ -37,7 +38,7 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     words
 }
 
-/// Finds the first word that is neither an option nor the value of one.
+/// Finds the first word after the program's name that is neither an option nor the value of one.
 fn find_command(words: &[OsString], cli: &LazyCell<clap::Command>) -> Option<usize> {
     let mut position = 1;
     loop {
@@ -46,6 +47,7 @@ fn find_command(words: &[OsString], cli: &LazyCell<clap::Command>) -> Option<usi
             return Some(position);
         }
 
+        // The command is not known yet, so the options of all commands count.
         let options: Vec<&Arg> = cli
             .get_subcommands()
             .flat_map(clap::Command::get_arguments)
@@ -71,6 +73,7 @@ fn options_of<'a>(command: &str, cli: &'a clap::Command) -> Vec<&'a Arg> {
         .collect()
 }
 
+/// Whether `fix` has only options, and so stands for `run --fix`. A request for help does not count, because it is about `fix`.
 fn is_fix_without_check(arguments: &[OsString], cli: &clap::Command) -> bool {
     let options = options_of("fix", cli);
 
@@ -88,7 +91,8 @@ fn is_fix_without_check(arguments: &[OsString], cli: &clap::Command) -> bool {
 
 /// Turns `fix --level LEVEL` into `run --fix=LEVEL`.
 fn fix_as_run(options: &[OsString]) -> Vec<OsString> {
-    let mut words = vec!["run".into(), "--fix".into()];
+    let mut fix_option = OsString::from("--fix");
+    let mut other_options = Vec::new();
 
     let mut options = options.iter();
     while let Some(word) = options.next() {
@@ -98,10 +102,13 @@ fn fix_as_run(options: &[OsString]) -> Vec<OsString> {
             word.to_str().and_then(|word| word.strip_prefix("--level="))
         };
         match level {
-            Some(level) => words[1] = format!("--fix={level}").into(),
-            None => words.push(word.clone()),
+            Some(level) => fix_option = format!("--fix={level}").into(),
+            None => other_options.push(word.clone()),
         }
     }
+
+    let mut words = vec![OsString::from("run"), fix_option];
+    words.extend(other_options);
     words
 }
 
@@ -125,6 +132,7 @@ fn files_as_stack_options(arguments: Vec<OsString>, cli: &clap::Command) -> Vec<
     words
 }
 
+/// Whether the word after an option is its value, as in `-o json`, but not in `-ojson` or `--output=json`.
 fn takes_next_word(option: &str, known: &[&Arg]) -> bool {
     if let Some(long) = option.strip_prefix("--") {
         return known

@@ -46,9 +46,10 @@ pub fn invocation(words: impl IntoIterator<Item = OsString>) -> Result<Invocatio
     let engine_options = parse_docker_options(&words[1..position])?;
     words.drain(1..=position);
 
-    // A command that needs no engine, such as `list`, would reject these options.
+    // `ordered` puts the command at index 1. Each option is inserted right behind it, so the last one goes first.
     let mut arguments = ordered(words);
     for option in engine_options.iter().rev() {
+        // A command that needs no engine, such as `list`, would reject the option.
         if command_has_option(&arguments[1], option.name) {
             let mut word = OsString::from(format!("--{}=", option.name));
             word.push(&option.value);
@@ -68,6 +69,7 @@ fn command_has_option(command: &OsString, option: &str) -> bool {
         .any(|arg| arg.get_long() == Some(option))
 }
 
+/// Returns the options that choose the engine. Those for docker's own logging are dropped, and any other is an error.
 fn parse_docker_options(words: &[OsString]) -> Result<Vec<EngineOption>, String> {
     let mut engine_options = Vec::new();
     let mut words = words.iter();

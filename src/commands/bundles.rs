@@ -37,6 +37,7 @@ pub(super) fn print_matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
 
 pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedError> {
     let collect = &command.collect;
+    // A preflight on another host uses this hidden option to list the secrets and configs.
     if command.stored_objects {
         return block_on_interruptibly(async {
             let listed = fleet::stored_objects_as_json(&collect.source).await?;
@@ -75,9 +76,12 @@ async fn collect_one_host(
     if let Some(lines) = collect.log_lines {
         swarm_bundle::shorten_logs(&mut bundle, lines);
     }
+    // A run on another node cannot read this host's receipts, so the bundle names the interrupted fixes. With `--api-only`,
+    // nothing is read from the host.
     if collect.for_run && !command.api_only {
         swarm_fix::note_interrupted_fixes(&mut bundle, &collect.source);
     }
+    // This drops the artifacts that exceed the size limits of a bundle.
     swarm_bundle::fit(&mut bundle);
     if collect.anonymize {
         bundle = swarm_bundle::Pseudonyms::of(&bundle).bundle(bundle);

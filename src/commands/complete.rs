@@ -55,7 +55,8 @@ fn cli_with_known_values() -> clap::Command {
     cli
 }
 
-/// Lists what `why` may be asked about, at the moment of the completion. A hostname may be any text, so only words pass.
+/// A shell command that lists the names which `why` accepts. It runs each time that the user completes one. A hostname may be
+/// any text, so `grep` lets only plain words through.
 const NAMES: &str = "{ docker service ls --format '{{.Name}}'; docker stack ls --format '{{.Name}}'; \
                      docker node ls --format '{{.Hostname}}'; docker ps --format '{{.Names}}'; } 2> /dev/null \
                      | grep -E '^[[:alnum:]][[:alnum:]._-]*$'";
@@ -64,6 +65,7 @@ const NAMES: &str = "{ docker service ls --format '{{.Name}}'; docker stack ls -
 fn with_completion_of_why(shell: Shell, script: String) -> String {
     match shell {
         Shell::Bash => {
+            // bash passes the word that is being completed as `$2`, and the word before it as `$3`.
             let names = format!(
                 r#"_swarm__doctor_names() {{
     _swarm__doctor "$@"
@@ -75,6 +77,8 @@ fn with_completion_of_why(shell: Shell, script: String) -> String {
         }
         Shell::Zsh => {
             let names = format!("\n_swarm_doctor_names() {{ compadd -- $({NAMES}) }}\n");
+            // "PORT or URL" ends the help text of the argument of `why`. The function goes below the first line, because
+            // `#compdef` has to stay at the top.
             script
                 .replace("PORT or URL:_default", "PORT or URL:_swarm_doctor_names")
                 .replacen('\n', &names, 1)
@@ -113,7 +117,7 @@ fn leak_plain_names(names: Vec<String>) -> Vec<&'static str> {
         .collect()
 }
 
-/// A shell could interpret any other character.
+/// Whether a name has only characters that no shell interprets, so that it is safe in the script.
 fn is_plain_word(name: &str) -> bool {
     !name.is_empty()
         && name

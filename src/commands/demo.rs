@@ -35,6 +35,7 @@ macro_rules! files {
 
 const HEALTHY: &[u8] = include_bytes!("../../fixtures/demos/healthy/before.tar.zst");
 
+/// Returns `None` for a demo that has no recorded repair.
 fn files_of(demo: Demonstrated) -> Option<Files> {
     Some(match demo {
         Demonstrated::Ports => files!("ports"),
@@ -102,7 +103,8 @@ fn report_on(
     let code = print_report(&diagnose(&bundle), &Policy::default(), output, started)?;
 
     let mut text = "This is a recording.".to_owned();
-    if files.is_some() {
+    let has_repair = files.is_some();
+    if has_repair {
         text += &format!(
             " To see the repair: swarm-doctor demo {} --fix",
             name_of(trouble)
@@ -156,7 +158,7 @@ pub(super) fn play_repair(
     print_closing_report(ended, &run, &Policy::default(), started)
 }
 
-/// Standard output has only the report, and a report for programs gets no remark at all.
+/// Writes a remark to standard error, so that standard output has only the report. Only the full human report gets one.
 fn print_remark(output: &Output, text: &str) {
     if output.format == Format::Human && !output.quiet {
         stderr_console(output).say(MessageKind::Plain, text);

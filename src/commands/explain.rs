@@ -37,9 +37,11 @@ pub(super) fn execute(
         return explain_file(text, errors);
     }
 
-    // One word is first tried as a check. If nothing else fits either, that error has the most useful suggestion.
+    // One word is first tried as a check. The error is kept, because it has the most useful suggestion if the word turns out
+    // to be neither a file nor a known message.
     let mut unknown_check = None;
-    if what.is_some() && is_one_word(text) {
+    let is_from_log_option = what.is_none();
+    if !is_from_log_option && is_one_word(text) {
         match info::explain_check(text, &catalogue) {
             Ok(code) => return Ok(code),
             Err(error) => unknown_check = Some(error),
@@ -69,15 +71,19 @@ fn looks_like_path(text: &str) -> bool {
     is_one_word(text) && (text.starts_with(['/', '.']) || extension == "log" || extension == "txt")
 }
 
-/// A configuration gets the report of `run FILE`. Like every answer of `explain`, it ends with 0.
+/// Explains the errors in a file. A configuration file gets the report of `run FILE` instead, but the exit code is still 0.
 fn explain_file(path: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedError> {
     let content = files::read_file_or_stdin(path)?;
     let is_configuration = FileKind::recognise(Path::new(path), &content).is_some();
 
-    // A paste often has a configuration, and below it the error that it caused.
-    if !is_configuration || path == "-" {
+    if !is_configuration {
+        return print_explanation(&explain::explain(&content, errors)?);
+    }
+
+    // A paste on standard input often has a configuration, and below it the error that it caused. That error comes first.
+    if path == "-" {
         let explained = explain::explain(&content, errors)?;
-        if !is_configuration || !explained.answers.is_empty() {
+        if !explained.answers.is_empty() {
             return print_explanation(&explained);
         }
     }

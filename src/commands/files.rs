@@ -16,6 +16,7 @@ use swarm_os::input;
 /// The files among the arguments of `run`.
 pub(super) struct NamedFiles {
     paths: Vec<String>,
+    /// The arguments that start with `!`, which exclude checks.
     exclusions: Vec<String>,
 }
 
@@ -72,8 +73,9 @@ impl NamedFiles {
     }
 }
 
-/// A name of a check or a topic always selects, so that no stray file changes a gate.
+/// Whether an argument of `run` names a file instead of selecting checks. Prints a notice if it could be meant either way.
 fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
+    // The name of a check or a topic always selects checks, so that a stray file of that name cannot change what a CI job tests.
     if Selection::is_name(word, catalogue) {
         if file_exists(word) {
             notice(&format!(
@@ -88,7 +90,8 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
         return file_exists(word) || looks_like_path(word);
     }
 
-    // Words in the titles of checks select too, and daemon.json and messages are such words.
+    // A word from the title of a check, such as `daemon.json` or `messages`, also selects checks. It names a file only if that
+    // file exists and no option asks for an engine.
     if looks_like_path(word) && !file_exists(word) {
         notice(&format!(
             "there is no file {word} here, so this host is examined with the checks for that word"

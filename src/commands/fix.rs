@@ -12,7 +12,7 @@ use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 
 pub(super) fn execute(fix: Fix, started: Instant) -> Result<ExitCode, ExpectedError> {
-    // Orders and previews come from a doctor on another node, which calls this one over ssh.
+    // A swarm-doctor on another node calls this one over ssh, with an order to apply its part of a fix, or for a preview of it.
     if let Some(order) = &fix.order {
         return block_on(async { reply_to_caller(&swarm_fix::serve_order(order, &fix).await?) });
     }
@@ -20,6 +20,7 @@ pub(super) fn execute(fix: Fix, started: Instant) -> Result<ExitCode, ExpectedEr
     let check_name = fix.check.clone();
     let is_preview = fix.preview;
     let run = Run::from(fix);
+    // The user has named the check, so `for_one` lets neither ignores nor a baseline hide its findings.
     let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);
 
     let check = check_id::find(&check_name, &policy.catalogue).map_err(ExpectedError::usage)?;
@@ -76,8 +77,9 @@ pub(super) fn print_closing_report(
     }
 
     // Each cause was shown in full when its fix was offered, so the report does not repeat the details.
+    let was_fix_tried = ended.has_verdict;
     let has_shown_causes =
-        ended.has_verdict || !diagnosis.findings.is_empty() || !diagnosis.open_steps.is_empty();
+        was_fix_tried || !diagnosis.findings.is_empty() || !diagnosis.open_steps.is_empty();
     let is_brief = has_shown_causes && run.output.format == Format::Human && !run.output.verbose;
     let output = Output {
         quiet: run.output.quiet || is_brief,

@@ -28,11 +28,13 @@ pub(super) fn list_checks(
         None => catalogue.metas().collect(),
     };
 
+    // A plain `list` on a terminal shows only the categories. A pipe gets every check.
+    let wants_overview = category.is_none() && !verbose && std::io::stdout().is_terminal();
     let mut checks = checks.into_iter();
     print(|out| {
         if json {
             report::list_json(&mut checks, out)
-        } else if category.is_none() && !verbose && std::io::stdout().is_terminal() {
+        } else if wants_overview {
             swarm_report::categories(&mut checks, out)
         } else {
             report::list(&mut checks, verbose, terminal.width, out)
@@ -81,6 +83,7 @@ pub(super) fn explain_check(name: &str, catalogue: &Catalogue) -> Result<ExitCod
 
     let mut page = Vec::new();
     let rendered = report::explain(check.meta, Terminal::stdout(When::Auto), &mut page);
+    // The pager writes to the terminal itself. `print` only turns its outcome into an exit code.
     print(|_| rendered.and_then(|()| pager::show(&page)))
 }
 

@@ -42,10 +42,12 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
     }
 
     if command.is_about_this_host() {
+        // In a container with `--pid host`, this switches to the host. Both calls must come before any thread starts.
         container::use_host();
         reserve_descriptors();
     }
     if let Some(source) = command.live_source() {
+        // sudo drops `DOCKER_HOST`, so the command could otherwise examine another engine than the user has chosen.
         block_on(swarm_examine::sudo::ensure_same_engine(source))?;
     }
 
@@ -114,6 +116,9 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
 /// Grows the table of file descriptors before threads share it: afterwards the kernel waits for an RCU grace period each time that it
 /// doubles the table (`expand_fdtable`), and probes of many nodes open hundreds of sockets.
 fn reserve_descriptors() {
-    // This fails if the limit on open files is lower. The table then grows on demand.
-    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), 1023);
+    /// The highest descriptor that the usual limit of 1024 open files allows.
+    const HIGH_DESCRIPTOR: i32 = 1023;
+
+    // The copy is closed at once, but the table keeps its size. If the limit is lower, this fails and the table grows on demand.
+    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), HIGH_DESCRIPTOR);
 }

@@ -32,11 +32,14 @@ fn can_fix_first_step(diagnosis: &Diagnosis) -> bool {
         return false;
     };
 
+    // Only a manager can list the services.
     let is_manager = diagnosis.services.is_some();
     let is_for_this_node =
         step.target().is(host) || (is_manager && *step.target() == Target::AnyManager);
-    let is_offered_at_terminal = is_for_this_node && !step.repairs().is_empty();
-    plan.here.first() == Some(step) || is_offered_at_terminal
+    let has_automatic_repair = !step.repairs().is_empty();
+    let is_offered_at_terminal = is_for_this_node && has_automatic_repair;
+    let is_planned_first = plan.here.first() == Some(step);
+    is_planned_first || is_offered_at_terminal
 }
 
 /// Writes the report to `out`, and saves those of `--report`. A report that cannot be written does not stop the others.

@@ -88,7 +88,8 @@ fn load_policy(chosen: &Chosen) -> Result<Policy, ExpectedError> {
         Err(error) => error,
     };
 
-    // If only one plain word is wrong, the user has probably named a service instead of a check.
+    // If the policy loads without the only argument, that argument is wrong. Unless it looks like an ID (`/`) or an exclusion
+    // (`!`), the user has probably named a service instead of a check.
     if let [name] = chosen.checks.as_slice()
         && !name.contains(['/', '!'])
         && Policy::of(&run.gate, &[]).is_ok()
@@ -123,7 +124,9 @@ fn choose_mode(run: &Run) -> Result<Mode, ExpectedError> {
 fn can_fix_other_nodes(run: &Run) -> bool {
     let can_get_consent = run.fixing.yes || io::stdin().is_terminal();
     match run.fleet.via {
+        // A level, as in `--fix=safe`, also counts as a request to fix over ssh.
         Via::Ssh => can_get_consent || !has_bare_fix(run),
+        // With an image, the nodes may be reached through a service instead of ssh.
         Via::Auto => can_get_consent && run.fleet.image.is_none(),
         Via::Swarm => false,
     }
@@ -151,6 +154,7 @@ async fn examine_and_report(
         print_report(&diagnosis, policy, &run.output, started)?
     };
 
+    // `--fix` gets here only with `--all-nodes`, when it cannot fix the other nodes itself.
     if run.fix.is_some() {
         print_fix_command_for_each_node(&diagnosis, &console_beside_report(&run.output));
     }
@@ -177,6 +181,7 @@ async fn examine_once(
     drop(progress);
 
     let state_dir = &run.fixing.receipts.state_dir;
+    // Receipts are files on a host, so neither a saved bundle nor the API shows whether a fix is interrupted now.
     let may_have_receipts = run.bundle.is_empty() && diagnosis.header.vantage != Vantage::Api;
     if may_have_receipts
         && let Some(findings) =

@@ -54,7 +54,8 @@ async fn examine_and_print(options: &cli::Timeline) -> Result<ExitCode, Expected
 /// Times in a bundle or below `--root` are shown in the zone of their own host.
 fn recorded_zone(options: &cli::Timeline, members: &[Member]) -> Option<TimeZone> {
     let manifest = &members.first()?.manifest;
-    if options.bundle.is_empty() && manifest.root.is_none() {
+    let is_live = options.bundle.is_empty() && manifest.root.is_none();
+    if is_live {
         return None;
     }
     Offset::from_seconds(manifest.utc_offset_seconds)
@@ -78,7 +79,8 @@ async fn collect_members(
     }
 
     let now = Timestamp::now();
-    // A copy below `--root` has its own "now", which is not known yet. So a time such as 03:00 may fall on another day.
+    // A copy below `--root` has its own "now", which is not known yet. A time such as 03:00 may then fall on another day, so two
+    // more days of the log are read.
     let margin = if options.source.root == Path::new("/") {
         LOG_LEAD_TIME
     } else {

@@ -100,6 +100,7 @@ fn save_reports(
     output::save_all(reports, Page::PLAIN, diagnosis, policy).map_err(ExpectedError::usage)
 }
 
+/// Finds the fixes that were left unfinished. Their receipts are files on the host, which neither a bundle nor the API shows.
 fn interrupted_fixes(question: &WhyArgs, diagnosis: &Diagnosis) -> Option<Findings<'static>> {
     if !question.scope.bundle.is_empty() || diagnosis.header.vantage == swarm_facts::Vantage::Api {
         return None;

@@ -39,6 +39,7 @@ fn extract_token(text: &str) -> String {
         return text.to_owned();
     };
 
+    // A wrapped token continues on the next line. It ends at a blank or a quote, or when it has its full length.
     let mut token = String::new();
     for line in text[start..].lines() {
         let line = line.trim();

@@ -36,11 +36,12 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     };
 
     let (snapshot, mut diagnosis) = examine_target(preflight, policy, asked).await?;
-    if snapshot.stack.peek().is_some() {
+    let has_stack_file = snapshot.stack.peek().is_some();
+    if has_stack_file {
         set_aside_running_services(&mut diagnosis);
     }
 
-    // The files alone do not show that a deployment would work.
+    // No next step is offered after an error, or offline, because the files alone do not show that a deployment would work.
     let has_error = diagnosis
         .all_findings()
         .any(|finding| finding.severity >= Severity::Error);
@@ -67,9 +68,10 @@ fn set_aside_running_services(diagnosis: &mut Diagnosis) {
         .into_iter()
         .partition(|cause| cause.findings().all(is_about_running_service));
 
+    // The verdicts on running services go too, unless the same check also has a finding that stays.
     diagnosis.verdicts.retain(|verdict| {
         let concerns_running_services =
-            has_finding_in(verdict, &set_aside) || is_open_only_for_running_services(verdict);
+            has_finding_in(verdict, &set_aside) || is_incomplete_only_for_running_services(verdict);
         has_finding_in(verdict, &kept) || !concerns_running_services
     });
 
@@ -94,7 +96,7 @@ fn is_about_running_service(finding: &Finding) -> bool {
     matches!(finding.subject, Subject::Service(_)) && judges_running_swarm(&finding.check)
 }
 
-fn is_open_only_for_running_services(verdict: &Verdict) -> bool {
+fn is_incomplete_only_for_running_services(verdict: &Verdict) -> bool {
     verdict.is_open()
         && judges_running_swarm(&verdict.check)
         && verdict
@@ -151,7 +153,8 @@ async fn examine_target(
     // What is wrong with this host does not matter to a stack that is deployed elsewhere.
     let selected_by = "preflight, because this host is in no swarm";
     let mut diagnosis = judge_stack(&snapshot, &manifest, policy, selected_by)?;
-    if diagnosis.open().next().is_some() {
+    let has_incomplete_check = diagnosis.open().next().is_some();
+    if has_incomplete_check {
         diagnosis
             .notes
             .push("to check the files alone, without a swarm, add --offline".into());
@@ -204,6 +207,7 @@ pub(crate) async fn examine_stack_offline(
     diagnosis.extent = Extent::Files(paths);
     diagnosis.header.vantage = Vantage::File;
 
+    // Replace the general note about the selected checks by one that says what `--offline` leaves out.
     diagnosis
         .notes
         .retain(|note| Some(note) != diagnosis.selection.as_ref());

@@ -24,6 +24,7 @@ pub(super) fn join_steps(snapshot: &Snapshot, visible_token: Option<&Secret>) ->
         return Vec::new();
     };
     let Ok(join) = host.join.get() else {
+        // The facts about a join are collected only with `--join`.
         return invitation_steps(host);
     };
     let Resolution::Resolved(manager) = &join.found else {
@@ -45,11 +46,13 @@ pub(super) fn join_steps(snapshot: &Snapshot, visible_token: Option<&Secret>) ->
     steps
 }
 
+/// The steps with which another host joins this one. There are none unless this host is a manager with a known address.
 fn invitation_steps(host: &Host) -> Vec<Step> {
     let Ok(info) = host.info.get() else {
         return Vec::new();
     };
-    if !info.swarm.control_available {
+    let is_manager = info.swarm.control_available;
+    if !is_manager {
         return Vec::new();
     }
     let Some(addr) = info.swarm.node_addr else {

@@ -20,6 +20,9 @@ const PATHS: &str = "/healthz      ok while this server runs
 /report.json
 ";
 
+/// The shortest interval at which a browser reloads the report.
+const MIN_REFRESH_SECONDS: u64 = 5;
+
 /// Who may request a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
@@ -86,7 +89,7 @@ where
 
     let mut response = report_response(&diagnosis, representation, age);
     if matches!(representation, Representation::Html) {
-        let refresh_seconds = cache.max_age.as_secs().max(5);
+        let refresh_seconds = cache.max_age.as_secs().max(MIN_REFRESH_SECONDS);
         response = with_header(response, header::REFRESH, refresh_seconds.into());
     }
     with_header(response, header::AGE, age.as_secs().into())
@@ -145,6 +148,7 @@ fn service_health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
         return (StatusCode::SERVICE_UNAVAILABLE, format!("down: {tasks}"));
     }
 
+    // An error of a task may go unseen if its node was not examined, so the service cannot be called healthy.
     for (subject, _) in diagnosis.not_examined() {
         if let Subject::Node(node) = subject
             && service.tasks.contains(node)
@@ -213,6 +217,7 @@ fn names_this_host(headers: &HeaderMap) -> bool {
         .get(header::HOST)
         .and_then(|host| host.to_str().ok())
     else {
+        // The guard is against browsers, and they always send a readable Host header.
         return true;
     };
 

@@ -30,6 +30,8 @@ const MAX_CONNECTIONS: usize = 32;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a connection; a run takes a few seconds.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
+/// The most bytes that are buffered for a connection, which limits the size of a request's header.
+const MAX_BUFFER_BYTES: usize = 16 * 1024;
 
 /// Serves until it is interrupted. `ready` gets the address.
 pub async fn serve(
@@ -41,8 +43,10 @@ pub async fn serve(
     let listener = TcpListener::bind(serve.address).await.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
 
-    // A usage error is reported now and not to the first client.
-    if Login::of(&serve.source)?.is_none() {
+    // Validate the source now, so that a usage error is not reported to the first client. `request::options` rejects an
+    // `ssh://` address, which `Login::of` validates instead.
+    let is_over_ssh = Login::of(&serve.source)?.is_some();
+    if !is_over_ssh {
         request::options(&serve.source, ExtraFacts::default())?;
     }
     let policy = Policy::of(&serve.gate, &[])?.with_sites(serve.sites);
@@ -146,7 +150,7 @@ where
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .keep_alive(false)
-        .max_buf_size(16 * 1024)
+        .max_buf_size(MAX_BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service);
 
     // hyper has already answered a bad request, and a client that has gone needs no answer.

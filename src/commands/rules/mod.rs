@@ -46,6 +46,7 @@ fn lint_files(paths: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
     let mut lines = Vec::new();
     for file in &files {
         lines.push(format!("{}: valid", file.display()));
+        // The file is read again for its warnings. The catalogue has already checked that no ID is used twice.
         if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
             for warning in rule.warnings() {
                 lines.push(format!("{}: warning: {warning}", file.display()));

@@ -66,6 +66,7 @@ pub fn test_rules(folder: &Path) -> Result<Vec<Trial>, ExpectedError> {
 }
 
 fn test_rule_file(file: &Path) -> Vec<Trial> {
+    // The file is loaded alone, so it may name causes that are rules in other files.
     let catalogue = Catalogue::without_others(&[file.to_owned()]);
     let rule = catalogue
         .rules()
@@ -158,6 +159,7 @@ fn check_expectation(
         };
     }
 
+    // A rule that could not judge one of its subjects meets neither expectation.
     for verdict in diagnosis
         .verdicts
         .iter()
