@@ -141,6 +141,7 @@ fn write_facts(
         .map_or("engine unknown".to_owned(), |version| {
             format!("engine {version}")
         });
+    // The list of members is empty if only one host was examined.
     let nodes = header.members.len();
     let facts = [
         render_fact("", Some(role)),
@@ -183,13 +184,15 @@ fn render_id(label: &str, value: Option<&str>) -> Option<String> {
 fn abbreviate_id(id: &str) -> String {
     let mut chars = id.chars();
     let head: String = chars.by_ref().take(SHORT_ID_CHARS).collect();
-    match chars.next() {
-        Some(_) => format!(
+    let is_shortened = chars.next().is_some();
+    if is_shortened {
+        format!(
             r#"<abbr class="id" title="{}">{}…</abbr>"#,
             escape_markup(id),
             escape_markup(&head)
-        ),
-        None => format!(r#"<span class="id">{}</span>"#, escape_markup(id)),
+        )
+    } else {
+        format!(r#"<span class="id">{}</span>"#, escape_markup(id))
     }
 }
 
@@ -241,7 +244,9 @@ fn write_nodes(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
 
     let unhealthy: Vec<String> = picture
         .unhealthy()
-        .map(|(map_node, paths)| format!("<bdi>{}</bdi>{paths}", escape_markup(&map_node.label)))
+        .map(|(map_node, path_note)| {
+            format!("<bdi>{}</bdi>{path_note}", escape_markup(&map_node.label))
+        })
         .collect();
     if !unhealthy.is_empty() {
         let more = and_more(unhealthy.len().saturating_sub(MAX_LISTED));

@@ -23,6 +23,8 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// The most lines of the service map that `-v` shows.
 const MAX_VERBOSE_MAP_LINES: usize = 500;
+/// The most lines of the service map in a healthy report.
+const MAX_HEALTHY_MAP_LINES: usize = SCREEN_ROWS / 2;
 
 /// The report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,20 +85,20 @@ fn write_findings(
     let (problems, infos): (Vec<_>, Vec<_>) = group_causes(&diagnosis.findings)
         .into_iter()
         .partition(Group::is_problem);
-    let (full, brief) = if verbose || problems.is_empty() {
+    let (in_full, in_one_line) = if verbose || problems.is_empty() {
         (problems.into_iter().chain(infos).collect(), Vec::new())
     } else {
         (problems, infos)
     };
 
-    for (index, group) in full.iter().enumerate() {
+    for (index, group) in in_full.iter().enumerate() {
         write_group(writer, index + 1, group, detail)?;
     }
 
-    if !brief.is_empty() {
+    if !in_one_line.is_empty() {
         writer.blank()?;
     }
-    for group in brief {
+    for group in in_one_line {
         finding::write_brief(writer, &group.first.finding)?;
         if let Some(others) = group.describe_others() {
             writer.flow(Indent(2, 4), &[Span::plain(others)])?;
@@ -137,6 +139,8 @@ fn write_healthy(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
+    // A preflight asks whether a planned step is safe. It may predict a change, such as `drain node2`, or end with the
+    // steps to do next. Its report leaves out parts of the overview of the swarm.
     let judges_change = diagnosis.change.is_some();
     let has_preflight_steps = !diagnosis.next.is_empty();
     let is_full_run = diagnosis.extent == Extent::Whole;
@@ -147,7 +151,7 @@ fn write_healthy(
     }
     if is_full_run && !has_preflight_steps {
         service_map::write_inventory(writer, diagnosis)?;
-        service_map::write(writer, diagnosis, SCREEN_ROWS / 2)?;
+        service_map::write(writer, diagnosis, MAX_HEALTHY_MAP_LINES)?;
     }
     if is_full_run && !judges_change {
         peers::write(writer, &diagnosis.header, page.verbose)?;
@@ -164,10 +168,8 @@ fn write_quiet(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
-    if diagnosis.findings.is_empty()
-        && are_all_checks_complete(diagnosis)
-        && diagnosis.open_steps.is_empty()
-    {
+    let has_unfinished_fix = !diagnosis.open_steps.is_empty();
+    if diagnosis.findings.is_empty() && are_all_checks_complete(diagnosis) && !has_unfinished_fix {
         return Ok(());
     }
 

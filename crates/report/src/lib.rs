@@ -75,6 +75,7 @@ fn is_built_in(check: &str) -> bool {
 
 /// The path of a check's manual page. A user's rule gets the page about rules.
 fn manual_page(check: &str) -> String {
+    // This ID stands for the nodes that could not be examined, and has no page of its own.
     if check == NOT_EXAMINED {
         return format!("{MANUAL}/fleet.md");
     }

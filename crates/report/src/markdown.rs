@@ -17,6 +17,8 @@ const MAX_CONSEQUENCES: usize = 20;
 /// How much of one piece of evidence is shown.
 const MAX_EVIDENCE_COLUMNS: usize = 1000;
 const ASCII_ONLY: bool = false;
+/// Markdown needs at least this many backticks to open a code block.
+const MIN_FENCE_LENGTH: usize = 3;
 
 /// The report as Markdown for GitHub, GitLab and similar sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +66,8 @@ impl Format for Markdown {
 }
 
 fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    if diagnosis.open().next().is_none() {
+    let are_all_checks_complete = diagnosis.open().next().is_none();
+    if are_all_checks_complete {
         return Ok(());
     }
 
@@ -184,6 +187,7 @@ fn write_step(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()>
     if commands.is_empty() {
         Ok(())
     } else {
+        // The indentation keeps the block inside the numbered item.
         write_code_block("   ", &commands, out)
     }
 }
@@ -195,7 +199,7 @@ fn write_code_block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::
         .map(|line| longest_backtick_run(line))
         .max()
         .unwrap_or_default();
-    let fence = "`".repeat(3.max(longest + 1));
+    let fence = "`".repeat(MIN_FENCE_LENGTH.max(longest + 1));
     writeln!(out, "{indent}{fence}text")?;
     for line in lines {
         writeln!(out, "{indent}{line}")?;
@@ -206,6 +210,7 @@ fn write_code_block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::
 fn inline_code(name: &str) -> String {
     let name = clean(name, ASCII_ONLY);
     let ticks = "`".repeat(longest_backtick_run(&name) + 1);
+    // Without a space, a backtick at either end would merge with the delimiter, and so would both delimiters of an empty name.
     let space = if name.starts_with('`') || name.ends_with('`') || name.is_empty() {
         " "
     } else {
@@ -223,7 +228,8 @@ fn longest_backtick_run(text: &str) -> usize {
 
 /// Escapes prose so that nothing in it becomes markup, HTML, a link, a mention or an issue reference.
 ///
-/// Some sites look for the last three after removing the backslashes, so an empty HTML comment breaks those up.
+/// Some sites look for links, mentions and references after removing the backslashes, so an empty HTML comment breaks
+/// those up.
 fn escape(prose: &str) -> String {
     const COMMENT: &str = "<!---->";
     let prose = clean(prose.trim(), ASCII_ONLY);
@@ -233,6 +239,7 @@ fn escape(prose: &str) -> String {
     let mut previous = ' ';
     for (index, char) in prose.char_indices() {
         let needs_backslash = match char {
+            // At the start of a line, these would begin a list or underline a heading.
             '-' | '=' => index == 0,
             // A number, a dot and a space would begin a list.
             '.' => {

@@ -9,7 +9,7 @@ use swarm_terminal::text::{clean, cut};
 /// Shorter runs show nothing.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
 /// A longer text would wrap on a narrow terminal, and a wrapped line cannot be removed.
-const COLUMNS: usize = 48;
+const MAX_STAGE_COLUMNS: usize = 48;
 /// Returns the cursor to the start of the line and erases the line.
 const CLEAR_LINE: &str = "\r\x1b[2K";
 /// How often the line is updated.
@@ -30,7 +30,7 @@ struct Line {
 impl Progress {
     /// Starts the line if it is `wanted` and standard error is a terminal.
     pub fn start(wanted: bool, stage: &str) -> Self {
-        // The line would overwrite the debug log.
+        // The debug log also goes to standard error, where the line would overwrite it.
         if wanted && io::stderr().is_terminal() && !tracing::enabled!(tracing::Level::DEBUG) {
             Self::spawn(io::stderr(), INITIAL_DELAY, stage)
         } else {
@@ -41,7 +41,7 @@ impl Progress {
     /// Changes the stage.
     pub fn stage(&self, stage: &str) {
         if let Some(line) = &self.line {
-            // The thread ends earlier only when it can no longer write.
+            // Sending fails only if the thread has ended after a write error, and then there is no line to update.
             let _ = line.stage.send(stage.to_owned());
         }
     }
@@ -97,7 +97,7 @@ fn redraw_until_dropped(
         if start.elapsed() >= initial_delay {
             let ascii_only = true;
             let stage = clean(&stage, ascii_only);
-            let stage = cut(&stage, COLUMNS, ascii_only);
+            let stage = cut(&stage, MAX_STAGE_COLUMNS, ascii_only);
             let line = format!(
                 "{CLEAR_LINE}swarm-doctor: {stage} ({} s)",
                 start.elapsed().as_secs()

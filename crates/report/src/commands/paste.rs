@@ -21,9 +21,10 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
         unknown,
         ..
     } = explained;
+    let has_only_routine_lines = *routine > 0 && unknown.is_empty();
     match answers.first() {
-        Some(first) => write_cause(writer, first)?,
-        None if *routine > 0 && unknown.is_empty() => {
+        Some(root_cause) => write_cause(writer, root_cause)?,
+        None if has_only_routine_lines => {
             write_paragraph(
                 writer,
                 "Healthy nodes log this, too. It is no sign of a problem, unless it repeats for minutes.",
@@ -156,19 +157,24 @@ fn write_advice(writer: &mut ReportWriter<'_>, answer: &ExplainedError) -> io::R
         }
     }
 
-    // Without specific advice, fall back to the check's documentation. Advice that can lose state is withheld.
-    let is_empty = answer.advice.is_empty() && answer.meanings.is_empty();
-    if let Some(text) = answer.check.and_then(how_to_fix)
-        && is_empty
-        && !answer.is_withheld
-    {
-        writer.flow(Indent(2, 2), &[Span::plain(text)])?;
-    } else if is_empty || answer.is_withheld {
-        let text = "A further step can lose state, so it needs more facts than a text. This examines the node:";
-        writer.flow(Indent(2, 2), &[Span::plain(text)])?;
-        writer.line(4, Style::Cyan, "swarm-doctor run")?;
+    // A destructive step was left out, because a pasted text is not enough to justify it.
+    if answer.is_withheld {
+        return suggest_examining_node(writer);
     }
-    Ok(())
+    let has_specific_advice = !answer.advice.is_empty() || !answer.meanings.is_empty();
+    if has_specific_advice {
+        return Ok(());
+    }
+    match answer.check.and_then(how_to_fix) {
+        Some(general_advice) => writer.flow(Indent(2, 2), &[Span::plain(general_advice)]),
+        None => suggest_examining_node(writer),
+    }
+}
+
+fn suggest_examining_node(writer: &mut ReportWriter<'_>) -> io::Result<()> {
+    let text = "A further step can lose state, so it needs more facts than a text. This examines the node:";
+    writer.flow(Indent(2, 2), &[Span::plain(text)])?;
+    writer.line(4, Style::Cyan, "swarm-doctor run")
 }
 
 /// The first paragraph under "How to fix it" in a check's explanation. Steps that can lose state come in later paragraphs.

@@ -12,6 +12,8 @@ pub const SCHEMA: &str = include_str!("../show.schema.json");
 
 /// The widest that the column of keys gets.
 const MAX_KEY_COLUMNS: usize = 24;
+/// The columns between the keys and the values.
+const GAP: usize = 2;
 
 fn title(sheet: &Sheet) -> String {
     format!(
@@ -30,13 +32,14 @@ fn align_rows(section: &Section) -> Vec<(String, String)> {
         .max()
         .unwrap_or(0)
         .min(MAX_KEY_COLUMNS);
+    let has_no_keys = width == 0;
 
     let mut rows = Vec::new();
     for Row { key, value } in &section.rows {
-        let blanks = if width == 0 {
+        let blanks = if has_no_keys {
             0
         } else {
-            width.saturating_sub(columns(key)) + 2
+            width.saturating_sub(columns(key)) + GAP
         };
         rows.push((format!("{key}{}", " ".repeat(blanks)), value.clone()));
     }
@@ -54,8 +57,9 @@ pub fn text(sheet: &Sheet, terminal: Terminal, out: &mut dyn Write) -> io::Resul
         writer.blank()?;
         writer.line(0, Style::Bold, &section.title)?;
         for (key, value) in align_rows(section) {
+            let value_column = 2 + columns(&key).min(MAX_KEY_COLUMNS + GAP);
             writer.flow(
-                Indent(2, columns(&key).min(MAX_KEY_COLUMNS + 2) + 4),
+                Indent(2, value_column + 2),
                 &[Span::solid(Style::Faint, key), Span::plain(value)],
             )?;
         }

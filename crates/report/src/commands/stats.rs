@@ -33,28 +33,28 @@ fn write_collection_times(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
     )?;
 
     let mut kinds: Vec<_> = diagnosis.collected.iter().collect();
-    kinds.sort_by_key(|(need, took)| (Reverse(**took), **need));
-    for (need, took) in kinds {
-        write_time(writer, *took, need.name())?;
+    kinds.sort_by_key(|(kind, took)| (Reverse(**took), **kind));
+    for (kind, took) in kinds {
+        write_time(writer, *took, kind.name())?;
     }
     Ok(())
 }
 
 fn write_probe_counts(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    let echoes: Vec<u32> = diagnosis
+    let echoes_per_peer: Vec<u32> = diagnosis
         .header
         .peers
         .iter()
         .filter_map(|peer| peer.echoes)
         .collect();
-    if let Some(most) = echoes.iter().max() {
+    if let Some(most) = echoes_per_peer.iter().max() {
         let text = format!(
             "{} to {}, at most {most} to one",
             count(
-                usize::try_from(echoes.iter().sum::<u32>()).unwrap_or(usize::MAX),
+                usize::try_from(echoes_per_peer.iter().sum::<u32>()).unwrap_or(usize::MAX),
                 "packet"
             ),
-            count(echoes.len(), "other node")
+            count(echoes_per_peer.len(), "other node")
         );
         writer.flow(
             Indent(0, 2),

@@ -74,11 +74,11 @@ fn write_heading(
         [node] => format!("from the log of {node}"),
         nodes => format!("from the logs of {}", count(nodes.len(), "node")),
     };
-    let minute = "%Y-%m-%d %H:%M";
+    let minute_format = "%Y-%m-%d %H:%M";
     let head = format!(
         "{} to {} {}, {from}",
-        format_time(since, zone, minute),
-        format_time(until, zone, minute),
+        format_time(since, zone, minute_format),
+        format_time(until, zone, minute_format),
         offset.trim_end_matches("+00:00")
     );
     writer.flow(Indent(0, 2), &[Span::plain(head)])
@@ -166,7 +166,7 @@ fn write_holes(
     let mut holes: Vec<&Hole> = timeline.holes.iter().collect();
     holes.sort_by_key(|hole| &hole.what);
     for alike in holes.chunk_by(|one, other| one.what == other.what) {
-        // The line has only one time, and the latest one is true for all of its nodes.
+        // The nodes share a line but may have different times. The latest time is true for all of them.
         let at = alike
             .iter()
             .filter_map(|hole| hole.at)

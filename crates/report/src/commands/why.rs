@@ -38,7 +38,7 @@ fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result
         .max()
         .unwrap_or(0)
         .min(MAX_COLUMN);
-    let first = answer.causes.first().map(|cause| &cause.finding);
+    let first_cause = answer.causes.first().map(|cause| &cause.finding);
 
     for hop in &answer.hops {
         let (style, symbol) = match hop.state {
@@ -51,8 +51,8 @@ fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result
             Span::plain(format!(" {}", hop.text())),
         ];
 
-        let is_cause = first.is_some_and(|finding| finding.summary == hop.detail);
-        let detail = if is_cause {
+        let repeats_cause = first_cause.is_some_and(|finding| finding.summary == hop.detail);
+        let detail = if repeats_cause {
             "see the cause below"
         } else {
             hop.detail.as_str()
@@ -64,6 +64,7 @@ fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result
             ));
             spans.push(Span::plain(detail));
         }
+        // Wrapped lines start below the detail: after the symbol, a space, the statement and two spaces.
         writer.flow(Indent(0, width + 4), &spans)?;
     }
     Ok(())
@@ -98,6 +99,8 @@ fn write_first_cause(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io:
     Ok(())
 }
 
+/// Writes the leads of the first cause. If no cause was found, the answer may name a suspect instead, which is the service to
+/// look at next and has its own leads.
 fn write_leads(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result<()> {
     if let Some(suspect) = &answer.suspect {
         writer.blank()?;
@@ -106,8 +109,8 @@ fn write_leads(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Resul
         } else {
             "The exact cause is not known"
         };
-        let has_ticks = answer.hops.iter().any(|hop| hop.state == State::Holds);
-        let excluded = if has_ticks {
+        let has_working_hop = answer.hops.iter().any(|hop| hop.state == State::Holds);
+        let excluded = if has_working_hop {
             "; the ticks above are ruled out"
         } else {
             ""
@@ -124,6 +127,7 @@ fn write_leads(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Resul
     Ok(())
 }
 
+/// Suggests `--all-nodes` if another node may show more.
 fn suggest_all_nodes(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result<()> {
     if let Some(node) = answer.elsewhere.first() {
         writer.blank()?;

@@ -6,6 +6,10 @@ use std::f64::consts::TAU;
 const WIDTH: f64 = 520.0;
 const MAX_NODES_IN_RING: usize = 8;
 const MAX_NODES_AS_CARDS: usize = 40;
+/// A grid of dots has about this many columns for each row, within the limits below.
+const DOT_COLUMNS_PER_ROW: f64 = 1.4;
+const MIN_DOT_COLUMNS: usize = 10;
+const MAX_DOT_COLUMNS: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Point {
@@ -38,7 +42,7 @@ impl Layout {
     }
 
     fn ring(nodes: usize) -> Self {
-        // Three nodes form a triangle, which leaves the bottom of the ring empty.
+        // One or two nodes need a single row. Three form a triangle, which leaves the bottom of the ring empty.
         let height = match nodes {
             ..3 => 120.0,
             3 => 310.0,
@@ -72,7 +76,8 @@ impl Layout {
     }
 
     fn dot_grid(nodes: usize) -> Self {
-        let columns = ((nodes as f64 * 1.4).sqrt().ceil() as usize).clamp(10, 32);
+        let ideal_columns = (nodes as f64 * DOT_COLUMNS_PER_ROW).sqrt().ceil() as usize;
+        let columns = ideal_columns.clamp(MIN_DOT_COLUMNS, MAX_DOT_COLUMNS);
         let pitch = WIDTH / columns as f64;
         Self {
             nodes,
@@ -84,6 +89,11 @@ impl Layout {
             width: WIDTH,
             height: (nodes.div_ceil(columns) as f64 * pitch).ceil(),
         }
+    }
+
+    /// Whether nodes are drawn as dots instead of cards.
+    pub(super) fn has_dots(&self) -> bool {
+        self.card.is_none()
     }
 
     /// The center of the node with this index.
@@ -102,6 +112,7 @@ impl Layout {
 
     fn point_on_ring(&self, index: usize) -> Point {
         let center_x = self.width / 2.0;
+        // The picture of three nodes omits the empty bottom of the ring, so the ring's center is below the picture's.
         let center_y = if self.nodes == 3 {
             195.0
         } else {

@@ -99,6 +99,7 @@ impl<'a> Picture<'a> {
         }
     }
 
+    /// Marks the nodes that a root cause is about.
     fn mark_nodes_at_fault(&mut self, diagnosis: &Diagnosis, indexes: &BTreeMap<&str, usize>) {
         let mut culprits = Vec::new();
         for cause in &diagnosis.findings {
@@ -109,7 +110,7 @@ impl<'a> Picture<'a> {
             }
         }
 
-        // A node that is down or silent may only be cut off by the one at fault, so it gets a warning at most.
+        // Other nodes may only seem down or silent because a culprit cuts them off, so they get a warning at most.
         if culprits.iter().any(|(_, health)| *health == Health::Error) {
             for health in &mut self.node_health {
                 *health = Health::Warning.min(*health);
@@ -131,7 +132,7 @@ impl<'a> Picture<'a> {
         }
     }
 
-    /// The picture shows an error only if the report has one.
+    /// Turns the errors in the picture into warnings if the report has no error, so that the two agree.
     fn limit_to_verdict(&mut self, diagnosis: &Diagnosis) {
         if diagnosis
             .all_findings()
@@ -152,6 +153,7 @@ impl<'a> Picture<'a> {
         *current = health.max(*current);
     }
 
+    /// Whether a link has a warning or an error, or a node has an error.
     pub(super) fn shows_trouble(&self) -> bool {
         self.links.values().any(|health| *health > Health::Healthy)
             || self.node_health.contains(&Health::Error)
@@ -183,7 +185,7 @@ impl<'a> Picture<'a> {
     }
 }
 
-/// What is broken between two nodes: a dead engine, a dead host, or the lowest layer of the data plane that is blocked.
+/// Says what is broken between two nodes: the host is silent, its engine is down, or a layer is blocked.
 fn describe_breakage(link: &Link) -> Option<String> {
     let state = |layer: Layer| {
         link.paths
@@ -197,11 +199,12 @@ fn describe_breakage(link: &Link) -> Option<String> {
     if broken(&Layer::GossipTcp) && broken(&Layer::Icmp) {
         return Some("no answer".to_owned());
     }
+    // The host answers a ping but refuses a connection, so nothing listens on a port of the engine.
     if refused && state(Layer::Icmp) == Some(State::Proven) {
         return Some("engine down".to_owned());
     }
 
-    let order = [
+    let layers_by_priority = [
         Layer::Manager,
         Layer::GossipTcp,
         Layer::GossipUdp,
@@ -211,7 +214,7 @@ fn describe_breakage(link: &Link) -> Option<String> {
         Layer::Clock,
         Layer::Icmp,
     ];
-    order
+    layers_by_priority
         .iter()
         .find(|layer| broken(layer))
         .map(|layer| format!("{layer} ✗"))
@@ -228,6 +231,7 @@ fn health_in_node_list(node: &MapNode) -> Health {
         // The availability is only set if the node is not active.
         (Some("ready"), Some(_)) => Health::Warning,
         (Some("ready"), None) => Health::Healthy,
+        // Without the managers' list there is no state, but a node that could be examined is up.
         (None, _) if node.looked_at => Health::Healthy,
         _ => Health::Unknown,
     }

@@ -229,12 +229,17 @@ pub(super) fn write_next_steps(diagnosis: &Diagnosis, out: &mut dyn Write) -> io
 pub(super) fn write_paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let map = &diagnosis.map;
     let shows_all = map.links.len() <= MAX_UNFILTERED_LINKS;
-    let broken_links = map
+    let broken_count = map
         .links
         .iter()
         .filter(|link| link.state() == State::Refuted)
         .count();
-    if map.links.is_empty() || (!shows_all && broken_links == 0) {
+    let row_count = if shows_all {
+        map.links.len()
+    } else {
+        broken_count
+    };
+    if row_count == 0 {
         return Ok(());
     }
 
@@ -279,7 +284,7 @@ pub(super) fn write_paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Res
     }
 
     writeln!(out, "</tbody>\n</table>\n</div>")?;
-    if let more @ 1.. = broken_links.saturating_sub(MAX_BROKEN_LINKS) {
+    if let more @ 1.. = broken_count.saturating_sub(MAX_BROKEN_LINKS) {
         writeln!(out, "<p>and {}</p>", count(more, "more broken path"))?;
     }
     writeln!(out, "</section>")
@@ -292,6 +297,7 @@ fn node_label(map: &Map, index: usize) -> String {
         .unwrap_or_default()
 }
 
+/// A link of the map has only paths that work or are broken, so there is no cell for an unknown state.
 fn write_path_cell(path: &Path, out: &mut dyn Write) -> io::Result<()> {
     let (class, symbol) = if path.state == State::Refuted {
         ("ill", "✗")
@@ -393,7 +399,7 @@ fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
 }
 
 fn write_check_list(
-    how: &str,
+    outcome: &str,
     checks: Vec<(&Verdict, String)>,
     out: &mut dyn Write,
 ) -> io::Result<()> {
@@ -402,7 +408,7 @@ fn write_check_list(
     }
     writeln!(
         out,
-        "<details>\n<summary>{} {how}</summary>\n<ul class=\"plain\">",
+        "<details>\n<summary>{} {outcome}</summary>\n<ul class=\"plain\">",
         count(checks.len(), "check")
     )?;
     for (verdict, text) in checks {

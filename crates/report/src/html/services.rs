@@ -96,7 +96,8 @@ fn write_tasks_by_node(
 /// The health of each unhealthy service, by name.
 type Troubles<'a> = BTreeMap<&'a str, Health>;
 
-/// A service is at fault if a root cause is about it. Other findings and a failing connection only affect it.
+/// A service gets an error if a root cause that is an error is about it. It gets a warning for any other error or warning
+/// about it, and for a broken connection to it.
 fn find_troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<'a> {
     let mut troubles = Troubles::new();
     for client in map.services.iter().chain(&map.proxies) {
@@ -141,7 +142,9 @@ fn class_and_symbol(state: State) -> (&'static str, &'static str) {
     }
 }
 
+/// Renders a service with the state of the connection from its caller, and below it the services that it calls.
 fn render_branch(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
+    // The root of a tree has no caller, and so no connection.
     let (tone, symbol) = branch.hop.map_or(("open", ""), class_and_symbol);
     let below: String = branch
         .below
@@ -173,7 +176,8 @@ fn render_service(service: &Mapped, troubles: &Troubles<'_>) -> String {
     )
 }
 
-fn render_chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String {
+fn render_chip(service: &Mapped, suffix: &str, troubles: &Troubles<'_>) -> String {
+    // A service that is scaled to zero lacks no task, but was not seen to run either.
     let is_running = service.state() == State::Holds && !service.tasks.is_empty();
     let health = match troubles.get(service.name.as_str()) {
         Some(health) => *health,
@@ -192,7 +196,7 @@ fn render_chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String
         .map(|error| format!(r#" title="{}""#, escape_markup(error)))
         .unwrap_or_default();
     format!(
-        r#"<span class="chip {}"{title}><bdi>{}</bdi> {after}{mark}</span> "#,
+        r#"<span class="chip {}"{title}><bdi>{}</bdi> {suffix}{mark}</span> "#,
         health.class(),
         escape_markup(&service.name)
     )

@@ -7,6 +7,8 @@ use swarm_terminal::text::{escape_markup, utc};
 
 /// How many of the last episodes are shown.
 const MAX_SHOWN: usize = 30;
+/// The least width of a bar in percent of the strip, so that a short episode is still visible.
+const MIN_BAR_PERCENT: f64 = 0.5;
 
 pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Result<()> {
     let Some(Timeline {
@@ -17,6 +19,7 @@ pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Res
     };
     let left_out = episodes.len().saturating_sub(MAX_SHOWN);
     let episodes = &episodes[left_out..];
+    // The strip begins with the first episode, or with the time window if that episode began earlier.
     let Some(from) = episodes.first().map(|first| first.start.max(window.since)) else {
         return Ok(());
     };
@@ -53,7 +56,8 @@ fn write_strip(
 ) -> io::Result<()> {
     let total_seconds = until.duration_since(from).as_secs_f64().max(1.0);
     let percent = |time: Timestamp| {
-        (100.0 * time.duration_since(from).as_secs_f64() / total_seconds).clamp(0.0, 99.5)
+        (100.0 * time.duration_since(from).as_secs_f64() / total_seconds)
+            .clamp(0.0, 100.0 - MIN_BAR_PERCENT)
     };
 
     writeln!(
@@ -62,7 +66,7 @@ fn write_strip(
     )?;
     for episode in episodes {
         let left = percent(episode.start);
-        let width = (percent(episode.end.unwrap_or(until)) - left).max(0.5);
+        let width = (percent(episode.end.unwrap_or(until)) - left).max(MIN_BAR_PERCENT);
         let tone = if episode.kind.is_failure() {
             "warn"
         } else {

@@ -31,8 +31,8 @@ fn write_target(
     let header = &diagnosis.header;
     let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
     if let Extent::Files(_) = diagnosis.extent {
-        let is_stack = diagnosis.collected.keys().eq([&FactGroup::Stack]);
-        let scope = if is_stack {
+        let has_only_stack_files = diagnosis.collected.keys().eq([&FactGroup::Stack]);
+        let scope = if has_only_stack_files {
             "stack files alone"
         } else {
             "files alone"
@@ -90,7 +90,7 @@ fn with_label(label: &str, value: Option<&str>) -> Option<String> {
     Some(format!("{label}{value}"))
 }
 
-/// Lists the nodes that were judged together.
+/// Lists the nodes that were judged together. The list is empty if only one host was examined.
 fn write_members(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     let members = &diagnosis.header.members;
     if members.is_empty() {

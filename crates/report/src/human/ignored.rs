@@ -58,8 +58,8 @@ fn write_notes(
         writer.blank()?;
     }
     for note in &diagnosis.notes {
-        // Only `-v` shows the note about the selection of checks.
-        if !verbose && diagnosis.selection.as_ref() == Some(note) {
+        let lists_selected_checks = diagnosis.selection.as_ref() == Some(note);
+        if lists_selected_checks && !verbose {
             continue;
         }
         writer.flow(

@@ -95,7 +95,8 @@ fn build_table(writer: &ReportWriter<'_>, peers: &[&PeerAnswers], layers: &[Laye
     }
 
     for (index, column) in table.column_iter_mut().enumerate() {
-        column.set_padding((0, if index == 0 { 1 } else { 2 }));
+        let is_symbol_column = index == 0;
+        column.set_padding((0, if is_symbol_column { 1 } else { 2 }));
     }
     table
 }
@@ -106,8 +107,9 @@ fn write_table(writer: &mut ReportWriter<'_>, table: &Table) -> io::Result<()> {
     for (index, line) in table.lines().enumerate() {
         // Only the symbol at the start of a row is coloured. The header and wrapped lines have none.
         let (symbol, rest) = line.split_at(line.find(' ').unwrap_or(0));
+        let is_header = index == 0;
         let spans = match symbol {
-            _ if index == 0 => [Span::plain(""), Span::solid(Style::Faint, line.trim_end())],
+            _ if is_header => [Span::plain(""), Span::solid(Style::Faint, line.trim_end())],
             symbol if symbol == good => [
                 Span::new(Style::Green, symbol),
                 Span::solid(Style::Plain, rest.trim_end()),

@@ -39,7 +39,7 @@ enum DetailLevel {
     Map,
 }
 
-/// Writes as much as fits one screen. A remedy that is too long for any level keeps its evidence and its alternatives.
+/// Writes as much as fits one screen.
 pub(super) fn write(diagnosis: &Diagnosis, page: &Page, out: &mut dyn Write) -> io::Result<()> {
     let screen = Screen {
         diagnosis,
@@ -82,6 +82,7 @@ impl Screen<'_> {
                 return (Steps, causes);
             }
         }
+        // Even the shortest form overflows the screen, so there is no point in dropping the evidence and the alternatives.
         (EvidenceAndAlternatives, MIN_CAUSES)
     }
 
@@ -132,6 +133,7 @@ impl Screen<'_> {
             groups,
         } = self;
         let problems = groups.iter().filter(|group| group.is_problem()).count();
+        // Infos and incomplete checks give way to errors and warnings if room is short.
         let shows_minor_items = problems == 0 || level >= DetailLevel::Consequences;
 
         head::write(writer, diagnosis, page.verbose)?;
@@ -145,8 +147,7 @@ impl Screen<'_> {
             };
             write_cause_list(writer, groups, listed)?;
 
-            let mut services = diagnosis.services.iter().flat_map(|map| &map.services);
-            if level == DetailLevel::Map && services.any(|service| !service.calls.is_empty()) {
+            if level == DetailLevel::Map && has_calls_between_services(diagnosis) {
                 writer.blank()?;
                 service_map::write(writer, diagnosis, SCREEN_ROWS)?;
             }
@@ -156,7 +157,7 @@ impl Screen<'_> {
             write_effect_and_remedy(writer, group.first, level)?;
         }
 
-        // If incomplete checks may decide the exit code, they are listed however little room there is.
+        // Unless an error was found, incomplete checks may decide the exit code, so they are listed however little room there is.
         if shows_minor_items || diagnosis.outcome() != Outcome::Unhealthy {
             verdicts::write_incomplete(writer, diagnosis, page.verbose)?;
         }
@@ -180,7 +181,7 @@ impl Screen<'_> {
         let max_pieces = match level {
             DetailLevel::Steps | DetailLevel::Alternatives => 0,
             DetailLevel::Consequences | DetailLevel::Map => 3,
-            _ => 1,
+            DetailLevel::Evidence | DetailLevel::EvidenceAndAlternatives | DetailLevel::Spaced => 1,
         };
         let pieces: Vec<Evidence> = finding
             .evidence()
@@ -215,8 +216,8 @@ impl Screen<'_> {
                 evidence::write(writer, 2, &pieces, detail)?;
             }
         }
-        if let Some(unsettled) = &finding.unsettled {
-            writer.flow(Indent(2, 2), &[Span::plain(unsettled.as_str())])?;
+        if let Some(possible_deeper_cause) = &finding.unsettled {
+            writer.flow(Indent(2, 2), &[Span::plain(possible_deeper_cause.as_str())])?;
         }
         Ok(())
     }
@@ -250,6 +251,11 @@ pub(super) fn write_cause_list(
             &format!("and {}", count(more, "more finding")),
         ),
     }
+}
+
+fn has_calls_between_services(diagnosis: &Diagnosis) -> bool {
+    let mut services = diagnosis.services.iter().flat_map(|map| &map.services);
+    services.any(|service| !service.calls.is_empty())
 }
 
 fn write_spacing(writer: &mut ReportWriter<'_>, level: DetailLevel) -> io::Result<()> {

@@ -71,7 +71,8 @@ impl Format for Short {
 
 /// Returns the text that introduces the first step, and the step's command.
 ///
-/// A step with several commands is only described in words, because one of them alone may do nothing.
+/// A step with several commands is only described in words, because one of them alone may do nothing. An info calls for
+/// no action, so it has no first step.
 fn describe_first_step(finding: &Finding) -> Option<(String, String)> {
     if finding.severity <= Severity::Info {
         return None;

@@ -22,7 +22,8 @@ pub(super) fn write_hints(
     };
 
     let check = &first.finding.check;
-    // `explain` finds a user's own check only with the folder that defines it.
+    // `explain` finds a user's own check only with the folder that defines it. The checks of planned changes, whose IDs
+    // start with `change/`, are part of the program too, but are not in the list of built-in checks.
     let folder = if crate::is_built_in(check) || check.starts_with("change/") {
         ""
     } else {
@@ -93,9 +94,9 @@ pub(super) fn write_remaining_steps(
 /// Suggests sudo if some facts could not be read without root.
 pub(super) fn suggest_sudo(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     // sudo only helps on the node itself. Elsewhere, it would at most change which engine is asked.
-    if diagnosis.header.vantage != swarm_facts::Vantage::Node
-        || crate::parts::incomplete::describe_denied_facts(diagnosis).is_none()
-    {
+    let runs_on_node = diagnosis.header.vantage == swarm_facts::Vantage::Node;
+    let has_denied_facts = crate::parts::incomplete::describe_denied_facts(diagnosis).is_some();
+    if !runs_on_node || !has_denied_facts {
         return Ok(());
     }
 
@@ -105,7 +106,8 @@ pub(super) fn suggest_sudo(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis)
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])
 }
 
-/// Mentions that tasks on other nodes were not examined, unless an error was found anyway.
+/// Mentions that tasks on other nodes were not examined, unless an error was found anyway, or the report already lists the
+/// nodes that could not be examined.
 pub(super) fn suggest_all_nodes(
     writer: &mut ReportWriter<'_>,
     diagnosis: &Diagnosis,
@@ -138,6 +140,7 @@ pub(super) fn tally_items(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec
         ));
     }
 
+    // If there are findings, only they are coloured.
     let style = match (worst, tally.incomplete) {
         (None, 0) if diagnosis.count(Status::Healthy) > 0 => Style::Green,
         (None, 1..) => Style::Yellow,
@@ -176,13 +179,13 @@ pub(super) fn write_first_step(
     if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {
         notes.push(format!("{} remedy", remedy.risk().as_str()));
     }
-    let notes = if notes.is_empty() {
+    let aside = if notes.is_empty() {
         String::new()
     } else {
         format!(" ({})", notes.join(", "))
     };
 
-    let lead = Span::new(Style::Bold, format!("Next, on {}{notes}: ", step.target()));
+    let lead = Span::new(Style::Bold, format!("Next, on {}{aside}: ", step.target()));
     writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
     for command in step.commands() {
         writer.line(4, Style::Cyan, &command)?;

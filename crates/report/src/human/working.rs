@@ -22,12 +22,14 @@ const SETTINGS: [(&str, &str); 4] = [
 ];
 
 pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    // Outside a swarm, the checks of its settings pass for lack of anything to judge.
+    // A host outside a swarm has no vitals. Its checks of the settings pass only for lack of anything to judge, so they
+    // must not be listed as working.
     if diagnosis.vitals.iter().next().is_none() {
         return Ok(());
     }
 
-    let settings_title = if diagnosis.header.other_task_nodes > 0 {
+    let has_unexamined_nodes = diagnosis.header.other_task_nodes > 0;
+    let settings_title = if has_unexamined_nodes {
         format!("Settings of {}", diagnosis.header.host)
     } else {
         "Settings".to_owned()
@@ -176,6 +178,7 @@ fn describe_clusters(diagnosis: &Diagnosis) -> Vec<String> {
     items
 }
 
+/// Lists what could not be tried. Parts that nothing seems to use are left out.
 fn describe_untried(diagnosis: &Diagnosis) -> Vec<String> {
     let untried = diagnosis
         .asked_vitals()
@@ -208,18 +211,20 @@ fn describe_untried(diagnosis: &Diagnosis) -> Vec<String> {
     items
 }
 
-/// The only manager of a swarm has no peer whose manager port it could try.
+/// Whether links to other nodes are known, but none to a manager port, although the check of that port was selected.
+///
+/// This happens on the only manager of a swarm, which has no peer whose manager port it could try.
 fn is_manager_port_untested(diagnosis: &Diagnosis) -> bool {
-    let linked: BTreeSet<Channel> = diagnosis
+    let channels: BTreeSet<Channel> = diagnosis
         .vitals
         .iter()
         .filter_map(|vital| channel_of(&vital.part))
         .collect();
-    let is_asked = diagnosis
+    let is_check_selected = diagnosis
         .verdicts
         .iter()
         .any(|verdict| verdict.check == "network/manager-port-blocked");
-    is_asked && !linked.is_empty() && !linked.contains(&Channel::Manager)
+    is_check_selected && !channels.is_empty() && !channels.contains(&Channel::Manager)
 }
 
 /// Returns one item that lists the first few names after `prefix`, or no item if there are no names.

@@ -42,8 +42,9 @@ fn write_cause(cause: &Cause, diagnosis: &Diagnosis, out: &mut dyn Write) -> io:
     let text: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
 
     let place = evidence::stack_location(finding)
-        .map(|(file, line)| format!("file={},line={line},", escape_property(file)));
-    let place = place.unwrap_or_default();
+        .map(|(file, line)| format!("file={},line={line},", escape_property(file)))
+        .unwrap_or_default();
+    // For example: `::error file=stack.yml,line=7,title=TITLE::MESSAGE`.
     writeln!(
         out,
         "::{command} {place}title={}::{}",

@@ -143,6 +143,7 @@ impl Junit {
                     describe_findings(diagnosis, &findings)?,
                 )?;
             }
+            // The check has findings, but they are below the severity that fails.
             Outcome::Passed => writeln!(
                 out,
                 "      <system-out>{}</system-out>",

@@ -30,7 +30,8 @@ impl Format for Nagios {
 
 impl Nagios {
     fn write_status_line(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        // Monitoring plugins have their own exit codes, and the state must agree with ours.
+        // The state must agree with the exit code of the process. The first `of_plugin` makes warnings count, and the
+        // second converts our exit code into that of a monitoring plugin.
         let plugin_exit_code = diagnosis
             .exit_code(self.fail_on.of_plugin(), self.allow_unknown)
             .of_plugin();
@@ -52,7 +53,7 @@ impl Nagios {
         } else {
             format!("{}, {}", tally.findings(), tally.checks())
         };
-        let first = format!("SWARM {state} - {text}{}", describe_worst(diagnosis));
+        let status_text = format!("SWARM {state} - {text}{}", describe_worst(diagnosis));
 
         let seconds = format!(
             "{}.{:03}s",
@@ -62,7 +63,7 @@ impl Nagios {
         // The format is `label=value;warning;critical`, and a threshold of 0 alerts on anything above zero.
         let numbers =
             format!("errors={errors};;0 warnings={warnings};0 unknown={incomplete} time={seconds}");
-        writeln!(out, "{} | {numbers}", sanitize_line(&first))
+        writeln!(out, "{} | {numbers}", sanitize_line(&status_text))
     }
 }
 

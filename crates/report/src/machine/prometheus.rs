@@ -160,6 +160,7 @@ fn outgoing_links(diagnosis: &Diagnosis) -> Vec<(&Link, PeerLabels<'_>)> {
             links.push((link, [("peer", peer.label.as_str()), ("addr", addr)]));
         }
     }
+    // A series must be unique.
     links.dedup_by_key(|(_, labels)| *labels);
     links
 }
@@ -226,7 +227,8 @@ impl MetricsWriter<'_> {
 }
 
 fn escape_label(text: &str) -> String {
-    clean(text, false)
+    let ascii_only = false;
+    clean(text, ascii_only)
         .replace('\\', "\\\\")
         .replace('"', "\\\"")
 }

@@ -91,13 +91,15 @@ fn build_rule(id: &str, title: &str) -> Value {
     });
 
     if let Some(BuiltIn { meta, .. }) = swarm_checks::built_in().find(|check| check.meta.id == id) {
+        // The explanation comes from doc comments, whose lines start with the space after the slashes.
         let lines = meta
             .explain
             .trim_end()
             .lines()
             .map(|line| line.strip_prefix(' ').unwrap_or(line));
         let text = lines.collect::<Vec<_>>().join("\n");
-        rule["fullDescription"] = json!({ "text": text.split("\n\n").next().unwrap_or_default() });
+        let first_paragraph = text.split("\n\n").next().unwrap_or_default();
+        rule["fullDescription"] = json!({ "text": first_paragraph });
         rule["help"] = json!({ "text": text, "markdown": text });
         rule["defaultConfiguration"] = json!({ "level": level(meta.severity) });
     }
@@ -122,6 +124,7 @@ fn level(severity: Severity) -> &'static str {
     }
 }
 
+/// `cause` is the root cause if the finding is one of its consequences.
 fn build_result(
     finding: &Finding,
     cause: Option<&Cause>,
@@ -172,7 +175,7 @@ fn plain_message(text: &str) -> Value {
     json!({ "text": text.replace('\\', r"\\").replace('[', r"\[").replace(']', r"\]") })
 }
 
-/// Finds the path and line of the first evidence that comes from a file on a node.
+/// Finds the path and line of the first evidence that comes from a file on a node. Such an origin is an absolute path.
 fn find_file_on_node(finding: &Finding) -> Option<(&str, u32)> {
     finding.evidence().iter().find_map(|piece| match piece {
         Evidence::Line { source, line, .. } if source.origin.starts_with('/') => {

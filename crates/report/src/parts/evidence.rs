@@ -76,6 +76,8 @@ pub(crate) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
 }
 
 /// The file and line of a stack that a finding is about, with the path as it was given.
+///
+/// A stack that was piped in has no file to point to.
 pub(crate) fn stack_location(finding: &Finding) -> Option<(&str, u32)> {
     finding.evidence().iter().find_map(|piece| match piece {
         Evidence::Line { source, line, .. }
@@ -122,6 +124,7 @@ fn write_piece(
         )
     };
     let text = writer.clean(&text).into_owned();
+    // The short origin is empty if the text already names its service or node.
     if origin.is_empty() {
         let text = shorten(&text, indent + 2, writer);
         return writer.flow(Indent(indent, indent + 2), &[Span::plain(text)]);
@@ -195,7 +198,8 @@ fn plain_name(source: &Source) -> String {
     }
 }
 
-/// Removes task IDs and the handles of firewall rules.
+/// Removes task IDs and the handles of firewall rules: `task ID` becomes `task`, `web.1.ID` becomes `web.1`, and
+/// `drop # handle 49` becomes `drop`. A task's ID has 25 characters.
 pub(crate) fn without_ids(text: &str) -> String {
     static IDS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
         Regex::new(r"(?-u)(task) [a-z0-9]{25}\b|(\.\d+)\.[a-z0-9]{25}\b| # handle \d+")

@@ -43,8 +43,8 @@ pub(crate) fn write(
     writer.blank()?;
     writer.flow(Indent(2, 2), &[Span::new(Style::Bold, "Evidence:")])?;
     evidence::write(writer, 4, finding.evidence(), detail)?;
-    if let Some(unsettled) = &finding.unsettled {
-        writer.flow(Indent(4, 4), &[Span::plain(unsettled.as_str())])?;
+    if let Some(possible_deeper_cause) = &finding.unsettled {
+        writer.flow(Indent(4, 4), &[Span::plain(possible_deeper_cause.as_str())])?;
     }
     super::leads::write(writer, 2, finding)?;
 
@@ -178,14 +178,14 @@ pub(crate) fn sentence(finding: &Finding) -> String {
             .split([' ', ',', ':', ';', '\''])
             .any(|word| word == name)
     };
-    let is_named = match &finding.subject {
+    let needs_no_prefix = match &finding.subject {
         Subject::Cluster => true,
         Subject::Link { from, to } => mentions(&from.to_string()) && mentions(&to.to_string()),
         Subject::Service(name) => mentions(name),
         _ => mentions(&subject),
     };
 
-    if is_named {
+    if needs_no_prefix {
         finding.summary.clone()
     } else {
         format!("{subject}: {}", finding.summary)

@@ -56,6 +56,7 @@ fn group_key(cause: &Cause) -> Option<GroupKey> {
     Some(GroupKey::Findings(findings.collect()))
 }
 
+/// Describes a finding with a NUL in place of the node's name, so that the same finding on two nodes gives the same text.
 fn describe_without_node(finding: &Finding, node: &str) -> String {
     let text = format!("{} {}", finding.subject, finding.summary).replace(node, "\0");
     format!(
@@ -75,6 +76,7 @@ fn key_from_remedy(remedy: &Remedy) -> Option<GroupKey> {
     let mut steps = Vec::new();
     for step in remedy.steps.iter().filter(|step| !step.is_alternative()) {
         let commands = step.commands();
+        // Without commands, nothing shows that the same words mean the same action.
         if commands.is_empty() {
             return None;
         }

@@ -31,16 +31,18 @@ impl Headline {
 pub(crate) fn headline(diagnosis: &Diagnosis) -> Headline {
     let outcome = diagnosis.outcome();
     let tally = Tally::new(diagnosis);
+    let has_unfinished_fix = !diagnosis.open_steps.is_empty();
     let (style, symbol) = match (outcome, diagnosis.worst_severity()) {
         (Outcome::Starting | Outcome::Incomplete, _) => (Style::Yellow, Symbol::Unknown),
         (_, Some(severity)) => (Style::of(severity), Symbol::Severity(severity)),
         (Outcome::OutsideSwarm, None) => (Style::Yellow, Symbol::Skipped),
-        (Outcome::NoErrors, None) if !diagnosis.open_steps.is_empty() => {
+        (Outcome::NoErrors, None) if has_unfinished_fix => {
             (Style::Yellow, Symbol::Severity(Severity::Warning))
         }
         (Outcome::Healthy | Outcome::NoFaultFound, None) if tally.passed > 0 => {
             (Style::Green, Symbol::Healthy)
         }
+        // Either all findings are ignored, or no check applies.
         _ => (Style::Plain, Symbol::Skipped),
     };
 
@@ -120,6 +122,7 @@ fn describe_outcome(
             ),
         ),
         Outcome::Healthy => ("Healthy", format!(": {passed} passed.")),
+        // What remains is `NoFaultFound`: nothing was found, but only a part was examined.
         _ if tally.passed == 0 => ("Nothing to check", ": no check applies here.".to_owned()),
         _ => ("No fault found", format!("{scope}: {passed} passed.")),
     }
@@ -144,12 +147,13 @@ fn describe_causes(diagnosis: &Diagnosis, tally: &Tally) -> String {
         .iter()
         .filter(|group| group.is_problem())
         .count();
-    let found = tally.errors + tally.warnings;
+    let errors_and_warnings = tally.errors + tally.warnings;
 
-    let findings = if found <= causes {
+    // The number of findings is only worth a mention if it is higher than the number of causes.
+    let findings = if errors_and_warnings <= causes {
         String::new()
     } else {
-        format!(" ({})", count(found, "finding"))
+        format!(" ({})", count(errors_and_warnings, "finding"))
     };
     let advice = if causes > 1 && tally.incomplete == 0 {
         " Start with the first."

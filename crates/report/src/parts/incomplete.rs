@@ -41,7 +41,8 @@ pub(crate) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
     {
         for (_, gap) in verdict.open() {
             let Reason { what, mut advice } = explain_gap(gap, denied.as_deref(), diagnosis);
-            // While something starts, the headline's advice to wait is the only one.
+            // While something starts, the headline advises to wait, and other advice is dropped. Waiting does not help
+            // against a denied permission, so that advice stays.
             if is_starting && !matches!(gap.why, GapReason::Denied { .. }) {
                 advice = None;
             }
@@ -77,7 +78,8 @@ pub(crate) fn describe_denied_facts(diagnosis: &Diagnosis) -> Option<String> {
 
     // Without access to the engine, all facts of its API are missing, so they are named as one.
     let mut names = Vec::new();
-    if denied.contains(&FactGroup::Info) {
+    let is_engine_denied = denied.contains(&FactGroup::Info);
+    if is_engine_denied {
         names.push("the engine's API");
         denied.retain(|group| !FactGroup::OF_API.contains(group));
     }
@@ -120,6 +122,7 @@ fn explain_gap(gap: &Gap, denied: Option<&str>, diagnosis: &Diagnosis) -> Reason
             what.clone(),
             Some("start dockerd, or name the engine with -H"),
         ),
+        // The doctor runs in a container that reaches the engine, but not the facts of the node itself.
         GapReason::Unreachable { .. }
             if header.vantage == Vantage::Container && engine_answers && !is_api_fact =>
         {
@@ -147,7 +150,7 @@ fn explain_gap(gap: &Gap, denied: Option<&str>, diagnosis: &Diagnosis) -> Reason
     Reason { what, advice }
 }
 
-/// The first sentence of an engine error, without its gRPC prefix.
+/// The first sentence of an engine error, without a gRPC prefix such as `rpc error: code = Unknown desc = `.
 fn first_sentence(error: &str) -> &str {
     let message = error
         .split_once(" desc = ")

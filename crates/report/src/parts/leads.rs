@@ -10,6 +10,7 @@ pub(crate) fn write(
     indent: usize,
     finding: &Finding,
 ) -> io::Result<()> {
+    // Only a finding that shows just the symptom of a failing service needs more than its leads.
     let Some(service) = finding.unexplained_service() else {
         return write_list(writer, indent, &finding.leads);
     };

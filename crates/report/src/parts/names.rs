@@ -11,6 +11,7 @@ type Names<'a> = BTreeMap<&'a str, &'a str>;
 
 /// Applies the names from the table of peers. Formats for programs skip this, because baselines compare the addresses.
 pub(crate) fn with_node_names(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
+    // A peer whose name is unknown has its address as its name.
     let peers = diagnosis
         .header
         .peers
@@ -82,6 +83,8 @@ fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
 }
 
 /// Finds the first place where the address is a word of its own, without a port and outside of brackets.
+///
+/// For `10.0.0.1`, that is so in `on 10.0.0.1: down`, but not in `10.0.0.1:2377`, `(10.0.0.1)` or `10.0.0.12`.
 fn find_bare_address(text: &str, addr: &str) -> Option<usize> {
     for (start, _) in text.match_indices(addr) {
         let after = text[start + addr.len()..].trim_start_matches([',', ';', ':']);

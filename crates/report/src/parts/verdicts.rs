@@ -9,6 +9,7 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many reasons are listed, unless `-v` asks for all.
 const MAX_LISTED: usize = 5;
+const MAX_LINES_PER_REASON: usize = 2;
 
 /// Writes what could not be checked, and why.
 pub(crate) fn write_incomplete(
@@ -47,8 +48,11 @@ pub(crate) fn write_incomplete(
 
 fn write_reasons(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     let reasons = reasons(diagnosis);
+    let columns_per_line = writer.room(4);
+    let max_columns = columns_per_line * MAX_LINES_PER_REASON;
     for (Reason { what, advice }, checks) in reasons.iter().take(MAX_LISTED) {
-        let what = cut(&writer.clean(what), writer.room(4) * 2, writer.ascii).into_owned();
+        let what = cut(&writer.clean(what), max_columns, writer.ascii).into_owned();
+        // With a single reason, the heading already gives the number of checks.
         let number = if reasons.len() > 1 {
             format!("{}: ", count(*checks, "check"))
         } else {

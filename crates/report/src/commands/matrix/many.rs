@@ -43,11 +43,14 @@ pub fn table(matrices: &[Matrix], terminal: Terminal, out: &mut dyn Write) -> io
         ],
     )?;
     for matrix in matrices {
-        if let Some(why) = &matrix.why {
+        if let Some(why_no_peers) = &matrix.why {
             let symbol = writer.symbol(super::symbol(State::Unknown));
             writer.flow(
                 Indent(0, 2),
-                &[Span::plain(format!("{symbol} {}: {why}", matrix.host))],
+                &[Span::plain(format!(
+                    "{symbol} {}: {why_no_peers}",
+                    matrix.host
+                ))],
             )?;
         }
     }
@@ -62,7 +65,7 @@ pub fn table(matrices: &[Matrix], terminal: Terminal, out: &mut dyn Write) -> io
     writer.items(Indent(0, 2), tally.into())
 }
 
-/// Combines the layers of a link, apart from ICMP. One broken layer makes the link broken.
+/// Combines the layers of a link, apart from ICMP, which a swarm does not need. One broken layer makes the link broken.
 fn link_state(paths: &[Path]) -> State {
     let has_layer_in = |state| {
         paths
@@ -87,6 +90,7 @@ fn nodes_with_broken_links(matrices: &[Matrix]) -> BTreeSet<&str> {
             .filter(|row| link_state(&row.paths) == State::Refuted);
         broken.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
     });
+    // A node is the end of many links, so more ends are read than nodes are needed.
     let nodes: BTreeSet<&str> = ends.take(MAX_NODES * MAX_NODES).collect();
     nodes.into_iter().take(MAX_NODES).collect()
 }
@@ -140,7 +144,8 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
     }
 
     for (index, line) in table.lines().enumerate() {
-        let style = if index == 0 {
+        let is_header = index == 0;
+        let style = if is_header {
             Style::Faint
         } else {
             Style::Plain
@@ -153,21 +158,21 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
 /// Writes a line for each layer that has broken paths, with the reason of the first.
 fn write_broken_paths(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
     for layer in Layer::ALL {
-        let mut links = Vec::new();
+        let mut broken_links = Vec::new();
         for matrix in matrices {
             for row in &matrix.peers {
                 let refuted = |path: &&Path| path.layer == layer && path.state == State::Refuted;
                 if let Some(path) = row.paths.iter().find(refuted) {
-                    links.push((matrix, row, path));
+                    broken_links.push((matrix, row, path));
                 }
             }
         }
-        let Some((_, _, first)) = links.first() else {
+        let Some((_, _, first)) = broken_links.first() else {
             continue;
         };
 
         writer.blank()?;
-        let names = links
+        let names = broken_links
             .iter()
             .map(|(from, to, _)| format!("{} -> {}", from.host, to.name))
             .collect();

@@ -12,7 +12,7 @@ const MAX_BROKEN_LINKS: usize = 250;
 /// How many unhealthy nodes are named if nodes are dots.
 const MAX_LISTED: usize = 16;
 /// With more links than this, the healthy ones are drawn faintly.
-const CROWDED: usize = 60;
+const MAX_UNCROWDED_LINKS: usize = 60;
 const MAX_DOT_NAME_COLUMNS: usize = 20;
 
 impl Picture<'_> {
@@ -51,7 +51,7 @@ impl Picture<'_> {
             }
         }
 
-        if layout.card.is_none() {
+        if layout.has_dots() {
             let unhealthy = (0..self.node_health.len())
                 .filter(|index| self.node_health[*index] > Health::Healthy);
             for index in unhealthy.take(MAX_LISTED) {
@@ -76,8 +76,8 @@ impl Picture<'_> {
         let mut links = Vec::from_iter(links);
         links.sort_by_key(|(_, health)| *health);
 
-        if layout.card.is_none() {
-            // Among many dots, a failed node stands for all of its links.
+        if layout.has_dots() {
+            // Among many dots, only unhealthy links are drawn. Those of a failed node are left out, because its dot shows the failure.
             let has_failed = |index: &usize| self.node_health.get(*index) == Some(&Health::Error);
             links.retain(|((from, to), health)| {
                 *health > Health::Healthy && !has_failed(from) && !has_failed(to)
@@ -93,9 +93,9 @@ impl Picture<'_> {
 
         for ((from, to), health) in self.visible_links(layout) {
             let is_unhealthy = health > Health::Healthy;
-            let weight = if !is_unhealthy && self.links.len() > CROWDED {
+            let weight = if !is_unhealthy && self.links.len() > MAX_UNCROWDED_LINKS {
                 " faint"
-            } else if is_unhealthy && layout.card.is_none() {
+            } else if is_unhealthy && layout.has_dots() {
                 " thin"
             } else {
                 ""
@@ -103,7 +103,7 @@ impl Picture<'_> {
 
             let curve = Curve::new(layout.point(from), layout.point(to), bend);
             curve.draw(health, weight, out)?;
-            if is_unhealthy && layout.card.is_some() {
+            if is_unhealthy && !layout.has_dots() {
                 curve.draw_cross(self.labels.get(&(from, to)), out)?;
             }
         }
@@ -165,6 +165,7 @@ impl Curve {
         // The diagonals of four nodes cross in the middle, so one label goes above and the other below.
         let is_horizontal = (self.start.x - self.end.x).abs() > (self.start.y - self.end.y).abs();
         let y = if is_horizontal { y - 14.0 } else { y + 24.0 };
+        // The text is drawn twice. The first copy is an outline in the background colour, which keeps it readable over links.
         for class in ["edge halo", "edge"] {
             writeln!(
                 out,
@@ -213,7 +214,7 @@ fn draw_card(
     out: &mut dyn Write,
 ) -> io::Result<()> {
     // Managers are square, all others are round.
-    let round = if is_manager(node) { 6.0 } else { size.y / 2.0 };
+    let corner_radius = if is_manager(node) { 6.0 } else { size.y / 2.0 };
     let symbol = match health {
         Health::Error => "✗ ",
         Health::Warning => "! ",
@@ -234,7 +235,7 @@ fn draw_card(
     writeln!(
         out,
         r#"<g class="spot {}"><title>{}</title>
-<rect class="shape" x="{x:.1}" y="{y:.1}" width="{}" height="{}" rx="{round}"/>
+<rect class="shape" x="{x:.1}" y="{y:.1}" width="{}" height="{}" rx="{corner_radius}"/>
 <text class="name" x="{:.1}" y="{:.1}">{name}</text>
 <text class="role" x="{:.1}" y="{:.1}">{symbol}{star}{}</text></g>"#,
         css_classes(node, health),
@@ -256,6 +257,7 @@ fn draw_dot(
     pitch: f64,
     out: &mut dyn Write,
 ) -> io::Result<()> {
+    // Unhealthy nodes get larger dots. Managers are square, all others are round.
     let radius = pitch * if health > Health::Healthy { 0.46 } else { 0.32 };
     let corner = if is_manager(node) { 0.0 } else { radius };
     writeln!(
@@ -277,8 +279,8 @@ fn draw_name(
     layout: &Layout,
     out: &mut dyn Write,
 ) -> io::Result<()> {
-    let above = center.y > layout.pitch;
-    let y = if above {
+    let has_row_above = center.y > layout.pitch;
+    let y = if has_row_above {
         center.y - layout.pitch * 0.6
     } else {
         center.y + layout.pitch * 1.2

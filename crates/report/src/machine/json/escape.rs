@@ -23,6 +23,7 @@ fn escape_misleading_chars(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     let mut units = [0; 2];
     for char in json.chars() {
+        // Line breaks inside strings are escaped already, so a raw one belongs to the layout of the document.
         if char != '\n' && is_misleading(char) {
             for unit in char.encode_utf16(&mut units) {
                 escaped.push_str(&format!("\\u{unit:04x}"));

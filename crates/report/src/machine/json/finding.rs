@@ -115,7 +115,7 @@ fn json_finding(finding: &Finding) -> JsonFinding<'_> {
     }
 }
 
-/// The confidence in the words of the older key `certainty`.
+/// The value of the key `certainty`, which says the same as the key `confidence` in other words.
 pub(crate) fn certainty(confidence: Confidence) -> &'static str {
     match confidence {
         Confidence::Low => "hint",

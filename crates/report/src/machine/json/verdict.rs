@@ -14,13 +14,17 @@ pub(super) struct JsonVerdict<'a> {
     unknown: Vec<JsonGap<'a>>,
 }
 
+/// A fact that a check needed but did not get.
 #[derive(Serialize)]
 struct JsonGap<'a> {
     subject: JsonSubject<'a>,
     need: FactGroup,
     origin: &'a str,
+    /// The reason as text for people.
     reason: String,
+    /// The kind of reason, such as `timed-out`.
     why: &'static str,
+    /// Whether this gap makes the check incomplete. A fact that was not requested or does not apply does not.
     open: bool,
 }
 
