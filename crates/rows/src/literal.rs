@@ -27,7 +27,9 @@ impl Literal {
         let mut chars = rest.chars();
         while let Some(char) = chars.next() {
             match char {
+                // The most common characters need none of the tests below.
                 'a'..='z' | ' ' => words.push(char),
+                // An escaped `\.` is a plain dot, but a class such as `\d` needs the regular expression.
                 '\\' => words.push(chars.next().filter(|escaped| SPECIAL.contains(*escaped))?),
                 '$' if chars.as_str().is_empty() => at_end = true,
                 // Texts are only lowercased as ASCII, so other letters need the regular expression.
@@ -53,7 +55,7 @@ impl Literal {
         };
         match (self.at_start, self.at_end) {
             (true, true) => text == self.words,
-            // The first byte decides for nearly every text.
+            // Comparing the first byte alone is a shortcut that rules out nearly every text.
             (true, false) => {
                 text.as_bytes().first() == self.words.as_bytes().first()
                     && text.starts_with(&self.words)

@@ -26,7 +26,7 @@ impl TryFrom<String> for Pattern {
     type Error = String;
 
     fn try_from(written: String) -> Result<Self, String> {
-        // Most patterns are words, and parsing them all would take a twentieth of a run.
+        // Most patterns are plain words. Parsing them as regular expressions would take a twentieth of the time of a run.
         if let Some(literal) = Literal::parse(&written) {
             return Ok(Self {
                 written,
@@ -92,12 +92,13 @@ impl Pattern {
             return literal.is_in(form);
         }
 
-        let has_phrase = self.phrases.is_empty()
+        // The phrases rule out most texts cheaply, so that the expression need not be compiled.
+        let may_match = self.phrases.is_empty()
             || self
                 .phrases
                 .iter()
                 .any(|phrase| has_part(form.lower(), phrase));
-        has_phrase && matches!(self.regex(), Some(Ok(regex)) if regex.is_match(&form.written))
+        may_match && matches!(self.regex(), Some(Ok(regex)) if regex.is_match(&form.written))
     }
 
     /// Captures the group with this name in a line.
@@ -142,11 +143,13 @@ fn required_phrases(hir: &Hir) -> Option<Vec<String>> {
         }
         HirKind::Capture(group) => required_phrases(&group.sub),
         HirKind::Repetition(repeated) if repeated.min > 0 => required_phrases(&repeated.sub),
-        // Any part would do. The one whose shortest phrase is longest rules out the most texts.
+        // Every part must match, so the phrases of any one part would do. The part whose shortest phrase is longest
+        // rules out the most texts.
         HirKind::Concat(parts) => parts
             .iter()
             .filter_map(required_phrases)
             .max_by_key(|phrases| phrases.iter().map(String::len).min()),
+        // Any case may match, so one case without certain phrases leaves the whole without any.
         HirKind::Alternation(cases) => {
             let mut phrases = Vec::new();
             for case in cases {

@@ -25,7 +25,10 @@ pub struct Row<Kind = ()> {
     pub samples: Vec<String>,
 }
 
-/// Whether a text selects a row with these keys.
+/// Whether a text matches one of `patterns`, all of `also` and none of `unless`.
+///
+/// Empty `patterns` accept any text. A known error that takes the place of other rows needs none, because theirs have
+/// matched already.
 pub fn selects(text: &Text, patterns: &[Pattern], also: &[Pattern], unless: &[Pattern]) -> bool {
     let is_in = |pattern: &Pattern| pattern.is_in(text);
     (patterns.is_empty() || patterns.iter().any(is_in))
