@@ -65,7 +65,7 @@ pub fn answer_schema() -> String {
 }
 
 impl Answer {
-    /// Reads what a program wrote: JSON if it begins with a brace, otherwise the text of a Nagios plugin.
+    /// Reads what a program wrote: JSON if it exited with 0 and begins with a brace, otherwise the text of a Nagios plugin.
     pub(super) fn read(status: i32, output: &str, errors: &str) -> Result<Self, GapReason> {
         let output = output.trim();
         if status == OK && output.starts_with('{') {
@@ -78,15 +78,15 @@ impl Answer {
     }
 
     fn from_nagios_plugin(status: i32, output: &str, errors: &str) -> Result<Self, GapReason> {
-        // Performance data follows the `|`.
+        // The first line has the text, and then performance data: `DISK WARNING - 9 % free | /=5MB`.
         let text = output
             .lines()
             .next()
             .and_then(|line| line.split('|').next())
             .unwrap_or_default()
             .trim();
-        let errors = errors.trim().lines().last().unwrap_or_default();
-        let shown = [text, errors]
+        let last_error = errors.trim().lines().last().unwrap_or_default();
+        let shown = [text, last_error]
             .into_iter()
             .find(|text| !text.is_empty())
             .unwrap_or("it printed nothing");

@@ -13,10 +13,13 @@ pub(super) struct Broken {
 
 impl Broken {
     /// The stand-in takes the rule's ID if that could be read, and otherwise the name of the file.
+    ///
+    /// Returns `None` if there are no errors.
     pub(super) fn from_errors(path: &Path, errors: &[RuleError]) -> Option<Self> {
         let first = errors.first()?;
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let id = first.id.clone().unwrap_or_else(|| format!("rules/{name}"));
+        // Every source must name a group of facts. A rule file belongs to none, so `Info` is only a placeholder.
         let source = Source {
             need: FactGroup::Info,
             artifact: path.display().to_string(),

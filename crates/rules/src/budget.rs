@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 const MAX_STEPS: u64 = if cfg!(test) { 20_000 } else { 2_000_000 };
 /// How many values a rule may put into lists and texts.
 const MAX_BUILT: u64 = 2 * MAX_STEPS;
+/// How many values the loops, comparisons and text functions of a rule may read.
 const MAX_READ: u64 = 25 * MAX_STEPS;
 /// This many bytes of a text count as one value.
 const BYTES_PER_VALUE: usize = 32;
@@ -49,6 +50,7 @@ pub(super) fn instrument(node: &mut IdedExpr, on_withheld: OnWithheld) {
     match &mut node.expr {
         Expr::Comprehension(comprehension) => {
             wrap(READ, &mut comprehension.iter_range);
+            // The condition becomes `@step() && CONDITION`, so that each pass of the loop is counted.
             let condition = std::mem::take(&mut comprehension.loop_cond);
             comprehension.loop_cond = call(
                 operators::LOGICAL_AND,
@@ -81,6 +83,7 @@ fn instrument_addition(addition: &mut CallExpr) {
 }
 
 fn instrument_read(function: &mut CallExpr, on_withheld: OnWithheld) {
+    // `text.matches(pattern)` becomes `@matches(text, pattern)`, which caches the pattern and counts the cost of compiling it.
     if function.func_name == "matches" {
         function.func_name = MATCHES.to_owned();
         if let Some(text) = function.target.take() {
@@ -97,6 +100,7 @@ fn instrument_read(function: &mut CallExpr, on_withheld: OnWithheld) {
     }
 }
 
+/// Whether this is the hidden variable in which a CEL macro collects its result. Only such names start with `@`.
 fn is_accumulator(node: &IdedExpr) -> bool {
     matches!(&node.expr, Expr::Ident(name) if name.starts_with('@'))
 }
@@ -267,6 +271,7 @@ fn compile(pattern: &str, read: &Counter) -> Result<Regex, ExecutionError> {
         read.add(cost)?;
         match RegexBuilder::new(pattern).size_limit(size).build() {
             Ok(regex) => return Ok(regex),
+            // Try again with the next, higher limit.
             Err(regex::Error::CompiledTooBig(_)) => {}
             Err(error) => {
                 let message = format!("'{pattern}' not a valid regex:\n{error}");

@@ -55,6 +55,7 @@ impl Catalogue {
             }
 
             for path in files {
+                // A file that is reached twice, through a link or a repeated folder, is loaded once.
                 let canonical = path.canonicalize().unwrap_or_else(|_| path.clone());
                 if seen.insert(canonical) {
                     catalogue.add(&path);
@@ -109,7 +110,9 @@ impl Catalogue {
         }
     }
 
-    /// Causes may be rules of files that are read later, so they are checked last. An unknown one has no effect.
+    /// Records a fault for each `caused_by` that names no check. The rule itself stays loaded.
+    ///
+    /// A cause may be a rule in a file that is read later, so this runs after all files are read.
     fn check_causes(&mut self) {
         let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).collect();
         let mut faults = Vec::new();

@@ -8,8 +8,8 @@ use swarm_terminal::spelling::hint;
 
 /// How many candidates of an ambiguous part are named.
 const MAX_LISTED: usize = 8;
-/// A shorter word would match by chance.
-const MIN_TOPIC: usize = 3;
+/// A shorter topic would match by chance.
+const MIN_TOPIC_LENGTH: usize = 3;
 /// Options of docker by which people know a recovery, each with the check that offers it.
 const RECOVERIES: &[(&str, &str)] = &[("force-new-cluster", "swarm/lost-quorum")];
 
@@ -64,12 +64,13 @@ pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
     Err(format!("there is no check {text:?}{hint}"))
 }
 
-/// Finds the checks whose ID or title has a word that starts with `topic`. A clustered program also gets all `apps/` checks.
+/// Finds the checks whose ID or title has a word that starts with `topic`. If the topic names a clustered program,
+/// all `apps/` checks are found as well.
 pub fn about(topic: &str, catalogue: &Catalogue) -> impl Iterator<Item = &'static Meta> {
     let topic = topic.to_ascii_lowercase();
     let is_program = Program::named(&topic).is_some();
-    // With a slash, it was meant as an id.
-    let is_word = topic.len() >= MIN_TOPIC && !topic.contains('/');
+    // A topic with a slash was meant as an ID.
+    let is_word = topic.len() >= MIN_TOPIC_LENGTH && !topic.contains('/');
     catalogue.metas().filter(move |meta| {
         (is_word && mentions(meta, &topic)) || (is_program && meta.id.starts_with("apps/"))
     })
@@ -81,7 +82,7 @@ fn mentions(meta: &Meta, topic: &str) -> bool {
         .any(|(start, _)| !text[..start].ends_with(char::is_alphanumeric))
 }
 
-/// Like [`exact`], but also accepts a part that only one ID has.
+/// Like [`exact`], but also accepts a part that only one ID has, and an option from `RECOVERIES`.
 pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
     if let Some((_, id)) = RECOVERIES
         .iter()
@@ -94,6 +95,7 @@ pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
         Err(error) => error,
     };
 
+    // The name of `swarm/lost-quorum` is `lost-quorum`. A whole name wins over IDs that only contain the text.
     let name = |meta: &'static Meta| meta.id.rsplit('/').next().unwrap_or_default();
     let same_name: Vec<_> = catalogue
         .metas()

@@ -9,7 +9,8 @@ use swarm_terminal::spelling::hint;
 use swarm_terminal::toml_place::describe_error;
 use toml::Spanned;
 
-/// The places for which a user may add rows. The checks of the others need more than a row says.
+/// The places for which a user may add rows. A place is where a message occurs, such as the error of a pull. The checks
+/// of the other places need more information than a row can give.
 const PLACES: [ErrorSource; 13] = [
     ErrorSource::EngineExit,
     ErrorSource::ContainerdExit,
@@ -118,6 +119,7 @@ fn validate_user_row(row: &Row, is_taken: &dyn Fn(&str) -> bool) -> Result<(), S
         ("check", !is_for_pasted_text && row.check.is_some()),
         ("severity", !is_for_pasted_text && row.severity.is_some()),
         ("meaning", !is_for_pasted_text && !row.meanings.is_empty()),
+        // The check of pulls adds its own commands.
         (
             "commands",
             place == ErrorSource::Pull && !row.commands.is_empty(),
@@ -127,6 +129,7 @@ fn validate_user_row(row: &Row, is_taken: &dyn Fn(&str) -> bool) -> Result<(), S
         return Err(format!("`{field}` has no effect in this row"));
     }
 
+    // Checks recognize errors by their kind, so a kind that no built-in row of this place has would have no effect.
     let is_used_in_place = |kind: Kind| place.rows().iter().any(|row| row.kind == Some(kind));
     if row.kind.is_none_or(is_used_in_place) {
         Ok(())

@@ -16,13 +16,16 @@ use swarm_facts::Timestamp;
 const MAX_BYTES: usize = 4096;
 const MAX_PARSER_DEPTH: u16 = 32;
 const MAX_PARSER_ERRORS: usize = 3;
+/// How much of one of CEL's own error messages is shown.
+const MAX_MESSAGE_CHARS: usize = 200;
 /// How deep the tree of an expression may be; it is evaluated by recursion.
 const MAX_TREE_DEPTH: usize = 64;
-/// How many loops may be inside each other, and how many additions an expression may have: a text or a list that is added to
-/// itself in each of several loops grows with the power of their number.
+/// How many loops may be inside each other. A text or a list that is added to itself in each loop grows exponentially with
+/// the number of loops.
 const MAX_LOOPS: usize = 4;
+/// How many additions an expression may have. This limits the same growth as [`MAX_LOOPS`].
 const MAX_ADDITIONS: usize = 32;
-/// The fields with values that a bundle may withhold.
+/// The fields whose values may be secrets. A bundle, which is a saved copy of the facts, may store a placeholder instead.
 const WITHHOLDABLE_FIELDS: [&str; 11] = [
     "args",
     "command",
@@ -208,7 +211,7 @@ fn describe_error(error: &ExecutionError) -> String {
         ExecutionError::ValuesNotComparable(..) | ExecutionError::UnsupportedBinaryOperator(..) => {
             "these values cannot be compared or calculated with".to_owned()
         }
-        error => error.to_string().chars().take(200).collect(),
+        error => error.to_string().chars().take(MAX_MESSAGE_CHARS).collect(),
     }
 }
 
@@ -252,7 +255,7 @@ fn loop_nesting(node: &mut IdedExpr) -> usize {
             .unwrap_or(0)
 }
 
-/// How many additions there are, those that `map` and `filter` are made of included.
+/// Counts the additions, including those into which the macros `map` and `filter` expand.
 fn count_additions(node: &mut IdedExpr) -> usize {
     let in_this_node =
         usize::from(matches!(&node.expr, Expr::Call(call) if call.func_name == operators::ADD));
