@@ -6,9 +6,9 @@ use crate::error::{FixError, Result};
 use serde_json::Value;
 use std::path::Path;
 use swarm_diagnosis::members;
+use swarm_facts::Host;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{Certificate, RaftLog};
-use swarm_facts::{Fact, Host};
 
 /// Compares the raft log here with those in the bundles of `--compare` and in vote requests. Returns a note for the plan.
 ///
@@ -93,16 +93,17 @@ fn describe_unseen_managers(info: &Value, compared_ids: &[String]) -> String {
 /// The certificate and the end of the raft log in the bundle of another manager of this swarm.
 fn read_manager_bundle<'a>(host: &'a Host, cluster_id: &str) -> Result<(&'a Certificate, RaftLog)> {
     let name = &host.name;
-    let certificate = match &host.certificate {
-        Fact::Seen(seen) => seen
-            .value
-            .as_ref()
-            .filter(|certificate| certificate.organisation == cluster_id),
-        Fact::Unseen(_) => None,
-    };
     let refused = FixError::Refused;
-    let certificate = certificate
-        .ok_or_else(|| refused(format!("the bundle of {name} belongs to another swarm")))?;
+    let Some(Some(certificate)) = host.certificate.peek() else {
+        return Err(refused(format!(
+            "the bundle of {name} has no node certificate, so its swarm is unknown; collect it again as root"
+        )));
+    };
+    if certificate.organisation != cluster_id {
+        return Err(refused(format!(
+            "the bundle of {name} belongs to another swarm"
+        )));
+    }
 
     match host.raft_log.get() {
         Ok(log) => match log.value {
@@ -154,8 +155,27 @@ fn parse_vote_request(message: &str) -> Option<RaftLog> {
 
 #[cfg(test)]
 mod tests {
-    use super::parse_vote_request;
+    use super::{parse_vote_request, read_manager_bundle};
     use swarm_facts::swarm::RaftLog;
+    use swarm_facts::{FactGroup, Snapshot};
+
+    #[test]
+    fn only_a_certificate_shows_that_a_bundle_is_from_another_swarm() {
+        let refusal = |bundle: &_| {
+            let snapshot = Snapshot::from_bundle(bundle);
+            read_manager_bundle(&snapshot.hosts[0], "other")
+                .unwrap_err()
+                .to_string()
+        };
+        let mut bundle = swarm_diagnosis::demo::without_leader().unwrap();
+        assert!(refusal(&bundle).contains("belongs to another swarm"));
+
+        bundle
+            .manifest
+            .entries
+            .retain(|entry| entry.need != FactGroup::Certificates);
+        assert!(refusal(&bundle).contains("its swarm is unknown"));
+    }
 
     #[test]
     fn only_the_log_of_another_candidate_counts() {
