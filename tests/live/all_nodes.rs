@@ -360,6 +360,32 @@ fn a_fix_follows_its_cause_to_another_node() {
     assert_eq!(terminal.exit_code(), Some(0));
 }
 
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_fix_and_its_safeguard_both_run_on_a_remote_manager() {
+    needs_a_lab!();
+    let lab = start_with_ssh();
+    let [manager, worker] = ["node1", "node2"].map(|name| lab.node(name));
+
+    // A worker that joins again leaves its label behind on its old entry.
+    let label = "docker node update --label-add db=true node2";
+    manager.shell(label, &[]).unwrap();
+    let token = manager.docker(&["swarm", "join-token", "-q", "worker"]);
+    let rejoin = "docker swarm leave && docker swarm join --token $1 192.0.2.1:2377";
+    worker.shell(rejoin, &[&token.unwrap()]).unwrap();
+    let has_stale_entry = || Ok(manager.docker(&["node", "ls"])?.contains("Down"));
+    lab.wait("the stale entry", Duration::from_secs(60), has_stale_entry)
+        .unwrap();
+
+    let fix =
+        "swarm-doctor run swarm/node-down --all-nodes --via ssh --fix=disruptive --yes || true";
+    let output = worker.shell(fix, &[]).unwrap();
+
+    assert!(output.contains("Fixed 1"), "{output}");
+    let inspect = ["node", "inspect", "-f", "{{.Spec.Labels.db}}", "node2"];
+    assert_eq!(manager.docker(&inspect).unwrap(), "true");
+}
+
 /// What runs with `--via swarm` left: services on the manager, containers on all nodes.
 fn created(lab: &Lab) -> String {
     let services = lab

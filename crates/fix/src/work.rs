@@ -21,6 +21,8 @@ use swarm_terminal::Console;
 pub(crate) struct Work {
     /// Whether this work only prevents the losses of the work that follows.
     pub(crate) is_safeguard: bool,
+    /// The receipts of earlier work for the same fix on this node. They stay open until the whole fix is verified.
+    pub(crate) earlier_receipts: Vec<String>,
     /// The constraints that keep restarted tasks on the nodes with their data.
     pub(crate) pins: Vec<Pin>,
     /// The key that unlocks this manager after its restart.
@@ -65,7 +67,7 @@ impl LocalExecutor<'_> {
     /// Turns work into operations and checks their preconditions, without changing anything.
     pub(crate) async fn plan(&self, work: &Work) -> Result<Planned> {
         let context = self.context;
-        self.ensure_no_open_receipt()?;
+        self.ensure_no_interrupted_fix(&work.earlier_receipts)?;
         if let Some(key) = &work.unlock_key {
             comeback::keep_unlock_key(key, context).await?;
         }
@@ -104,10 +106,10 @@ impl LocalExecutor<'_> {
         Ok(planned)
     }
 
-    fn ensure_no_open_receipt(&self) -> Result<()> {
+    fn ensure_no_interrupted_fix(&self, own_receipts: &[String]) -> Result<()> {
         for (id, record) in journal::records(self.receipts, self.context.system)? {
             let is_open = record?.outcome.is_none();
-            if is_open {
+            if is_open && !own_receipts.contains(&id) {
                 return Err(FixError::Refused(format!(
                     "the fix {id} was interrupted; first run `swarm-doctor run --fix` on {}",
                     self.context.here

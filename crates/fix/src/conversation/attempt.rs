@@ -16,8 +16,9 @@ use crate::plan::Plan;
 use crate::sequence::{Heading, Shown};
 use crate::session::{Applied, Job, Tally};
 use crate::work::describe_outcome;
+use std::collections::BTreeMap;
 use std::time::Duration;
-use swarm_facts::Snapshot;
+use swarm_facts::{NodeName, Snapshot};
 use swarm_model::remedies::rejoin::promote_again;
 use swarm_model::{Repair, Step, Subject, Target};
 use swarm_terminal::MessageKind;
@@ -123,14 +124,18 @@ impl Conversation<'_> {
     }
 
     async fn apply(&self, proposal: &mut Proposal, plan: &Plan, clearance: &Clearance) -> Reply {
+        let mut receipts_by_node: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
         for job in &mut proposal.jobs {
             self.wait_for_user(&job.steps_before).await?;
             self.context.ensure_not_interrupted().await?;
 
             let heading =
                 receipt_heading(job, plan, &proposal.expiries, &proposal.averted_expiries);
+            let receipts = receipts_by_node.entry(job.node.clone()).or_default();
+            job.work.earlier_receipts.clone_from(receipts);
             job.apply(heading, clearance, self.session, self.context)
                 .await?;
+            receipts.extend(job.receipt.clone());
         }
         self.wait_for_user(&proposal.steps_after).await
     }
