@@ -81,18 +81,17 @@ fn link_state(paths: &[Path]) -> State {
     }
 }
 
-/// Picks at most [`MAX_NODES`] nodes from the ends of the first broken links.
+/// Returns the nodes at either end of a broken link.
 fn nodes_with_broken_links(matrices: &[Matrix]) -> BTreeSet<&str> {
-    let ends = matrices.iter().flat_map(|matrix| {
-        let broken = matrix
-            .peers
-            .iter()
-            .filter(|row| link_state(&row.paths) == State::Refuted);
-        broken.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
-    });
-    // A node is the end of many links, so more ends are read than nodes are needed.
-    let nodes: BTreeSet<&str> = ends.take(MAX_NODES * MAX_NODES).collect();
-    nodes.into_iter().take(MAX_NODES).collect()
+    let mut nodes = BTreeSet::new();
+    for matrix in matrices {
+        for row in &matrix.peers {
+            if link_state(&row.paths) == State::Refuted {
+                nodes.extend([matrix.host.as_str(), row.name.as_str()]);
+            }
+        }
+    }
+    nodes
 }
 
 fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
@@ -105,11 +104,17 @@ fn write_grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<
     );
     let node_count = nodes.len();
     if node_count > MAX_NODES {
-        nodes = nodes_with_broken_links(matrices);
-        let text = format!(
-            "{node_count} nodes; only the {} with a broken path are shown",
-            nodes.len()
-        );
+        let affected = nodes_with_broken_links(matrices);
+        let affected_count = affected.len();
+        nodes = affected.into_iter().take(MAX_NODES).collect();
+
+        let text = if affected_count > MAX_NODES {
+            format!(
+                "{node_count} nodes; {affected_count} have a broken path, and the first {MAX_NODES} of those are shown"
+            )
+        } else {
+            format!("{node_count} nodes; only the {affected_count} with a broken path are shown")
+        };
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
     }
 
@@ -182,4 +187,26 @@ fn write_broken_paths(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io:
         writer.flow(Indent(0, 4), &[lead, text])?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Terminal, table};
+    use swarm_support::sample;
+
+    #[test]
+    fn all_affected_nodes_are_counted_even_if_they_do_not_fit() {
+        let mut matrices = Vec::new();
+        for number in 0..10 {
+            let mut matrix = sample::matrix();
+            matrix.host = format!("manager-{number}").as_str().into();
+            matrices.push(matrix);
+        }
+
+        let mut out = Vec::new();
+        table(&matrices, Terminal::PLAIN, &mut out).unwrap();
+
+        let shown = String::from_utf8(out).unwrap();
+        assert!(shown.contains("20 have a broken path"), "{shown}");
+    }
 }
