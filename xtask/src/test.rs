@@ -77,14 +77,16 @@ impl Test {
         }
     }
 
+    /// Installs programs while the doctor is built, because the installation mostly waits for downloads.
     fn prepare(&self, steps: &Steps) -> Option<()> {
-        if !self.quick {
-            let heavy = self.all || self.selects(Stage::Slow);
-            steps.run("installation", || install_programs(heavy))?;
-        }
-        steps
-            .run("build of the doctor", xtask::build_doctor)
-            .map(drop)
+        thread::scope(|scope| {
+            let build = scope.spawn(|| steps.run("build of the doctor", xtask::build_doctor));
+            if !self.quick {
+                let heavy = self.all || self.selects(Stage::Slow);
+                steps.run("installation", || install_programs(heavy))?;
+            }
+            build.join().ok()?.map(drop)
+        })
     }
 
     fn run_stages(&self, steps: &Steps) {
