@@ -38,23 +38,30 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let is_outside_swarm = host
-        .info
-        .get()
-        .is_ok_and(|info| info.swarm.state == LocalState::Inactive);
+    // An engine that does not answer may still be a member.
+    let may_be_member = match host.info.get() {
+        Ok(info) => info.swarm.state != LocalState::Inactive,
+        Err(_) => true,
+    };
     let are_rules_unreadable = host.firewall.get().is_err();
 
-    if !is_outside_swarm {
-        // Without the rules, the packets that the firewall logged still show what it blocks.
-        if are_rules_unreadable && let Ok(log) = host.log.get() {
-            let has_reported = report_logged(host, log, ctx, out);
-            if has_reported {
-                return Ok(());
-            }
+    // Without the rules, the packets that the firewall logged still show what it blocks.
+    if may_be_member
+        && are_rules_unreadable
+        && let Ok(log) = host.log.get()
+    {
+        let has_reported = report_logged(host, log, ctx, out);
+        if has_reported {
+            return Ok(());
         }
+    }
+
+    // If the rules are unreadable and the log showed nothing, this fails and makes the check unknown.
+    if may_be_member {
         report_dropped_arp(host, ctx, out)?;
     }
 
+    // Dropped ARP and blocked ports are separate findings. A host outside a swarm requires no flows, so nothing is reported for it.
     let flows = required_flows(ctx.snapshot, host)?;
     report_blocked(host, ctx, &flows, Severity::Error, out)?;
     report_blocked_joins(host, ctx, out)

@@ -81,7 +81,7 @@ impl Obstacle<'_> {
             (None, _) => self.remedy_through_owner(&task.to_string()),
             (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
             // A policy blocks the task, so there is no rule to delete. Accepting rules would cover all containers, so a person decides.
-            (_, None) => self.let_out(Flow::New).not_automatic(true),
+            (_, None) => with_manual_steps(self.let_out(Flow::New)),
         }
     }
 
@@ -91,9 +91,7 @@ impl Obstacle<'_> {
             return let_in_by_ufw(self.host, ports);
         }
         let Some(chain) = self.chain() else {
-            return self
-                .remedy_through_owner(ADDRESS_PLACEHOLDER)
-                .not_automatic(true);
+            return with_manual_steps(self.remedy_through_owner(ADDRESS_PLACEHOLDER));
         };
 
         // An allow list restricts the clients on purpose, so only the web ports are offered for opening then.
@@ -107,33 +105,32 @@ impl Obstacle<'_> {
             return remedy!("host/review-allow-list", self.host);
         }
 
-        let rule = |port| split_arguments(&self.accept_rule(&chain, port));
         // The tasks of one service share a rule. With nft, so do all containers that listen on the same port.
-        let distinct = BTreeMap::from_iter(
+        let port_by_rule = BTreeMap::from_iter(
             opened
                 .iter()
                 .map(|port| (self.accept_rule(&chain, port), *port)),
         );
-        let commands = distinct
-            .values()
-            .map(|port| chain.insert(rule(port)).command());
-        let repairs = distinct.values().map(|port| Repair::AcceptPort {
+        let commands = port_by_rule
+            .keys()
+            .map(|rule| chain.insert(split_arguments(rule)).command());
+        let repairs = port_by_rule.iter().map(|(rule, port)| Repair::AcceptPort {
             protocol: port.protocol.to_string(),
             port: port.forwarded(),
             only_published: sole_port_opened(&chain, port),
             chain: chain.clone(),
-            rule: rule(port),
+            rule: split_arguments(rule),
         });
 
         let text =
             "accept the connections now, and in the file that the rules are loaded from at boot";
         let step = Step::manual(self.host, Effect::GrantsAccess, text, commands).offering(repairs);
-        let ports = joined(
+        let port_list = joined(
             opened
                 .iter()
                 .map(|port| format!("port {}", port.describe())),
         );
-        remedy!("host/open-published-ports", self.host, ports).then([step])
+        remedy!("host/open-published-ports", self.host, ports = port_list).then([step])
     }
 
     /// In a table of the `bridge` family, a packet's interface is the bridge port, so the rule matches the veths.
@@ -287,6 +284,12 @@ impl Obstacle<'_> {
         let step = Step::manual(self.host, Effect::ChangesTraffic, text, [command.into()]);
         remedy!("host/allow-forwarding", self.host).then([step])
     }
+}
+
+/// Keeps `--fix` from applying the remedy unattended.
+fn with_manual_steps(remedy: Remedy) -> Remedy {
+    let is_doubtful = true;
+    remedy.not_automatic(is_doubtful)
 }
 
 /// The published port that a new rule is limited to, because several published ports may lead to the same container port.

@@ -48,16 +48,15 @@ check! {
 
 /// How many node names a summary lists.
 const MAX_LISTED: usize = 5;
-/// Selects the overlays without encryption in the methods of [`NodeEchoes`].
-const UNENCRYPTED: bool = false;
 
 /// A node whose host is up, but which answers no echo over an overlay.
 struct SilentNode<'a> {
+    /// One for each overlay that is shared with the node, so never empty.
     echoes: &'a [OverlayEcho<'a>],
     /// Where the echoes got lost, if packets were captured.
     path: Option<EchoPath>,
     /// The probes of the host, outside the overlays.
-    reach: Option<&'a Reach<'a>>,
+    host_probes: Option<&'a Reach<'a>>,
     name: NodeName,
 }
 
@@ -71,24 +70,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let probes = host.probes.get()?;
-    let reaches = probes_by_peer(probes);
-    let live_nodes = find_live_nodes(host, &nodes, &reaches)?;
-    let silent = find_silent_nodes(host, &live_nodes, &reaches, ctx, out);
-    let Some(first) = silent.iter().find(|node| !node.echoes.is_empty()) else {
+    let probed_peers = probes_by_peer(probes);
+    let live_nodes = find_live_nodes(host, &nodes, &probed_peers)?;
+    let silent = find_silent_nodes(host, &live_nodes, &probed_peers, ctx, out);
+    let Some(first) = silent.first() else {
         return Ok(());
     };
     let echo = &first.echoes[0];
 
     let mut evidence = Vec::new();
-    for node in silent.iter().filter(|node| !node.echoes.is_empty()) {
+    for node in &silent {
         evidence.extend(
             node.echoes
                 .iter()
                 .map(|echo| Evidence::value(overlays, echo.describe())),
         );
         evidence.extend(
-            node.reach
-                .map(|reach| Evidence::value(probes, reach.describe())),
+            node.host_probes
+                .map(|host_probes| Evidence::value(probes, host_probes.describe())),
         );
     }
     let first_evidence = evidence.remove(0);
@@ -125,18 +124,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 fn find_live_nodes<'a>(
     host: &Host,
     nodes: &'a [NodeEchoes<'a>],
-    reaches: &[Reach<'_>],
+    probed_peers: &[Reach<'_>],
 ) -> Result<Vec<&'a NodeEchoes<'a>>, Gap> {
     let has_data_path_addr = data_path_addr(host)?.is_some();
 
     let mut live = Vec::new();
     for node in nodes {
-        let is_on_separate_network = has_data_path_addr || !is_on_underlay(host, node.node)?;
-        let is_live = match reach_of(reaches, node) {
-            Some(reach) => is_up(reach),
+        let vxlan_addr = node.node;
+        let is_on_separate_network = has_data_path_addr || !is_on_underlay(host, vxlan_addr)?;
+        let is_live = match host_probes_of(probed_peers, node) {
+            Some(host_probes) => is_up(host_probes),
             // Addresses on a separate data-path network are not probed, because the swarm does not list them.
             // Such a node counts as live if it answers an echo, outside the overlays or inside one.
-            None => is_on_separate_network && (node.answers_on_underlay() || !node.is_silent()),
+            None if is_on_separate_network => {
+                let answers_on_overlay = !node.is_silent();
+                node.answers_on_underlay() || answers_on_overlay
+            }
+            // The address is on the nodes' own network, but the swarm lists no node with it.
+            None => false,
         };
         if is_live {
             live.push(node);
@@ -149,7 +154,7 @@ fn find_live_nodes<'a>(
 fn find_silent_nodes<'a>(
     host: &Host,
     nodes: &[&'a NodeEchoes<'a>],
-    reaches: &'a [Reach<'a>],
+    probed_peers: &'a [Reach<'a>],
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> Vec<SilentNode<'a>> {
@@ -159,15 +164,17 @@ fn find_silent_nodes<'a>(
         .ok()
         .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
 
+    let over_encrypted_overlays = false;
     let mut silent = Vec::new();
     for node in nodes.iter().filter(|node| node.is_silent()) {
-        let reach = reach_of(reaches, node);
-        let name = match reach {
-            Some(reach) => ctx.name_of_peer(reach.peer),
-            None => ctx.name_of(node.node),
+        let vxlan_addr = node.node;
+        let host_probes = host_probes_of(probed_peers, node);
+        let name = match host_probes {
+            Some(host_probes) => ctx.name_of_peer(host_probes.peer),
+            None => ctx.name_of(vxlan_addr),
         };
         // Only an address that the swarm lists is probed. For any other node, the advertised address is unknown.
-        let advertised_addr = reach.is_some().then_some(node.node);
+        let advertised_addr = host_probes.is_some().then_some(vxlan_addr);
         match joins
             .as_ref()
             .and_then(|joins| joins.too_early(advertised_addr))
@@ -175,8 +182,8 @@ fn find_silent_nodes<'a>(
             Some(gap) => out.inconclusive(Subject::link(host, name), gap),
             None => silent.push(SilentNode {
                 echoes: &node.echoes,
-                path: node.path(UNENCRYPTED),
-                reach,
+                path: node.path(over_encrypted_overlays),
+                host_probes,
                 name,
             }),
         }
@@ -194,8 +201,14 @@ fn common_path(silent: &[SilentNode<'_>]) -> Option<EchoPath> {
 }
 
 /// The probes of a node, if the swarm lists the address at which that node receives VXLAN packets.
-fn reach_of<'r>(reaches: &'r [Reach<'r>], node: &NodeEchoes<'_>) -> Option<&'r Reach<'r>> {
-    reaches.iter().find(|reach| reach.peer.addr == node.node)
+fn host_probes_of<'r>(
+    probed_peers: &'r [Reach<'r>],
+    node: &NodeEchoes<'_>,
+) -> Option<&'r Reach<'r>> {
+    let vxlan_addr = node.node;
+    probed_peers
+        .iter()
+        .find(|host_probes| host_probes.peer.addr == vxlan_addr)
 }
 
 /// What is known about the blocked port.

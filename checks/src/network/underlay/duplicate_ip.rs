@@ -65,6 +65,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+/// Reports that `interface` has the address of another node, with a remedy that depends on the network.
+///
 /// On the network that the nodes share, this node has to give the address up. On any other network, every machine may have
 /// that address, so the other node has to advertise a different one.
 fn report(
@@ -81,8 +83,8 @@ fn report(
         .known_name(addr)
         .map_or_else(|| "another node".to_owned(), |name| name.0);
     let name = &interface.name;
-    let is_on_own_network = is_beside_own(host, addr)?;
-    let summary = if is_on_own_network {
+    let is_in_advertised_subnet = is_beside_own(host, addr)?;
+    let summary = if is_in_advertised_subnet {
         format!("{name} of {} has {addr}, the address of {owner}", host.name)
     } else {
         format!(
@@ -96,7 +98,7 @@ fn report(
     finding
         .also_affects(Subject::Node(ctx.name_of(addr)))
         .with(proof_of_owner);
-    finding.remedy(if is_on_own_network {
+    finding.remedy(if is_in_advertised_subnet {
         remedy!(
             "network/remove-duplicate-address",
             host,
@@ -145,7 +147,8 @@ fn addresses_of_other_nodes(
         let addr = manager.addr.ip();
         // A manager counts only if this host has its address as a second address in the advertised subnet. Addresses that
         // every host has for itself, such as that of docker0, were not taken from the manager.
-        if is_beside_own(host, addr)? {
+        let is_second_address_here = is_beside_own(host, addr)?;
+        if is_second_address_here {
             let shown = format!(
                 "Swarm.RemoteManagers: {} at {}",
                 manager.node_id, manager.addr

@@ -74,16 +74,20 @@ fn recent_events(
     events
         .extend(changes::edited_file(client_service, ctx).filter(|edit| is_not_in_headline(edit)));
 
-    if let Some((client, _)) = client_service.log_source
-        && let Some(error) = client
-            .present_errors()
-            .chain(client.errors.iter().rev())
-            .find(|line| is_error(line))
+    let Some((container, _node)) = client_service.log_source else {
+        return events;
+    };
+    // Current errors come first, then those that were not repeated, newest first.
+    let mut logged_lines = container
+        .present_errors()
+        .chain(container.errors.iter().rev());
+    // `is_error` passes over stack frames and lines below the error level.
+    if let Some(error) = logged_lines.find(|line| is_error(line))
         && is_not_in_headline(without_time(error).trim())
     {
         events.push(format!(
             "{name} has logged: {}{}",
-            client.whole_message(error),
+            container.whole_message(error),
             explain_line(error, client_service, ctx).unwrap_or_default()
         ));
     }
