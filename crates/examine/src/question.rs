@@ -18,16 +18,17 @@ pub fn examination<'a>(
     Box::pin(async move { examination_by(scope, save, &Policy::default()).await })
 }
 
-/// Like [`examination`], under the user's configuration.
+/// Like [`examination`], but with the user's configuration (`policy`) in place of the default one.
 pub fn examination_by<'a>(
     scope: &'a Scope,
     save: Option<&'a Path>,
     policy: &'a Policy,
 ) -> LocalBoxFuture<'a, Result<Examination, ExpectedError>> {
-    Box::pin(examine(scope, save, policy))
+    Box::pin(collect_and_judge(scope, save, policy))
 }
 
-async fn examine(
+/// Takes the facts from bundles, from one host or from all nodes, as the scope says, and judges them.
+async fn collect_and_judge(
     scope: &Scope,
     save: Option<&Path>,
     policy: &Policy,
@@ -36,13 +37,15 @@ async fn examine(
         return Examination::with_policy(crate::members(&scope.bundle)?, policy);
     }
 
+    // The source also gets the URLs that the policy wants requested.
     let mut source = crate::requesting(&scope.source, policy);
     if !scope.fleet.all_nodes {
-        let member = crate::live(&source, save, policy, ExtraFacts::default()).await?;
-        return Examination::with_policy(vec![member], policy);
+        let single_host = crate::live(&source, save, policy, ExtraFacts::default()).await?;
+        return Examination::with_policy(vec![single_host], policy);
     }
 
-    // The node at which a request enters the swarm is chosen here, so that all nodes agree on it.
+    // For a question about a URL, all nodes must send their request to the same node, so its address is chosen here.
+    // If the options are invalid, none is chosen: `fleet::gather` builds them again where it needs them, and reports the error.
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
         let session = swarm_collect::Session::open(options).await;
         source.request_at = swarm_collect::entrance(&session).await;

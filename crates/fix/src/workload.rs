@@ -121,6 +121,7 @@ async fn find_outage_on_manager(id: NodeId, context: &FixContext<'_>) -> Result<
         context.get("/services").await?,
         context.get("/tasks").await?,
     ];
+    // A snapshot parses raw response bodies, as a bundle stores them, so the JSON is turned back into bytes.
     let lists = lists.map(|list| list.to_string().into_bytes());
     let snapshot = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
 
@@ -162,12 +163,12 @@ impl RestartedManager<'_> {
             .services
             .get()?
             .iter()
-            .filter(|service| !service.job && self.waits_for(service, ctx));
+            .filter(|service| !service.job && self.counts_as_down(service, ctx));
         let names: Vec<String> = down.map(|service| service.name.clone()).collect();
         Ok((!names.is_empty()).then_some(Outage::Services(names)))
     }
 
-    fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    fn counts_as_down<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
         // Waiting is pointless if no node can take the tasks.
         if !has_possible_node(service, ctx) {
             return false;

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 
 /// Arguments of `timeline`.
 #[derive(Clone, Debug, Args)]
-// Here --since is a time, and how far back the log is read follows from it.
+// The flattened `Source` has its own --since, a duration that says how far back the log is read. It is renamed and hidden here,
+// so that `from` can take the flag. How far back the log is read then follows from `from`.
 #[command(mut_arg("since", |arg| arg.long("log-since").hide(true)))]
 pub struct Timeline {
     /// Start: 2h, 03:00, 'yesterday 22:00' or RFC 3339

@@ -63,6 +63,8 @@ const PROFILED: [FactGroup; 9] = [
 
 impl Profile {
     /// The profile of a node whose bundle is read again when it is judged.
+    ///
+    /// Discards the artifacts outside the `PROFILED` groups first, so that no time is spent parsing facts that a profile does not use.
     pub fn of_bundle(mut bundle: Bundle) -> Self {
         let entries = bundle
             .manifest

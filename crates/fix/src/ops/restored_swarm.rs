@@ -70,17 +70,29 @@ impl RestoredSwarm {
             )));
         }
 
-        // If the backup was taken during a rotation, the new swarm may go on with it or have finished it, so either CA is right.
-        let root_ca = Some(sha256::of(text(&swarm["TLSInfo"]["TrustRoot"]).as_bytes()));
-        let has_other_root_ca = root_ca != self.root_ca && root_ca != self.next_root_ca;
-        let began_rotation = swarm["RootRotationInProgress"] == true && self.next_root_ca.is_none();
-        let is_root_ca_known = self.root_ca.is_some();
-        if is_root_ca_known && (has_other_root_ca || began_rotation) {
+        if self.has_lost_root_ca(swarm) {
             return Err(FixError::Failed(
                 "the new swarm did not keep the root CA of the backup".into(),
             ));
         }
         Ok(())
+    }
+
+    /// Whether the running swarm has replaced the root CA of the backup, or is about to.
+    fn has_lost_root_ca(&self, swarm: &Value) -> bool {
+        // The raft log could not be decrypted, so there is nothing to compare with.
+        let Some(saved_ca) = &self.root_ca else {
+            return false;
+        };
+        let running_ca = sha256::of(text(&swarm["TLSInfo"]["TrustRoot"]).as_bytes());
+        let is_rotating = swarm["RootRotationInProgress"] == true;
+
+        match &self.next_root_ca {
+            // The backup was taken during a rotation. The new swarm may go on with it or have finished it, so either CA is right.
+            Some(next_ca) => running_ca != *saved_ca && running_ca != *next_ca,
+            // A rotation that began after the backup will replace the saved CA, even if the swarm still shows it.
+            None => running_ca != *saved_ca || is_rotating,
+        }
     }
 }
 

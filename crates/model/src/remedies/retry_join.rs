@@ -6,7 +6,7 @@ use crate::links::open_port::{Frontend, allow_port_commands, node_ports};
 use crate::members::join_failure::JoinFailure;
 use crate::{Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
-use swarm_catalogue::{Kind, Node};
+use swarm_catalogue::{Kind, Node as RemedyPlace};
 use swarm_facts::Host;
 use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, MANAGER_PORT};
 
@@ -26,13 +26,18 @@ pub fn retry_join(
     };
 
     // Suggest the same manager only after a blocked port. After any other error, its address may itself be the mistake.
-    let through = if is_blocked {
+    let manager_addr = if is_blocked {
         manager.and_then(|addr| addr.parse().ok())
     } else {
         None
     };
     let must_leave = matches!(state, Some(LocalState::Pending | LocalState::Error));
-    steps.extend(join_again(host, must_leave, through, failure.as_manager));
+    steps.extend(join_again(
+        host,
+        must_leave,
+        manager_addr,
+        failure.as_manager,
+    ));
 
     let mut remedy = remedy!("join/fix-and-retry", Target::AnyManager).then(steps);
     if must_leave {
@@ -43,15 +48,18 @@ pub fn retry_join(
 
 fn node_with_cause(host: &Host, manager: Option<&str>, failure: &JoinFailure) -> Target {
     match (failure.error.row.on, manager) {
-        (Node::Node, _) => host.into(),
-        (Node::Manager, None) => Target::Described("the manager"),
-        (Node::Manager, Some(addr)) => {
+        // The cause is on the node that logged the error, which is the joining host.
+        (RemedyPlace::Node, _) => host.into(),
+        (RemedyPlace::Manager, None) => Target::Described("the manager"),
+        (RemedyPlace::Manager, Some(addr)) => {
             let without_port = addr.rsplit_once(':').map_or(addr, |(name, _)| name);
             Target::Peer(without_port.to_owned())
         }
     }
 }
 
+/// Opens the swarm's ports on `target`, which may be the manager. Only the joining `host` was examined, so the commands suit its
+/// firewall: the other nodes usually have the same one.
 fn open_ports(
     host: &Host,
     target: Target,
@@ -77,7 +85,7 @@ fn open_ports(
         commands,
     )];
     // The first step runs on the manager. If the joining node has ufw or firewalld too, it needs its own ports opened.
-    if failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
+    if failure.error.row.on == RemedyPlace::Manager && Frontend::find(host).is_some() {
         steps.push(step!("join/open-node-ports", host).running(node_port_commands));
     }
     steps
@@ -87,11 +95,12 @@ fn open_ports(
 pub fn join_again(
     host: &Host,
     must_leave: bool,
-    through: Option<SocketAddr>,
+    manager_addr: Option<SocketAddr>,
     as_manager: bool,
 ) -> Vec<Step> {
     let role = role_name(as_manager);
-    let join = step!("join/with-printed-token", host, role).running([join_command(None, through)]);
+    let join =
+        step!("join/with-printed-token", host, role).running([join_command(None, manager_addr)]);
     if must_leave {
         vec![step!("shared/end-failed-join", host), join]
     } else {

@@ -81,13 +81,18 @@ pub(super) fn summarize(addr: IpAddr, traffic: &PeerTraffic, capture_end: Durati
     let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let received = &traffic.received;
     let sent = &traffic.sent;
+    let answers_from_peer = count_answers(received);
+    let answers_to_peer = count_answers(sent);
+    let unanswered_by_peer = count_unanswered(sent, received, capture_end);
+    let unanswered_by_this_node = count_unanswered(received, sent, capture_end);
+
     PeerCapture {
         received: to_u32(received.len()),
         sent: to_u32(sent.len()),
-        answers: to_u32(count_answers(received)),
-        answered: to_u32(count_answers(sent)),
-        unanswered: to_u32(count_unanswered(sent, received, capture_end)),
-        ignored: to_u32(count_unanswered(received, sent, capture_end)),
+        answers: to_u32(answers_from_peer),
+        answered: to_u32(answers_to_peer),
+        unanswered: to_u32(unanswered_by_peer),
+        ignored: to_u32(unanswered_by_this_node),
         refused: traffic.refused,
         esp_received: traffic.esp_received,
         esp_sent: traffic.esp_sent,
@@ -107,11 +112,12 @@ fn count_unanswered(forward: &[Datagram], backward: &[Datagram], capture_end: Du
     let mut unanswered = 0;
     for ping in forward.iter().filter(|datagram| !datagram.is_answer()) {
         let has_timed_out = ping.at + PROBE_TIMEOUT <= capture_end;
-        let mut replies = backward
-            .iter()
-            .filter(|reply| reply.follows(ping, PROBE_TIMEOUT));
         // A large datagram may be an ack with news attached, so it is ruled out only if it is certainly the other side's ping.
-        if has_timed_out && replies.all(|reply| is_ping(reply, forward)) {
+        let has_possible_answer = backward
+            .iter()
+            .filter(|datagram| datagram.follows(ping, PROBE_TIMEOUT))
+            .any(|datagram| !is_ping(datagram, forward));
+        if has_timed_out && !has_possible_answer {
             unanswered += 1;
         }
     }

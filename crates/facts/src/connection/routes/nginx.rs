@@ -126,7 +126,7 @@ fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<R
         route
             .backends
             .extend(parse_upstream_server(server, configuration));
-        // With `resolve`, nginx looks the name up again while it runs.
+        // With `resolve`, nginx looks the name up again while it runs. The route has one flag for all servers, and the last one sets it.
         route.resolves_once = !words.contains(&"resolve");
         note_file(&mut route, server, configuration);
     }
@@ -170,12 +170,12 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
                     return None;
                 }
                 apply_server(&mut route, block, configuration);
-                // A server with a certificate and no TLS may have `listen 443` in place of `listen 443 ssl`.
+                // A certificate without TLS suggests that `ssl` was forgotten in `listen 443 ssl`, so record that line.
                 if !route.tls && configuration.has(block, "ssl_certificate") {
                     route.plain_listen_line = line_of_listen_443(block, &place.path, configuration);
                 }
             }
-            // Any other block gives the route neither a host nor a path.
+            // Any other block gives the route neither a host nor a path, so its file and its variables are not noted below.
             _ => continue,
         }
 
