@@ -373,8 +373,11 @@ fn a_fix_and_its_safeguard_both_run_on_a_remote_manager() {
     let token = manager.docker(&["swarm", "join-token", "-q", "worker"]);
     let rejoin = "docker swarm leave && docker swarm join --token $1 192.0.2.1:2377";
     worker.shell(rejoin, &[&token.unwrap()]).unwrap();
-    let has_stale_entry = || Ok(manager.docker(&["node", "ls"])?.contains("Down"));
-    lab.wait("the stale entry", Duration::from_secs(60), has_stale_entry)
+
+    // The manager has to find the problem itself, and at first it gives the worker time to settle.
+    let examine = "swarm-doctor run swarm/node-down || true";
+    let has_stale_entry = || Ok(manager.shell(examine, &[])?.contains("listed twice"));
+    lab.wait("the stale entry", Duration::from_secs(180), has_stale_entry)
         .unwrap();
 
     let fix =
