@@ -29,12 +29,16 @@ const LONGEST: [&str; 11] = [
 ];
 
 /// The tests for which a run of under an hour has no room. The weekly job runs them.
-const WEEKLY: [&str; 5] = [
+const WEEKLY: [&str; 9] = [
     "crash::a_killed_creation_of_the_ingress_network",
     "faults::the_printed_remedy_connects_a_cluster_of_real_nifi",
+    "harm::no_unattended_fix_opens_a_port_to_a_stranger",
     "members::a_forced_new_cluster_keeps_its_services",
+    "members::a_manager_that_moved_is_demoted_by_another",
     "moved::two_managers_swap_their_addresses",
+    "request::the_answer_agrees_with_curl",
     "secrets::repeated::",
+    "vantages::an_engine_with_its_own_mounts",
 ];
 
 /// A live test mostly waits for its engines.
