@@ -7,7 +7,7 @@ use swarm_model::Severity;
 use swarm_support::{Scenario, fixtures, folder_bundle};
 
 /// Each recording, with the check and the words of its first cause.
-const FAULTS: [(&str, &str, &str); 12] = [
+const FAULTS: [(&str, &str, &str); 14] = [
     ("forwarding-off", "host/ip-forward-off", "ip_forward is 0"),
     ("2377-closed", "host/firewall-drops-swarm", "drops 2377/tcp"),
     (
@@ -24,6 +24,16 @@ const FAULTS: [(&str, &str, &str); 12] = [
         "vip-map-flushed",
         "network/ipvs-backend-stale",
         "load balancer of app",
+    ),
+    (
+        "vip-leads-to-other-service",
+        "network/ipvs-backend-stale",
+        "sends connections for db to 10.0.1.3",
+    ),
+    (
+        "port-leaves-task-out",
+        "network/ipvs-backend-stale",
+        "missing the tasks of web at 10.0.0.6",
     ),
     (
         "balancer-rules-flushed",
@@ -91,6 +101,13 @@ fn each_fault_is_the_first_cause_and_no_remedy_assumes_the_other_backend() {
             assert!(!assumes_iptables, "{name}: {command}");
         }
     }
+}
+
+#[test]
+fn a_table_alone_makes_no_error() {
+    assert_eq!(diagnosis("unused-element").outcome(), Outcome::NoErrors);
+    let not_followed = Scenario::named("network/ipvs-backend-stale/fires-not-followed");
+    assert_eq!(not_followed.diagnosis().outcome(), Outcome::Incomplete);
 }
 
 #[test]

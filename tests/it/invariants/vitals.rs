@@ -428,11 +428,8 @@ fn a_tcp_probe_does_not_clear_a_udp_port() {
             .retain(|backend| backend["addr"] != "10.0.0.5");
     });
     let run = examine([manager, worker]).diagnosis;
-    let first = &run.findings[0].finding;
-    assert_eq!(
-        (&*first.check, first.severity),
-        ("network/ipvs-backend-stale", Severity::Error)
-    );
+    assert_eq!(run.findings[0].finding.check, "network/ipvs-backend-stale");
+    assert_eq!(run.outcome(), swarm_doctor::judge::Outcome::Incomplete);
 }
 
 #[test]

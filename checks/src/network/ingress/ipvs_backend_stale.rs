@@ -1,14 +1,14 @@
-use super::{outages_of, services_with_held_ports};
+use super::connections_decide::let_connections_decide;
+use super::services_with_held_ports;
 use swarm_facts::Host;
-use swarm_facts::SignedDuration;
 use swarm_facts::balancer::maps::{PORT_MAP, VIP_MAP};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_model::networks::backend::Balancing;
-use swarm_model::networks::balancers::LoadBalancer;
+use swarm_model::networks::balancers::{LoadBalancer, Trial};
 use swarm_model::networks::nsenter;
 use swarm_model::phrase::join_names;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// A load balancer on a node has a backend without a task, or lacks a running task.
@@ -24,14 +24,15 @@ check! {
     ///
     /// ## When it is wrong
     /// This finding can be wrong on a host so busy that the engine needs more than half a second to write a change to the
-    /// table. A table that seems empty is only a warning while connections through the load balancer succeed.
+    /// table. The table alone gives only a warning. It is an error if connections through the load balancer fail, go to an address
+    /// without a task, or leave a task out. If none can be followed, as to a UDP port, the run is incomplete.
     ///
     /// Source: moby#30134, #26772, #28836, #42833; moby `libnetwork/service_linux.go`, `addLBBackend`, `rmLBBackend`.
     "network/ipvs-backend-stale": Error, "a load balancer has backends that differ from the running tasks";
     healthy "the load balancers have the running tasks as their backends";
     needs Sysctls, Networks, Sockets, Info, DaemonJson, EngineProcess;
     shows Backends;
-    it infers;
+    it measures;
     for each Host: run
 }
 
@@ -45,26 +46,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 !unpublished_services.contains(&difference.server.service.as_str())
             });
         }
-        if balancer.balancing == Balancing::Nftables {
-            differences.retain(|difference| !has_just_changed(&difference.server.service, ctx));
-        }
         report(balancer, &differences, ctx, out)?;
     }
     Ok(())
-}
-
-/// The maps and the engine's list of tasks are read at different moments, and the maps keep no trace of a task that stops.
-fn has_just_changed(service: &str, ctx: &CheckContext<'_>) -> bool {
-    const SPREADING_TIME: SignedDuration = SignedDuration::from_secs(5);
-
-    let mut services = ctx.snapshot.services.peek().into_iter().flatten();
-    let Some(service) = services.find(|other| other.name == service) else {
-        return false;
-    };
-    let tasks = ctx.snapshot.tasks.peek().into_iter().flatten();
-    let mut own = tasks.filter(|task| task.service == service.id);
-    service.update_state().is_in_progress()
-        || own.any(|task| ctx.age_of(task.since) < SPREADING_TIME)
 }
 
 fn report(
@@ -73,12 +57,7 @@ fn report(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let LoadBalancer {
-        host,
-        network,
-        sandbox,
-        ..
-    } = balancer;
+    let LoadBalancer { host, network, .. } = balancer;
     let sandboxes = host.sandboxes.get()?;
     let networks = host.networks.get()?;
     let Some(worst) = differences
@@ -107,35 +86,6 @@ fn report(
         summary,
         Evidence::value(sandboxes, table.join("; ")),
     );
-    // An inferred outage can be disproved by a probe that passes. A stale backend fails only its share of the connections,
-    // so outages are inferred only if no backend is stale.
-    if differences
-        .iter()
-        .all(|difference| difference.stale.is_empty())
-    {
-        for Difference { server, .. } in differences {
-            finding
-                .outages
-                .extend(outages_of(&server.service, network, host, ctx));
-        }
-        // A connection that succeeds disproves an empty table, but not that one of several tasks is left out.
-        let is_disproved = |Difference { server, .. }: &Difference<'_>| {
-            sandbox.active_backends(network, server).is_empty() && balancer.is_seen_to_serve(server)
-        };
-        if differences.iter().all(is_disproved) {
-            finding.severity(Severity::Warning);
-        }
-    }
-
-    // With nftables, a worker cannot tell a wrong backend from a task that has just begun to start or stop.
-    let is_worker_with_maps =
-        balancer.balancing == Balancing::Nftables && ctx.snapshot.tasks.peek().is_none();
-    let has_backends = |Difference { server, .. }: &Difference<'_>| {
-        !sandbox.active_backends(network, server).is_empty()
-    };
-    if is_worker_with_maps && differences.iter().all(has_backends) {
-        finding.severity(Severity::Warning);
-    }
     finding
         .also_affects_all(
             differences
@@ -145,7 +95,26 @@ fn report(
         .with(Evidence::value(networks, records.join("; ")))
         .on_nodes([host.name.clone()])
         .remedy(remedy(balancer, differences));
+
+    let trials = Vec::from_iter(
+        differences
+            .iter()
+            .map(|difference| (difference.server, trial_of(difference, balancer))),
+    );
+    let decided = let_connections_decide(finding, balancer, &trials, ctx);
+    out.known(network, decided);
     Ok(())
+}
+
+/// A few handshakes that succeed may have missed a stale backend, or have been answered by whoever has its address now.
+fn trial_of<'a>(difference: &Difference<'_>, balancer: LoadBalancer<'a>) -> Trial<'a> {
+    let Difference { server, stale, .. } = difference;
+    let mut followed = balancer.sandbox.followed.iter();
+    let was_followed = followed.any(|own| own.service == server.service);
+    match balancer.trial(server) {
+        Trial::Passed if !stale.is_empty() && !was_followed => Trial::NotMade,
+        trial => trial,
+    }
 }
 
 fn remedy(balancer: LoadBalancer<'_>, differences: &[Difference<'_>]) -> Remedy {

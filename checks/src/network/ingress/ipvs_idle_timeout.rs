@@ -1,7 +1,8 @@
+use super::lacks_ipvs;
 use swarm_facts::TaskState;
-use swarm_facts::engine::Info;
 use swarm_facts::service::Service;
 use swarm_model::apps::workload::holds_idle_connections;
+use swarm_model::networks::backend::Balancing;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
@@ -23,7 +24,7 @@ check! {
     /// Source: Linux `net/netfilter/ipvs/ip_vs_proto_tcp.c` (established: 15 minutes); moby#37822, #31208, #37466.
     "network/ipvs-idle-timeout": Info, "idle connections to a database through its VIP end after 15 minutes";
     healthy "no database is reached through a VIP without keepalives";
-    needs Services, Tasks;
+    needs Services, Tasks, Modules;
     for each Cluster: run
 }
 
@@ -38,10 +39,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without the task list, no service would seem to be running.
     ctx.snapshot.tasks.get()?;
     // The nftables backend relies on connection tracking, which remembers an idle connection for five days.
-    let mut engines = ctx.snapshot.hosts.iter().map(|host| host.info.peek());
-    if engines.all(|info| info.is_some_and(Info::uses_nftables)) {
+    let hosts = &ctx.snapshot.hosts;
+    if hosts
+        .iter()
+        .all(|host| Balancing::seen_on(host) == Some(Balancing::Nftables))
+    {
         return Err(
             services.not_applicable("the engine balances with nftables, and does not use IPVS")
+        );
+    }
+    if hosts.iter().all(lacks_ipvs) {
+        return Err(
+            services.not_applicable("the kernel has no IPVS, so no connection passes a VIP")
         );
     }
 

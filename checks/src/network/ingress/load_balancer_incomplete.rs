@@ -1,4 +1,4 @@
-use super::outages_of;
+use super::connections_decide::let_connections_decide;
 use swarm_facts::balancer::maps::{Maps, PORT_MAP, TABLE, VIP_MAP};
 use swarm_facts::balancer::{Rules, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
@@ -7,7 +7,7 @@ use swarm_model::networks::backend::Balancing;
 use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::networks::nsenter;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, shell_quote};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
     /// A load balancer lacks an address, a firewall rule or a setting that the engine made for a service.
@@ -24,15 +24,15 @@ check! {
     /// Add what is missing, or restart the engine of the node.
     ///
     /// ## When it is wrong
-    /// A rule that looks different from the engine's may do the same job. So this is only a warning while all connections through
-    /// the load balancer succeed.
+    /// A rule that looks different from the engine's may do the same job. So this is an error only if a connection through the
+    /// load balancer fails. If none can be made, as to a UDP port, it is a warning and the run is incomplete.
     ///
     /// Source: moby `libnetwork/service_linux.go` (`addLBBackend`, `configureFWMark`).
     "network/load-balancer-incomplete": Error, "a load balancer lacks an address or a rule of a service";
     healthy "the load balancers have the addresses and rules of their services";
     needs Sysctls, Networks, Sockets, Info, DaemonJson, EngineProcess;
     explains Balancer;
-    it infers;
+    it measures;
     for each Host: run
 }
 
@@ -194,15 +194,15 @@ fn report(
     };
 
     let finding = out.report(host, summary, evidence);
-    for server in servers {
-        let outages = outages_of(&server.service, network, host, ctx);
-        finding.outages.extend(outages);
-    }
-    let is_served = |server: &&VirtualServer| balancer.is_seen_to_serve(server);
-    if !servers.is_empty() && servers.iter().all(is_served) {
-        finding.severity(Severity::Warning);
-    }
     finding.also_affects(network).remedy(remedy);
+
+    let trials = Vec::from_iter(
+        servers
+            .iter()
+            .map(|server| (*server, balancer.trial(server))),
+    );
+    let decided = let_connections_decide(finding, balancer, &trials, ctx);
+    out.known(host, decided);
     Ok(())
 }
 

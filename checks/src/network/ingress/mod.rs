@@ -1,5 +1,6 @@
 //! The routing mesh and the VIPs.
 
+mod connections_decide;
 pub(super) mod ingress_half_removed;
 pub(super) mod ingress_ipv6;
 pub(super) mod ingress_missing;
@@ -12,8 +13,10 @@ pub(super) mod mesh_connection_refused;
 pub(super) mod mesh_port_unreachable;
 pub(super) mod vip_unreachable;
 
+use swarm_facts::host::ModuleState;
 use swarm_facts::network::Network;
 use swarm_facts::{Gap, Host};
+use swarm_model::networks::backend::Balancing;
 use swarm_model::networks::balancers::is_unused;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
 use swarm_model::vitals::Outage;
@@ -64,4 +67,15 @@ fn services_with_held_ports<'a>(
         .filter(is_held)
         .map(|port| port.service)
         .collect())
+}
+
+/// Whether the engine needs IPVS, and the kernel does not have it.
+fn lacks_ipvs(host: &Host) -> bool {
+    let Ok(modules) = host.modules.get() else {
+        return false;
+    };
+    modules.0.get("ip_vs").is_some_and(|module| {
+        module.state == ModuleState::Missing
+            && Balancing::seen_on(host) != Some(Balancing::Nftables)
+    })
 }

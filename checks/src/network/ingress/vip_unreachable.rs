@@ -1,10 +1,9 @@
+use super::lacks_ipvs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::container::{Connect, Container, Netns};
-use swarm_facts::host::ModuleState;
 use swarm_facts::link::Outcome;
 use swarm_facts::{Host, Sourced};
-use swarm_model::networks::backend::Balancing;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
@@ -101,16 +100,6 @@ fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip<'_>>) -> String {
             host.name
         ),
     }
-}
-
-fn lacks_ipvs(host: &Host) -> bool {
-    let Ok(modules) = host.modules.get() else {
-        return false;
-    };
-    modules.0.get("ip_vs").is_some_and(|module| {
-        module.state == ModuleState::Missing
-            && Balancing::seen_on(host) != Some(Balancing::Nftables)
-    })
 }
 
 /// Compares the test connections from a container to its own service's VIP with those to the service's tasks.

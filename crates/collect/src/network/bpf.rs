@@ -17,6 +17,11 @@ const fn statement(code: u32, value: u32) -> SockFilter {
     SockFilter::new(code as u16, 0, 0, value)
 }
 
+/// Loads the kind of packet, such as `PACKET_OUTGOING`.
+pub(crate) const fn load_packet_type() -> SockFilter {
+    load_u32((libc::SKF_AD_OFF + libc::SKF_AD_PKTTYPE).cast_unsigned())
+}
+
 /// Loads one byte.
 pub(crate) const fn load_u8(offset: u32) -> SockFilter {
     statement(libc::BPF_LD | libc::BPF_B | libc::BPF_ABS, offset)

@@ -3,6 +3,7 @@
 pub mod maps;
 
 use crate::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
+use crate::net::link::Outcome;
 use crate::net::network::{Network, VirtualServer};
 use crate::node::container::Connect;
 use crate::system::host::{ConntrackStats, Interface, Protocol};
@@ -10,7 +11,7 @@ use maps::{Maps, PortBackend};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// A network namespace that the engine makes for load balancing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -49,6 +50,34 @@ pub struct Sandbox {
     /// Connections from the node through this load balancer: one result for each published port whose tasks all answer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connects_through: Vec<Connect>,
+    /// Connections that were followed through this load balancer, for the services whose tables look wrong.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub followed: Vec<FollowedConnections>,
+}
+
+/// Connections to one service through a load balancer, and where it sent their first packets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FollowedConnections {
+    /// The service's name.
+    pub service: String,
+    /// The VIP or the published port that was dialled.
+    pub target: SocketAddr,
+    /// How many connections were made. They end with the first one that gets no answer.
+    pub count: usize,
+    /// The outcome of the last one.
+    pub last: Outcome,
+    /// The addresses to which the load balancer passed them on.
+    pub passed_to: BTreeSet<IpAddr>,
+    /// The tasks that Docker's DNS named afterwards. It is asked only if a map of nftables lacks a task.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tasks_in_dns: Vec<IpAddr>,
+}
+
+impl FollowedConnections {
+    /// Whether each connection was accepted or refused.
+    pub fn is_answered(&self) -> bool {
+        matches!(self.last, Outcome::Open | Outcome::Refused { .. })
+    }
 }
 
 /// A real server of IPVS.
@@ -194,6 +223,13 @@ impl Sandbox {
         addrs.into_iter().collect()
     }
 
+    /// How many addresses get connections for a service, or should get them.
+    pub fn possible_backends(&self, network: &Network, server: &VirtualServer) -> usize {
+        let mut addrs = BTreeSet::from_iter(self.active_backends(network, server));
+        addrs.extend(&server.tasks);
+        addrs.len()
+    }
+
     /// The services of its network whose backends differ from their tasks; none if its table is unknown. With nftables, a task
     /// that is stopping is among the missing ones.
     pub fn differences<'a>(&self, network: &'a Network) -> Vec<Difference<'a>> {
@@ -222,6 +258,28 @@ impl Sandbox {
             }
         }
         differences
+    }
+
+    /// The services of its network whose backends, rules or VIP look wrong, so that connections have to show whether they work.
+    pub fn doubtful_servers<'a>(&self, network: &'a Network) -> Vec<&'a VirtualServer> {
+        let differences = self.differences(network);
+        let is_doubtful = |server: &&VirtualServer| {
+            differences.iter().any(|other| other.server == *server)
+                || (!network.ingress && !server.tasks.is_empty() && self.lacks_part_of_vip(server))
+        };
+        network.servers.iter().filter(is_doubtful).collect()
+    }
+
+    fn lacks_part_of_vip(&self, server: &VirtualServer) -> bool {
+        let has_rules = match (&self.maps, &self.rules) {
+            (Some(maps), _) => maps.redirects_vips && maps.snat,
+            (None, Some(rules)) => {
+                rules.marked_addrs.contains(&server.vip) && rules.snat && rules.conntrack
+            }
+            (None, None) => return false,
+        };
+        let mut interfaces = self.interfaces.iter();
+        !has_rules || !interfaces.any(|interface| interface.holds(server.vip))
     }
 
     /// The protocols for which it has set up a published port; `None` in the list is SCTP. Returns `None` if its rules are unknown.

@@ -23,7 +23,6 @@ pub const EDGES: &[(&str, Condition, &str)] = &[
     ("network/gossip-overloaded", Running, "each restart of a task is announced to all nodes"),
     ("network/gossip-overloaded", Unique, "two hosts with one identity contradict each other"),
     ("network/ingress-ipv6", MeshRules, "without the rules connections over IPv4 pile up, too"),
-    ("network/ipvs-idle-timeout", Ipvs, "without IPVS no connection passes a VIP"),
     ("network/permanent-neighbour-entry", Route, "without a route no host answers at any MAC address"),
     ("service/log-driver-failing", DiskSpace, "a log driver writes to the data root"),
     ("swarm/data-path-addr-missing", Address, "it is usually the advertise address"),

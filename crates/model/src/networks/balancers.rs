@@ -1,8 +1,10 @@
 //! The load balancers of a node, whatever implements them.
 
 use crate::networks::backend::Balancing;
+use crate::phrase::{counted, join_names};
+use std::fmt;
 use std::net::IpAddr;
-use swarm_facts::balancer::{Difference, Sandbox};
+use swarm_facts::balancer::{Difference, FollowedConnections, Sandbox};
 use swarm_facts::container::{Connect, Netns};
 use swarm_facts::link::Outcome;
 use swarm_facts::network::{Network, VirtualServer};
@@ -110,13 +112,13 @@ impl<'a> LoadBalancer<'a> {
         let Some(own_record) = records.find(|record| record.addr == task) else {
             return false;
         };
-        let dns_name = format!("tasks.{}", own_record.service);
+        let sandboxes = self.host.sandboxes.items();
         let is_in_dns = |addr: IpAddr| {
-            self.task_namespaces()
-                .any(|netns| netns.addresses_of(&dns_name).contains(&addr))
+            let mut followed = sandboxes.iter().flat_map(|sandbox| &sandbox.followed);
+            followed.any(|own| own.tasks_in_dns.contains(&addr))
         };
 
-        let balancers = steady_balancers(self.host.sandboxes.items(), self.host.networks.items());
+        let balancers = steady_balancers(sandboxes, self.host.networks.items());
         for (sandbox, network) in balancers {
             let mut records = network.records.iter().flatten();
             let Some(record) = records.find(|record| record.name == own_record.name) else {
@@ -130,9 +132,38 @@ impl<'a> LoadBalancer<'a> {
         false
     }
 
-    /// Whether connections through it were made to the service, and all of them succeeded.
-    pub fn is_seen_to_serve(&self, server: &VirtualServer) -> bool {
-        let attempts: Vec<&Connect> = if self.network.ingress {
+    /// What the connections through it to a service showed.
+    pub fn trial(&self, server: &VirtualServer) -> Trial<'a> {
+        let mut followed = self.sandbox.followed.iter();
+        match followed.find(|own| own.service == server.service) {
+            Some(followed) => self.judge_followed(followed, server),
+            None => self.judge_handshakes(server),
+        }
+    }
+
+    fn judge_followed(
+        &self,
+        followed: &'a FollowedConnections,
+        server: &VirtualServer,
+    ) -> Trial<'a> {
+        let passed_to = &followed.passed_to;
+        let reaches_stranger = passed_to.iter().any(|addr| !server.tasks.contains(addr));
+        let differences = self.differences();
+        let mut missing = differences
+            .iter()
+            .filter(|difference| difference.server == server)
+            .flat_map(|difference| &difference.missing);
+        let leaves_task_out = missing.any(|task| !passed_to.contains(task));
+
+        if !followed.is_answered() || passed_to.is_empty() || reaches_stranger || leaves_task_out {
+            Trial::Failed(Failure::Followed(followed))
+        } else {
+            Trial::Passed
+        }
+    }
+
+    fn judge_handshakes(&self, server: &VirtualServer) -> Trial<'a> {
+        let mut attempts: Vec<&Connect> = if self.network.ingress {
             let attempts = self.sandbox.connects_through.iter();
             attempts
                 .filter(|connect| self.network.publishes(&server.service, connect.port))
@@ -143,15 +174,60 @@ impl<'a> LoadBalancer<'a> {
                 .filter(|connect| connect.addr == server.vip)
                 .collect()
         };
-        !attempts.is_empty()
-            && attempts
-                .iter()
-                .all(|connect| connect.outcome == Outcome::Open)
+        attempts.retain(|connect| !connect.outcome.is_untested());
+
+        match attempts.iter().find(|own| own.outcome != Outcome::Open) {
+            Some(failed) => Trial::Failed(Failure::Handshake(failed)),
+            None if attempts.is_empty() => Trial::NotMade,
+            None => Trial::Passed,
+        }
     }
 
     fn task_namespaces(&self) -> impl Iterator<Item = &'a Netns> + use<'a> {
         let containers = self.host.containers.peek().into_iter().flatten();
         containers.filter_map(|container| container.netns.peek())
+    }
+}
+
+/// The result of connections to one service through a load balancer.
+#[derive(Clone, Copy)]
+pub enum Trial<'a> {
+    Passed,
+    /// One of them failed, or they did not reach exactly the tasks of the service.
+    Failed(Failure<'a>),
+    NotMade,
+}
+
+#[derive(Clone, Copy)]
+pub enum Failure<'a> {
+    Followed(&'a FollowedConnections),
+    Handshake(&'a Connect),
+}
+
+impl fmt::Display for Failure<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let followed = match self {
+            Self::Handshake(Connect {
+                addr,
+                port,
+                outcome,
+                ..
+            }) => return write!(f, "a connection to {addr}:{port}/tcp: {outcome}"),
+            Self::Followed(followed) => followed,
+        };
+
+        let connections = counted(followed.count, "connection");
+        write!(f, "{connections} to {}: ", followed.target.ip())?;
+        if followed.passed_to.is_empty() {
+            f.write_str("none was passed on")?;
+        } else {
+            let addrs = Vec::from_iter(&followed.passed_to);
+            write!(f, "passed on to {}", join_names(&addrs))?;
+        }
+        if !followed.is_answered() {
+            write!(f, "; the last one: {}", followed.last)?;
+        }
+        Ok(())
     }
 }
 

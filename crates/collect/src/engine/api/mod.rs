@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use swarm_facts::bundle::ArtifactStatus;
 use swarm_facts::engine::Ping;
+use swarm_facts::network::Network;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
@@ -193,6 +194,17 @@ pub(crate) async fn collect_networks(session: &Session) -> Vec<Artifact> {
         artifacts.push(rest.unavailable(why));
     }
     artifacts
+}
+
+/// What the engine says about a network now. Returns `None` if it is gone, or the answer would come too late.
+pub(crate) async fn inspect_network_again(session: &Session, network: &Network) -> Option<Network> {
+    let path = format!("/networks/{}?verbose=true", network.id);
+    let answer = session.engine().await.ok()?.json(&path);
+    let answer = tokio::time::timeout(session.options.deadline / 4, answer)
+        .await
+        .ok()?
+        .ok()?;
+    swarm_facts::parse::inspected_network(&answer)
 }
 
 async fn inspect_network(session: &Session, id: String) -> Artifact {

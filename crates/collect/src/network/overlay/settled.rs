@@ -2,6 +2,7 @@
 //! kernel's tables are read a moment later, so the two can differ without a fault.
 
 use crate::Session;
+use crate::engine::api::inspect_network_again;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -54,7 +55,7 @@ pub(super) async fn confirm(
     }
 
     tokio::time::sleep(CATCH_UP).await;
-    match inspect_again(session, network).await {
+    match inspect_network_again(session, network).await {
         Some(later) if still_lists(&later, &lacking) => Ok(plane),
         _ => Err(GapReason::Undecidable {
             what: format!(
@@ -94,17 +95,6 @@ fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
     let listed = network.records.as_deref().unwrap_or_default();
     let is_this_node_attached = !network.endpoints.is_empty();
     is_this_node_attached && records.iter().all(|record| listed.contains(record))
-}
-
-/// `None` if the network is gone, or the answer would come too late for the other overlays.
-async fn inspect_again(session: &Session, network: &Network) -> Option<Network> {
-    let path = format!("/networks/{}?verbose=true", network.id);
-    let answer = session.engine().await.ok()?.json(&path);
-    let answer = tokio::time::timeout(session.options.deadline / 4, answer)
-        .await
-        .ok()?
-        .ok()?;
-    swarm_facts::parse::inspected_network(&answer)
 }
 
 #[cfg(test)]

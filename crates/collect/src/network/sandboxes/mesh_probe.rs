@@ -3,6 +3,7 @@
 //! Each published port is tried twice: from the load balancer straight to each task, and from the node through the load balancer.
 //! The second goes to its address on docker_gwbridge. At the node's own address, dockerd or docker-proxy could answer in its place.
 
+use super::follow::{Target, follow_connections};
 use super::try_enter;
 use crate::network::probe::tcp;
 use crate::workloads::netns::connect_all;
@@ -15,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 use swarm_facts::GapReason;
-use swarm_facts::balancer::Sandbox;
+use swarm_facts::balancer::{FollowedConnections, Sandbox};
 use swarm_facts::container::Connect;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
@@ -24,6 +25,7 @@ use swarm_facts::network::{MeshPort, Network};
 /// Limits the connections to tasks.
 const MAX_CONNECTS: usize = 128;
 const MAX_CONNECTS_PER_PORT: usize = 8;
+const MAX_FOLLOWED_PORTS: usize = 8;
 /// The load balancer picks a task for each connection, so a port is tried several times, as long as that is quick.
 const ATTEMPTS_THROUGH: usize = 8;
 const TIME_FOR_ATTEMPTS: Duration = Duration::from_millis(20);
@@ -65,6 +67,31 @@ impl<'a> MeshProbe<'a> {
         sandbox.connects = connect_all(mesh_targets(sandbox, ingress)).map_err(to_gap)?;
         sandbox.connects_through = self.connect_through(sandbox).map_err(to_gap)?;
         Ok(())
+    }
+
+    /// Follows connections to one published port of each service whose backends look wrong.
+    pub(super) fn follow_doubtful_ports(
+        &self,
+        sandbox: &Sandbox,
+        path: &Path,
+        ingress: &Network,
+    ) -> io::Result<Vec<FollowedConnections>> {
+        let Some(addr) = self.address_on_gateway_bridge(sandbox) else {
+            return Ok(Vec::new());
+        };
+        let servers = sandbox.doubtful_servers(ingress).into_iter();
+        let targets = servers.filter_map(|server| {
+            let port = ingress.ports.iter().find(|port| {
+                port.service == server.service && is_tcp_port_of_service(port, sandbox, ingress)
+            })?;
+            Some(Target {
+                service: &server.service,
+                addr: (addr, port.published).into(),
+                backends: sandbox.possible_backends(ingress, server),
+            })
+        });
+        let targets = Vec::from_iter(targets.take(MAX_FOLLOWED_PORTS));
+        follow_connections(&targets, path, &self.node)
     }
 
     fn connect_through(&self, sandbox: &Sandbox) -> io::Result<Vec<Connect>> {

@@ -1,11 +1,14 @@
 //! Examines the network namespaces that the engine makes for load balancing: `ingress_sbox` and `lb_*`.
 
+mod follow;
 mod mesh_probe;
+mod vip_probe;
 
+use crate::engine::api::inspect_network_again;
 use crate::engine::settings;
 use crate::kernel::firewall::Reader;
 use crate::kernel::{counters, ipvs, netlink};
-use crate::{Artifact, ArtifactLocation, Session, io_gap, spawn_detached};
+use crate::{Artifact, ArtifactLocation, Session, io_gap, join_all, spawn_detached};
 use mesh_probe::{MeshProbe, has_failed};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
@@ -20,6 +23,7 @@ use swarm_facts::firewall::Ruleset;
 use swarm_facts::network::Network;
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 use swarm_os::proc_table;
+use tracing::debug;
 
 /// The maximum number of namespaces that are entered.
 const MAX_NAMESPACES: usize = 64;
@@ -45,12 +49,32 @@ pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
         uses_nftables,
     };
     let may_have_namespaces = settings::may_have_namespaces(session).await;
+    let listed = networks.clone();
     let read =
-        spawn_detached(move || read_sandboxes(&directory, tables, &networks, may_have_namespaces));
-    match read.await {
-        Ok(sandboxes) => vec![place.collected_as_json(&sandboxes)],
-        Err(why) => vec![place.unavailable(why)],
-    }
+        spawn_detached(move || read_sandboxes(&directory, tables, &listed, may_have_namespaces));
+    let mut sandboxes = match read.await {
+        Ok(sandboxes) => sandboxes,
+        Err(why) => return vec![place.unavailable(why)],
+    };
+
+    let followed = sandboxes
+        .iter_mut()
+        .filter(|sandbox| !sandbox.followed.is_empty());
+    join_all(followed.map(|sandbox| confirm_tasks(session, sandbox, &networks))).await;
+    vec![place.collected_as_json(&sandboxes)]
+}
+
+/// The engine listed its tasks before the tables were read. If it lists others now, a new task would be taken for a stale backend.
+async fn confirm_tasks(session: &Session, sandbox: &mut Sandbox, networks: &[Network]) {
+    let Some(before) = networks.iter().find(|network| sandbox.serves(network)) else {
+        return;
+    };
+    let Some(now) = inspect_network_again(session, before).await else {
+        sandbox.followed.clear();
+        return;
+    };
+    let doubtful = sandbox.doubtful_servers(before);
+    sandbox.changing |= doubtful.iter().any(|server| !now.servers.contains(server));
 }
 
 /// The calling thread stays in the last namespace that it enters.
@@ -85,8 +109,13 @@ fn read_sandboxes(
         probe.run(sandbox, path)?;
     }
     // A difference from the engine's records, or a failed connection, may be a change in progress.
-    let is_doubtful = |sandbox: &Sandbox| differs(sandbox, networks) || has_failed(sandbox);
-    if sandboxes.iter().any(|(sandbox, _)| is_doubtful(sandbox)) {
+    let needs_second_look =
+        |sandbox: &Sandbox| doubtful_network(sandbox, networks).is_some() || has_failed(sandbox);
+    if sandboxes
+        .iter()
+        .any(|(sandbox, _)| needs_second_look(sandbox))
+    {
+        follow_doubtful_services(&mut sandboxes, networks, &probe);
         thread::sleep(CATCH_UP.saturating_sub(first_look.elapsed()));
         look_again(&mut sandboxes, tables, &probe)?;
     }
@@ -155,10 +184,37 @@ fn try_enter(path: &Path) -> Result<bool, GapReason> {
     }
 }
 
-fn differs(sandbox: &Sandbox, networks: &[Network]) -> bool {
-    networks
-        .iter()
-        .any(|network| sandbox.serves(network) && !sandbox.differences(network).is_empty())
+/// The network of a load balancer whose tables look wrong.
+fn doubtful_network<'a>(sandbox: &Sandbox, networks: &'a [Network]) -> Option<&'a Network> {
+    let network = networks.iter().find(|network| sandbox.serves(network))?;
+    (!sandbox.doubtful_servers(network).is_empty()).then_some(network)
+}
+
+/// Each load balancer gets a thread, so that their timeouts run at once.
+fn follow_doubtful_services(
+    sandboxes: &mut [(Sandbox, PathBuf)],
+    networks: &[Network],
+    probe: &MeshProbe<'_>,
+) {
+    thread::scope(|scope| {
+        for (sandbox, path) in sandboxes {
+            // With direct server return, a packet keeps the VIP as its destination.
+            let Some(network) = doubtful_network(sandbox, networks).filter(|own| !own.dsr) else {
+                continue;
+            };
+            scope.spawn(move || {
+                let followed = if network.ingress {
+                    probe.follow_doubtful_ports(sandbox, path, network)
+                } else {
+                    vip_probe::follow_doubtful_vips(sandbox, path, network)
+                };
+                match followed {
+                    Ok(followed) => sandbox.followed = followed,
+                    Err(error) => debug!("follow connections through {}: {error}", sandbox.name),
+                }
+            });
+        }
+    });
 }
 
 /// Repeats failed connections, and notes which tables have changed. All tables are read, because a task in one of them is the
