@@ -27,6 +27,7 @@ check! {
     ///
     /// ## When it is wrong
     /// The engine may not be meant to join a swarm. Outside a swarm, this finding is only a warning, unless a join has failed within a day.
+    /// If only the running engine can be seen, as through the API, it is a warning and the run is incomplete.
     ///
     /// Source: moby `daemon/config/config_linux.go` (`IsSwarmCompatible`), docker/docs#16059.
     "engine/live-restore": Error, "live restore is on, which swarm mode does not allow";
@@ -46,6 +47,8 @@ enum Origin {
     Flag,
     /// Only the running engine has it, so the next start will turn it off.
     RunningEngine,
+    /// The running engine has it, and daemon.json or the flags could not be read.
+    Unread,
 }
 
 struct Setting {
@@ -61,6 +64,7 @@ enum Consequence {
     CannotStart,
     FailsAtNextStart,
     EndsWithNextStart,
+    MayFailAtNextStart,
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -79,6 +83,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .severity(severity_of(consequence, host))
             .with_all(find_refused_join(host))
             .remedy(turn_off(host, origin));
+    }
+    if origin == Origin::Unread {
+        let reason = "whether the next start turns live restore on again, because daemon.json or dockerd's flags were not read";
+        return Err(host.info.get()?.undecidable(reason));
     }
     Ok(())
 }
@@ -108,9 +116,9 @@ fn find_in_configuration(host: &Host) -> Option<Setting> {
 
     let origin = match (in_file, in_flags) {
         (_, Ok(Some(_))) => Origin::Flag,
+        (Ok(Some(_)), _) => Origin::DaemonJson,
         (Ok(None), Ok(None)) => Origin::RunningEngine,
-        // daemon.json is also the best guess if the file or the flags cannot be read.
-        _ => Origin::DaemonJson,
+        (Err(_), _) | (_, Err(_)) => Origin::Unread,
     };
     Some(Setting { origin, evidence })
 }
@@ -226,6 +234,8 @@ fn find_consequence(host: &Host, origin: Origin) -> Result<Consequence, Gap> {
         Ok(Consequence::CannotStart)
     } else if origin == Origin::RunningEngine {
         Ok(Consequence::EndsWithNextStart)
+    } else if origin == Origin::Unread {
+        Ok(Consequence::MayFailAtNextStart)
     } else {
         Ok(Consequence::FailsAtNextStart)
     }
@@ -247,6 +257,9 @@ fn summarize(consequence: Consequence, host: &Host) -> &'static str {
         Consequence::FailsAtNextStart => {
             "live restore is on and the node is in a swarm: the engine will fail at its next start"
         }
+        Consequence::MayFailAtNextStart => {
+            "live restore is on in a swarm: the engine will fail at its next start if daemon.json still has it"
+        }
         Consequence::EndsWithNextStart => {
             "live restore is on in the running engine, although neither daemon.json nor a flag turns it on"
         }
@@ -259,7 +272,9 @@ fn severity_of(consequence: Consequence, host: &Host) -> Severity {
             Severity::Error
         }
         Consequence::CannotJoin if is_about_to_join(host) => Severity::Error,
-        Consequence::CannotJoin | Consequence::EndsWithNextStart => Severity::Warning,
+        Consequence::CannotJoin
+        | Consequence::EndsWithNextStart
+        | Consequence::MayFailAtNextStart => Severity::Warning,
     }
 }
 
@@ -289,6 +304,9 @@ fn is_engine_running(host: &Host) -> bool {
 }
 
 fn turn_off(host: &Host, origin: Origin) -> Remedy {
+    if origin == Origin::Unread {
+        return remedy!("engine/find-live-restore", host);
+    }
     with_change_and_load(
         remedy!("engine/turn-off-live-restore", host),
         option_change(host, origin == Origin::Flag, OPTION, "false"),

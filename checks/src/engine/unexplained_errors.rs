@@ -2,16 +2,13 @@ use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, classify_error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorSource, Kind, Row, shows};
 use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
-use swarm_model::conditions::Layer;
 use swarm_model::freshness;
 use swarm_model::phrase::{counted, format_second};
-use swarm_model::{
-    CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject,
-};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Subject};
 
 check! {
     /// dockerd logged errors that no check explains.
@@ -29,11 +26,13 @@ check! {
     /// The error may be harmless. Some errors are no longer reported a minute after they were last logged. These are
     /// connection and task errors, errors that healthy engines log occasionally, and errors that appeared only once or
     /// twice. Lines that healthy engines write are left out by the table in `crates/catalogue/errors/engine-log.toml`.
+    /// A line is shown as the effect of another finding only if that table links it to a condition.
     ///
     /// Source: moby and swarmkit at 17.03 to 29 (`Errorf` and `Fatalf` calls).
     "engine/unexplained-errors": Info, "dockerd logged errors that no check explains";
     healthy "every error in the engine log is explained";
     needs EngineLog, Tasks, Nodes, Probes;
+    may rest on Steady;
     it measures;
     for each Remaining: run
 }
@@ -84,10 +83,11 @@ impl Group<'_> {
         is_transient && is_quiet && !self.fatal
     }
 
-    /// Whether the line is new enough to come from a fault that still lasts.
-    fn is_ongoing(&self, now: Timestamp) -> bool {
-        let age = self.last.at.map(|at| now.duration_since(at));
-        age.is_none_or(|age| age <= freshness::RETRIED)
+    /// The row of the catalogue that says which broken condition makes the engine log this line.
+    fn link(&self, ctx: &CheckContext<'_>) -> Option<&'static Row> {
+        let text = self.last.text();
+        let mut rows = ctx.errors.matching(ErrorSource::EngineLog, &text);
+        rows.find(|row| row.condition.is_some())
     }
 
     fn deserves_warning(&self, now: Timestamp) -> bool {
@@ -143,17 +143,11 @@ fn run(
         !group.is_over(now, ctx) && !is_harmless && !is_peer_reachable_again(group.last, host, now)
     });
 
-    // Only lines about connections or tasks, or new lines, can follow from another finding. Failing tasks cannot explain a failed connection.
-    // The layer limits which findings may be their cause: those up to the network's data path, or those up to the tasks as well.
-    let (connections, others): (Vec<_>, Vec<_>) = groups
+    let (linked, isolated): (Vec<_>, Vec<_>) = groups
         .into_values()
-        .partition(|group| is_connection_error(group.last));
-    let (ongoing, isolated): (Vec<_>, Vec<_>) = others
-        .into_iter()
-        .partition(|group| is_task_error(group.last) || group.is_ongoing(now));
-    report(host, ctx, log, connections, Some(Layer::Data), out);
-    report(host, ctx, log, ongoing, Some(Layer::Task), out);
-    report(host, ctx, log, isolated, None, out);
+        .partition(|group| group.link(ctx).is_some());
+    report(host, ctx, log, linked, out);
+    report(host, ctx, log, isolated, out);
     super::unjudged_lines::report(host, log, found, out);
 
     // If part of the log could not be read, the check is incomplete.
@@ -314,13 +308,12 @@ fn count_repeats(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String
     }
 }
 
-/// Reports the groups, if there are any. Any problem up to `highest_layer` may be their cause.
+/// Reports the groups, if there are any.
 fn report(
     host: &Host,
     ctx: &CheckContext<'_>,
     log: &Sourced<Log>,
     mut groups: Vec<Group<'_>>,
-    highest_layer: Option<Layer>,
     out: &mut Findings<'_>,
 ) {
     // Fatal errors come first, then the most repeated ones.
@@ -359,24 +352,20 @@ fn report(
         finding.severity(Severity::Warning);
     }
 
-    // The cause of a failed connection or task may be on another node.
-    let may_be_remote = |line: &&Line| is_connection_error(line) || is_task_error(line);
-    for line in groups.iter().map(|group| group.last).filter(may_be_remote) {
-        finding.also_affects(match line.dialled() {
+    finding.remedy(remedy!("engine/read-error-lines", host));
+
+    for group in &groups {
+        let Some(link) = group.link(ctx) else {
+            continue;
+        };
+        finding.rests_on_those_of([link].into_iter());
+        // The cause may be on another node.
+        finding.also_affects(match group.last.dialled() {
             Some((addr, _)) => Subject::Node(ctx.name_of(addr.ip())),
             // The line does not say which node it is about.
             None => Subject::Cluster,
         });
     }
-
-    finding.remedy(remedy!("engine/read-error-lines", host));
-    // A finding that breaks one of these conditions counts as the cause of this one. Missing IPVS is left out, because it
-    // explains only the errors that its own finding quotes.
-    finding
-        .rests_on
-        .extend(Condition::ALL.iter().filter(|condition| {
-            Some(condition.layer()) <= highest_layer && **condition != Condition::Ipvs
-        }));
 }
 
 fn describe_occurrences(group: &Group<'_>) -> String {

@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::host::{Opening, ZoneOpenings};
-use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, LocalState, MANAGER_PORT};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Flow, shell_quote};
 
@@ -21,14 +21,14 @@ check! {
     /// Source: firewall-cmd(1), "Permanent Options".
     "host/firewalld-not-permanent": Warning, "firewalld will close a port of the swarm at its next reload";
     healthy "firewalld keeps the ports of the swarm open after a reload";
-    needs Firewall, Info;
+    needs Firewall, Info, Overlays, SwarmState;
     for each Host: run
 }
 
 /// firewalld's own definition of all ports of a swarm.
 const SWARM_SERVICE: &str = "docker-swarm";
 
-fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let firewalld = host.firewalld.get()?;
     let swarm = &host.info.get()?.swarm;
     if swarm.state == LocalState::Inactive {
@@ -38,14 +38,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Err(firewalld.not_applicable("the ports of its zones were not recorded"));
     }
 
-    let cluster = ctx.snapshot.cluster.peek();
-    let data_port = cluster
-        .map(|cluster| cluster.data_path_port)
-        .filter(|port| *port != 0);
     let mut needed = vec![
         Flow::tcp(GOSSIP_PORT),
         Flow::udp(GOSSIP_PORT),
-        Flow::udp(data_port.unwrap_or(DATA_PATH_PORT)),
+        Flow::udp(host.data_path_port()),
     ];
     if swarm.control_available {
         needed.insert(0, Flow::tcp(MANAGER_PORT));

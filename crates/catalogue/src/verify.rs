@@ -71,7 +71,11 @@ fn find_missing_field(row: &Row, place: ErrorSource) -> Option<&'static str> {
 
     if row.patterns.is_empty() && !replaces_other_rows {
         Some("patterns")
-    } else if only_classifies && row.kind.is_none() && row.check.is_none() {
+    } else if only_classifies
+        && row.kind.is_none()
+        && row.check.is_none()
+        && row.condition.is_none()
+    {
         Some("kind")
     } else if !only_classifies && row.cause.is_empty() {
         Some("cause")

@@ -12,8 +12,8 @@ use swarm_model::phrase::joined;
 use swarm_model::remedies::gateway_bridge;
 use swarm_model::vitals::Outage;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
-    shell_quote,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Grounds, Remedy, Severity, Step,
+    Subject, shell_quote,
 };
 
 check! {
@@ -115,7 +115,7 @@ fn report_missing_in_swarm(
     let summary = if is_name_taken {
         "the swarm has no ingress network, because the network named ingress was created without --ingress"
     } else {
-        "the swarm has no ingress network"
+        "the swarm has no ingress network, so it refuses to publish any port in the routing mesh"
     };
     let finding = out.report(Subject::Cluster, summary, evidence);
     if let Ok(services) = &services {
@@ -125,7 +125,9 @@ fn report_missing_in_swarm(
             .map(|service| service.name.clone())
             .collect();
         if publishing.is_empty() {
-            // The engine does not log a deployment that it refuses. So only ports in host mode show that the network is not wanted.
+            // The managers are certain to refuse the next such service, and do not log that. Ports in host mode show that the swarm
+            // does without the network.
+            finding.grounds = Some(Grounds::Predicted);
             if services.iter().any(|service| !service.ports.is_empty()) {
                 finding.severity(Severity::Warning);
             }

@@ -11,7 +11,7 @@ use swarm_model::vitals::Health;
 use swarm_model::{Condition, Finding, Severity};
 
 /// The views that need not hold the law: words of their name, and the reason.
-const EXEMPTIONS: [(&str, &str); 10] = [
+const EXEMPTIONS: [(&str, &str); 9] = [
     (
         "a-host-cannot-join on node1",
         "the engine refuses the join before it calls the manager",
@@ -39,10 +39,6 @@ const EXEMPTIONS: [(&str, &str); 10] = [
     (
         "fires-clock-at-boot through the API",
         "it repeats the engine's error about the certificate, whose cause is in the log",
-    ),
-    (
-        "fires-in-memory through the API",
-        "live-restore is on, and only daemon.json shows that it was taken out since",
     ),
     (
         "manager-returning.tar.zst through the API",

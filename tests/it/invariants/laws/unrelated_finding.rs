@@ -19,7 +19,12 @@ const EXEMPTIONS: [(&str, &str); 1] = [(
 
 const RULE: &str = "site/memory-limit";
 const TYPO: &str = "nifi.remote.input.host";
-const OLD_LINE: &str = "failed to rotate the certificate of a plugin";
+/// Errors that no check knows: a plain one, one about a connection, and one about a task.
+const LINES: [&str; 3] = [
+    "failed to rotate the certificate of a plugin",
+    "failed to reach a plugin: dial tcp 198.51.100.7:443: i/o timeout",
+    "failed to start taskManager",
+];
 
 #[test]
 fn a_rule_of_the_user_changes_no_cause() {
@@ -45,9 +50,20 @@ fn a_typo_in_another_setting_changes_no_cause() {
 
 #[test]
 fn an_old_line_of_the_log_changes_no_cause() {
+    assert_line_is_unrelated(LINES[0], SignedDuration::from_mins(3));
+}
+
+#[test]
+fn a_new_line_of_the_log_changes_no_cause() {
+    for line in LINES {
+        assert_line_is_unrelated(line, SignedDuration::from_secs(1));
+    }
+}
+
+fn assert_line_is_unrelated(line: &str, age: SignedDuration) {
     assert_unrelated(
-        |case| case.judge_with(add_old_line),
-        |finding| finding.summary.contains(OLD_LINE),
+        |case| case.judge_with(|snapshot| add_line(snapshot, line, age)),
+        |finding| finding.summary.contains(line),
     );
 }
 
@@ -123,12 +139,16 @@ fn add_typo(snapshot: &mut Snapshot) {
     }
 }
 
-/// Adds an error that no check knows, and that has ended three minutes before the run.
-fn add_old_line(snapshot: &mut Snapshot) {
+/// Adds an error three times, a minute apart. The last one has this age.
+fn add_line(snapshot: &mut Snapshot, message: &str, age: SignedDuration) {
     for host in &mut snapshot.hosts {
         let Fact::Seen(log) = &mut host.log else {
             continue;
         };
+        // The last words of a dead engine are rightly taken for the reason of its exit.
+        if host.info.peek().is_none() && age < SignedDuration::from_mins(1) {
+            continue;
+        }
         let now = log.now(host.taken);
         let lines = &mut log.value.lines;
         let Some(model) = lines
@@ -138,12 +158,12 @@ fn add_old_line(snapshot: &mut Snapshot) {
         else {
             continue;
         };
-        for minutes in [5, 4, 3] {
-            let at = Some(now - SignedDuration::from_mins(minutes));
+        for minutes in [2, 1, 0] {
+            let at = Some(now - age - SignedDuration::from_mins(minutes));
             let line = Line {
                 at,
                 level: Level::Error,
-                message: OLD_LINE.to_owned(),
+                message: message.to_owned(),
                 fields: BTreeMap::new(),
                 repeated: 1,
                 ..model.clone()
