@@ -1,3 +1,4 @@
+use swarm_model::networks::mesh_ports::ingress_sandbox;
 use super::firewall::engine_rules::is_engine_rule;
 use super::firewall::mesh::{MeshPath, Obstacle};
 use super::firewall::rule_owner::{removal_command, render_rule};
@@ -109,8 +110,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
 
-    for (cause, affected) in broken {
-        report(host, cause, &affected, out)?;
+    // The engine writes a port's rules just before its first backend, and removes them just after the last.
+    if !broken.is_empty() && ingress_sandbox(host).is_some_and(|sandbox| sandbox.changing) {
+        return Err(networks.starting(format!("the routing mesh of {} is changing, and lacks a firewall rule so far", host.name)));
+    }
+    for (cause, affected) in broken { report(host, cause, &affected, out)?;
     }
     outcome
 }

@@ -19,7 +19,7 @@ use crate::{Artifact, Session, io_gap};
 use std::time::Duration;
 use std::{io, thread};
 use swarm_facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
-use swarm_facts::{GapReason, artifact};
+use swarm_facts::{FactGroup, GapReason, artifact};
 
 pub(crate) use conntrack::collect_gossip_clients;
 pub(crate) use firewalld::collect_firewalld;
@@ -34,6 +34,11 @@ const MAX_RETRIES: u32 = 3;
 pub(crate) async fn collect_firewall(session: &Session) -> Vec<Artifact> {
     let origin = "netlink: nf_tables; getsockopt(2) of ip_tables and ip6_tables";
     let reader = Reader::of(session).await;
+    // Rules that are older than the engine's list of published ports would seem to lack the newest port.
+    if session.options.needs.contains(&FactGroup::Networks) {
+        let networks = session.fact::<artifact::Networks>();
+        let _ = tokio::time::timeout(session.options.deadline / 4, networks).await;
+    }
     let read = move || read_settled_ruleset(reader.nf_tables).map_err(|error| firewall_gap(&error));
     session
         .collect_from_network::<artifact::Firewall>(origin, read)
