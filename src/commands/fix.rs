@@ -59,7 +59,7 @@ pub(super) async fn fix_and_report(
     print_closing_report(ended, run, policy, started)
 }
 
-/// Prints the findings that are left, and then the verdict on each fix.
+/// Prints the verdict on each fix, the findings that are left, and the next step.
 pub(super) fn print_closing_report(
     ended: Ended,
     run: &Run,
@@ -85,11 +85,20 @@ pub(super) fn print_closing_report(
         quiet: run.output.quiet || is_brief,
         ..run.output.clone()
     };
-    let report_code = print_report(diagnosis, policy, &output, started)?;
-
     let console = console_beside_report(&run.output);
-    for line in ended.summary.lines() {
-        console.say(MessageKind::Plain, line);
+    let print_verdicts = || {
+        for line in ended.summary.lines() {
+            console.say(MessageKind::Plain, line);
+        }
+    };
+
+    // A brief report ends with the next command. A full one would push the verdicts off the screen.
+    if is_brief {
+        print_verdicts();
+    }
+    let report_code = print_report(diagnosis, policy, &output, started)?;
+    if !is_brief {
+        print_verdicts();
     }
 
     // A failed fix has its own exit code, so that scripts can tell it from a finding that was left alone.

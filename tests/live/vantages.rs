@@ -358,7 +358,7 @@ fn an_engine_with_its_own_mounts_is_examined_and_repaired() {
         ROOT,
         "run --fix=disruptive --yes",
         0,
-        "Fixed: node1 takes part in the swarm",
+        ", and node1 takes part in the swarm",
     );
 
     shell(manager, "systemctl stop snap.docker.dockerd");

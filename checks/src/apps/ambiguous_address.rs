@@ -1,5 +1,6 @@
 use swarm_facts::app::{Requirement, Setting};
 use swarm_facts::service::Service;
+use swarm_model::ServiceChange;
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::remedy::shell_quote;
@@ -53,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 fn report(
     member: &Member<'_>,
     choice: &AddressChoice<'_>,
-    update_option: Option<String>,
+    update_option: Option<ServiceChange>,
     out: &mut Findings<'_>,
 ) {
     let AddressChoice { problem, fix, .. } = choice;
@@ -72,7 +73,7 @@ fn report(
         remedy.steps = vec![Step::update_by_hand(
             member.service,
             format!("set {fix}"),
-            option,
+            [option],
         )];
     }
     finding.remedy(remedy);
@@ -85,7 +86,7 @@ fn option_to_add_argument(
     requirement: &Requirement,
     member: &Member<'_>,
     spec: &Service,
-) -> Option<String> {
+) -> Option<ServiceChange> {
     let Requirement::OwnInterface {
         setting,
         argument: Some(argument),
@@ -107,12 +108,7 @@ fn option_to_add_argument(
     let script = shell_quote(&format!("exec {} \"$@\" {argument}", member.program.name));
     let passes_only_options =
         spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
-    passes_only_options.then(|| {
-        format!(
-            "--entrypoint {}",
-            shell_quote(&format!("sh -c {script} sh"))
-        )
-    })
+    passes_only_options.then(|| ServiceChange::Entrypoint(format!("sh -c {script} sh")))
 }
 
 /// How an application picks the address that it advertises.

@@ -87,7 +87,7 @@ fn steps_to_correct(
                 "in {path}, line {line}, {}, and restart the task",
                 malformed.advice
             );
-            Step::update_by_hand(member.service, text, ServiceChange::Force.flag())
+            Step::update_by_hand(member.service, text, [ServiceChange::Force])
         }
         (Origin::Environment, Some(meant)) => set_variable(member, malformed, Some(meant.clone())),
         _ => step!(

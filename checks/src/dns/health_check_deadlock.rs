@@ -3,11 +3,12 @@ use swarm_facts::app::Apps;
 use swarm_facts::connection::Error;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Sourced, TaskState};
+use swarm_model::UpdateOption;
 use swarm_model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
 use swarm_model::paths::ClientService;
 use swarm_model::paths::startup::start_time;
 use swarm_model::phrase::join_names;
-use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
 use swarm_model::tasks::exit_output::{
     failed_health_check, find_exited_container, is_unresolved_in,
 };
@@ -417,9 +418,9 @@ fn report(
     }
 
     let commands = names.iter().map(|name| {
-        format!(
-            "docker service update -d --no-healthcheck {}",
-            shell_quote(name)
+        update_command(
+            [UpdateOption::Detach.on(), UpdateOption::NoHealthcheck.on()],
+            name,
         )
     });
     finding.remedy(

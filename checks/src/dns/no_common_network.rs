@@ -1,8 +1,10 @@
 use swarm_facts::service::Service;
 use swarm_facts::{SignedDuration, Sourced};
+use swarm_model::UpdateOption;
 use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use swarm_model::networks::network_names::{network_name, network_names};
 use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Step, Target,
 };
@@ -153,17 +155,27 @@ fn share_network(service: &Service, server: &Service, ctx: &CheckContext<'_>) ->
 
 /// Connects two services that have no network. The ingress network does not help, because it resolves no names.
 fn create_common_network(client: &Service, server: &Service) -> Remedy {
-    let network = shell_quote(&format!("{}-net", server.name));
+    let network = format!("{}-net", server.name);
     let both = [client, server];
     let attach = both.map(|service| {
-        format!(
-            "docker service update -d --network-add {network} {}",
-            shell_quote(&service.name)
+        update_command(
+            [
+                UpdateOption::Detach.on(),
+                ServiceChange::Network(network.clone()),
+            ],
+            &service.name,
         )
     });
     let names = both.map(|service| service.name.as_str()).join(" and ");
     remedy!("dns/create-common-network", Target::AnyManager, names).running(
-        std::iter::once(format!("docker network create --driver overlay {network}")).chain(attach),
+        std::iter::once(
+            format!(
+                "docker network create --driver overlay {}",
+                shell_quote(&network)
+            )
+            .into(),
+        )
+        .chain(attach),
     )
 }
 

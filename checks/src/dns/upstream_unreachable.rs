@@ -5,11 +5,12 @@ use swarm_facts::container::Container;
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::UpdateOption;
 use swarm_model::freshness;
 use swarm_model::links::detour::Detour;
 use swarm_model::phrase::joined;
-use swarm_model::remedy::shell_quote;
 use swarm_model::remedy::try_port;
+use swarm_model::service_change::update_command;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Severity, Target,
 };
@@ -365,12 +366,9 @@ fn report_forwarding_loop(
         "the embedded DNS server on {} forwards queries to itself (such as {}) because {EMBEDDED} is in {place}",
         host.name, failures.name
     );
-    let commands = services.iter().map(|service| {
-        format!(
-            "docker service update --dns-rm {EMBEDDED} {}",
-            shell_quote(service)
-        )
-    });
+    let commands = services
+        .iter()
+        .map(|service| update_command([UpdateOption::DnsRm.with(EMBEDDED)], service));
     out.report(host, summary, Evidence::log(log, failures.last))
         .remedy(
             remedy!(

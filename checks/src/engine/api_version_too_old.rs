@@ -4,7 +4,8 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::{ApiClient, PROGRAMS};
 use swarm_facts::service::{Service, name_and_tag};
 use swarm_facts::{GapReason, Host, Sourced};
-use swarm_model::remedy::shell_quote;
+use swarm_model::ServiceChange;
+use swarm_model::service_change::update_command;
 use swarm_model::tasks::exit_output::explain_last_lines;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
@@ -203,19 +204,15 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
         }
     };
     let (repository, _) = name_and_tag(&service.image);
-    let commands = match client.negotiates.last() {
-        Some(newest) if !repository.is_empty() => vec![format!(
-            "docker service update --image {} {}",
-            shell_quote(&format!("{repository}:{}{newest}", tag_prefix(service))),
-            shell_quote(&service.name)
-        )],
+    let change = match client.negotiates.last() {
+        Some(newest) if !repository.is_empty() => {
+            ServiceChange::Image(format!("{repository}:{}{newest}", tag_prefix(service)))
+        }
         // No fixed image can be named, so make the client request a version that the engine accepts.
-        _ => vec![format!(
-            "docker service update --env-add DOCKER_API_VERSION=1.44 {}",
-            shell_quote(&service.name)
-        )],
+        _ => ServiceChange::variable("DOCKER_API_VERSION", "1.44"),
     };
-    Step::manual(&host.name, Effect::RestartsTasks, update, commands)
+    Step::manual(&host.name, Effect::RestartsTasks, update, None)
+        .running([update_command([change], &service.name)])
 }
 
 /// Whether a service mounts the engine's socket without pinning API 1.44 or later.

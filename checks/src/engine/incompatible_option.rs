@@ -59,7 +59,8 @@ pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -
 /// started or restarted, so that text is replaced if a reload or nothing is enough.
 pub(super) fn with_change_and_load(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
     if matches!(load, None | Some(Step::ReloadEngine { .. })) {
-        remedy.impact = "Running tasks are not affected.".into();
+        // Without a text of its own, a remedy gets that of its effect.
+        remedy.impact = "".into();
     }
     remedy.then([change]).then(load)
 }

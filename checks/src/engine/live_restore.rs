@@ -307,9 +307,13 @@ fn turn_off(host: &Host, origin: Origin) -> Remedy {
     if origin == Origin::Unread {
         return remedy!("engine/find-live-restore", host);
     }
+    let change = match origin {
+        Origin::Flag => Step::RemoveLiveRestoreFlag { node: host.into() },
+        _ => option_change(host, false, OPTION, "false"),
+    };
     with_change_and_load(
         remedy!("engine/turn-off-live-restore", host),
-        option_change(host, origin == Origin::Flag, OPTION, "false"),
+        change,
         step_to_load_change(host, origin),
     )
 }
@@ -323,17 +327,15 @@ fn step_to_load_change(host: &Host, origin: Origin) -> Option<Step> {
     if !is_engine_running(host) {
         return Some(Step::start_engine(node));
     }
-    if !reload_erases_addresses(host) {
-        return Some(Step::reload_engine(node));
+    // A reload also activates whatever else has changed in the file, so it needs a reason.
+    if host.info.get().is_ok_and(|info| !info.live_restore) {
+        return None;
     }
-
-    // A reload is unsafe here. A restart is needed only if the running engine may have live restore on.
-    let is_already_off = host.info.get().is_ok_and(|info| !info.live_restore);
-    if is_already_off {
-        None
+    Some(if reload_erases_addresses(host) {
+        Step::restart_engine(node)
     } else {
-        Some(Step::restart_engine(node))
-    }
+        Step::reload_engine(node)
+    })
 }
 
 /// After a reload, some engines give new containers `invalid IP` in place of the configured addresses (moby#52060).

@@ -7,6 +7,7 @@ use super::{Loss, LossKind, Outlook, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
+use swarm_model::UpdateOption;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::task_slots::{never_started, not_replaced, wanted_slots};
@@ -169,22 +170,21 @@ fn move_to_named_volumes(
             shell_quote(&volume.source)
         );
         commands.push(format!("cp -aT \"{old_folder}\" \"{new_folder}\""));
-        options.push(format!(
-            "--mount-add {}",
-            shell_quote(&format!("source={volume_name},target={}", volume.target))
-        ));
+        options.push(
+            UpdateOption::MountAdd.with(format!("source={volume_name},target={}", volume.target)),
+        );
     }
 
     let constraint = site.node.map_or_else(
         || format!("node.hostname=={}", site.name),
         |node| pin_constraint(node, outlook),
     );
-    options.push(ServiceChange::Constraint(constraint).flag());
+    options.push(ServiceChange::Constraint(constraint));
     // With start-first, the paused task would still hold the host ports that the new one needs.
-    options.push(ServiceChange::StopFirst.flag());
+    options.push(ServiceChange::StopFirst);
     commands.push(format!(
         "{}  # on a manager",
-        update_command(options.join(" "), &container.service)
+        update_command(options, &container.service).line()
     ));
     commands
 }

@@ -198,10 +198,7 @@ fn start_away_from_data(
 pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
     let service = loss.object.clone();
     let constraint = pin_constraint(node, outlook);
-    let command = update_command(
-        ServiceChange::Constraint(constraint.clone()).flag(),
-        &service,
-    );
+    let command = update_command([ServiceChange::Constraint(constraint.clone())], &service).line();
     let pin = Pin {
         service,
         constraint,

@@ -15,6 +15,8 @@ pub enum Impact {
     EditManagedFile { path: String },
     /// daemon.json gets this text.
     WriteDaemonJson(String),
+    /// The next dockerd no longer gets `--live-restore`.
+    RemoveLiveRestoreFlag,
     /// A firewall rule is added or deleted.
     EditFirewall(RuleEdit),
     /// The kernel starts to forward IPv4 packets.
@@ -75,6 +77,18 @@ pub enum Impact {
     Repeat { receipt: String },
     /// The effect is not known, for this reason.
     Unknown(String),
+}
+
+impl Impact {
+    /// The impacts of setting a kernel parameter.
+    pub fn of_sysctl(key: &str, value: &str) -> Vec<Self> {
+        match (key, value) {
+            ("net.ipv4.ip_forward" | "net.ipv4.conf.all.forwarding", "1") => {
+                vec![Self::Configure, Self::EnableForwarding]
+            }
+            _ => vec![Self::Configure],
+        }
+    }
 }
 
 /// A mount of a task on a manager that does not answer.

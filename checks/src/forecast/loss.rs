@@ -56,6 +56,8 @@ pub enum LossKind {
     Decision,
     /// A label forbids unattended fixes.
     Forbidden,
+    /// The facts do not prove that the change is wanted, so only a person can allow it.
+    Unproven,
     /// The same change has just failed.
     RepeatedFailure,
     /// dockerd is stopped, and refuses to start.
@@ -87,7 +89,7 @@ pub struct Pin {
 }
 
 impl Loss {
-    pub(super) fn new(kind: LossKind, object: impl ToString, summary: String) -> Self {
+    pub fn new(kind: LossKind, object: impl ToString, summary: String) -> Self {
         Self {
             kind,
             object: object.to_string(),
@@ -127,7 +129,10 @@ impl Loss {
 
     /// Whether the loss stops only an unattended fix.
     pub fn matters_only_unattended(&self) -> bool {
-        matches!(self.kind, LossKind::Forbidden | LossKind::RepeatedFailure)
+        matches!(
+            self.kind,
+            LossKind::Forbidden | LossKind::Unproven | LossKind::RepeatedFailure
+        )
     }
 }
 
@@ -135,6 +140,8 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let label = if self.is_unknown {
             "Unknown"
+        } else if self.kind == LossKind::Unproven {
+            "Your decision"
         } else if self.matters_only_unattended() {
             "Warning"
         } else {

@@ -107,8 +107,7 @@ fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Opti
         ServiceChange::ConstraintGone(constraint.to_owned()),
         ServiceChange::Constraint(constraint.replace(old.id.as_str(), new_entry.id.as_str())),
     ];
-    let options: Vec<String> = changes.iter().map(ServiceChange::flag).collect();
-    loss.avoided_by([update_command(options.join(" "), service)])
+    loss.avoided_by([update_command(changes.clone(), service).line()])
         .prevented_by(Prevention::Repair(Repair::Update {
             service: service.to_owned(),
             changes,

@@ -43,6 +43,7 @@ pub use rule_edit::RuleEdit;
 pub(crate) use schedule::{Fate, Obstacle, fates};
 pub use service_update::{ServiceUpdate, SpecEdit};
 use unread::Unread;
+pub use workloads::mount_shared_by_update;
 
 use swarm_model::CheckContext;
 
@@ -91,7 +92,8 @@ impl Forecast {
         }
     }
 
-    fn add_all(&mut self, losses: impl IntoIterator<Item = Loss>) {
+    /// Adds each loss that it does not name yet.
+    pub fn add_all(&mut self, losses: impl IntoIterator<Item = Loss>) {
         for loss in losses {
             self.add(loss);
         }

@@ -134,7 +134,7 @@ fn bind_source_on_unexamined_node(
     Some(Loss::unknown(LossKind::Start, name, summary))
 }
 
-fn is_system_path(path: &str) -> bool {
+pub(super) fn is_system_path(path: &str) -> bool {
     let is_below = |folder| Path::new(path).starts_with(folder);
     path == "/" || SYSTEM_PATHS.iter().any(is_below)
 }

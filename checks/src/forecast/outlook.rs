@@ -90,6 +90,7 @@ impl<'a> Outlook<'a> {
             Impact::Configure
             | Impact::EditManagedFile { .. }
             | Impact::WriteDaemonJson(_)
+            | Impact::RemoveLiveRestoreFlag
             | Impact::EditFirewall(_)
             | Impact::EnableForwarding
             | Impact::ReloadEngine

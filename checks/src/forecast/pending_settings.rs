@@ -4,12 +4,12 @@ use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use crate::engine::loopback_registry_unlisted::refused_registries;
 use serde_json::{Map, Value};
 use swarm_facts::engine::{Info, Process};
-use swarm_facts::{Gap, Host};
+use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
 use swarm_model::phrase::join_names;
 
 /// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check,
 /// and so has what `insecure-registries` does to local registries.
-const HARMLESS_OPTIONS: [&str; 14] = [
+const HARMLESS_OPTIONS: [&str; 13] = [
     "builder",
     "debug",
     "experimental",
@@ -17,7 +17,6 @@ const HARMLESS_OPTIONS: [&str; 14] = [
     "live-restore",
     "log-format",
     "log-level",
-    "log-opts",
     "max-concurrent-downloads",
     "max-concurrent-uploads",
     "max-download-attempts",
@@ -77,17 +76,19 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
 
     let mut losses = Vec::new();
     let is_unit_edited_since_start =
-        process.started.is_some() && engine.unit_written > process.started;
+        process.started.is_some() && is_after_start(engine.unit_written, process);
     if is_unit_edited_since_start {
         losses.push(unknown(format!(
-            "the unit of dockerd on {name} was edited after its start, and a restart activates that"
+            "the unit or an environment file of dockerd on {name} was edited after its start, and a restart activates that"
         )));
     }
 
     let is_in_effect = match file {
-        Some(file) => engine.accepted(file),
+        Some(file) => {
+            process.started.and(file.written).is_some() && !is_after_start(file.written, process)
+        }
         // There is no daemon.json now, but it may have been removed after dockerd started.
-        None => engine.settings_changed <= process.started,
+        None => !is_after_start(engine.settings_changed, process),
     };
     if is_in_effect {
         return Ok(losses);
@@ -123,6 +124,11 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
         )));
     }
     Ok(losses)
+}
+
+/// The kernel cuts the time of the boot to whole seconds, so a process seems up to a second older than it is.
+fn is_after_start(written: Option<Timestamp>, process: &Process) -> bool {
+    written > process.started.map(|at| at + SignedDuration::from_secs(1))
 }
 
 /// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.

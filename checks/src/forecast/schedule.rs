@@ -364,3 +364,118 @@ fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)
         .filter(|port| !port.ingress && port.published != 0);
     fixed.map(|port| (port.published, port.protocol))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::forecast::{Impact, Site};
+    use serde_json::{Value, json};
+    use swarm_facts::Snapshot;
+    use swarm_model::CheckContext;
+
+    /// Drains node1, which runs the only task of a service. Returns the new node of that task, or why it gets none.
+    fn drain(spec: &Value, node2: &Value, neighbour: &Value) -> Result<String, Obstacle> {
+        let node = |name: &str, spec: &Value| {
+            json!({"ID": name, "Spec": spec, "Status": {"State": "ready"}, "Description": {
+                "Hostname": name, "Platform": {"Architecture": "x86_64", "OS": "linux"}, "Resources": {"MemoryBytes": 1000}}})
+        };
+        let service = |name: &str, mut spec: Value| {
+            (spec["Name"], spec["Mode"]) = (json!(name), json!({"Replicated": {"Replicas": 1}}));
+            json!({"ID": name, "Endpoint": spec.get("EndpointSpec").unwrap_or(&json!({})), "Spec": spec})
+        };
+        let task = |service: &str, node: &str, spec: &Value| {
+            json!({"ID": service, "ServiceID": service, "NodeID": node, "Slot": 1, "Spec": spec["TaskTemplate"],
+                "DesiredState": "running", "Status": {"State": "running"}})
+        };
+        let lists = [
+            json!([
+                node(
+                    "node1",
+                    &json!({"Availability": "active", "Labels": {"ssd": "true"}})
+                ),
+                node("node2", node2)
+            ]),
+            json!([
+                service("web", spec.clone()),
+                service("other", neighbour.clone())
+            ]),
+            json!([
+                task("web", "node1", spec),
+                task("other", "node2", neighbour)
+            ]),
+        ];
+        let lists = lists.map(|list| list.to_string().into_bytes());
+        let snapshot = Snapshot::from_lists("node1".into(), Default::default(), lists);
+
+        snapshot
+            .nodes
+            .get()
+            .and(snapshot.services.get())
+            .and(snapshot.tasks.get())
+            .unwrap();
+
+        let ctx = CheckContext::new(&snapshot);
+        let drain = Impact::SetAvailability {
+            node: "node1".into(),
+            to: "drain".into(),
+        };
+        let plan = [(Site::named(&"node1".into(), &ctx), drain)];
+        let outlook = Outlook::new(&plan, &ctx);
+        let fate = &fates(&outlook)[0];
+        let new_node = fate.moved.first().map(|node| node.name.to_string());
+        new_node.ok_or_else(|| fate.stranded[0])
+    }
+
+    #[test]
+    fn a_task_moves_unless_a_filter_or_its_restart_policy_stops_it() {
+        let template = |mut template: Value| {
+            template["ContainerSpec"] = json!({"Image": "web"});
+            json!({"TaskTemplate": template})
+        };
+        let plain = template(json!({}));
+        let needs_ssd = template(json!({"Placement": {"Constraints": ["node.labels.ssd==true"]}}));
+        let pinned = template(json!({"Placement": {"Constraints": ["node.hostname==node1"]}}));
+        let for_arm = template(
+            json!({"Placement": {"Platforms": [{"Architecture": "arm64", "OS": "linux"}]}}),
+        );
+        let restarted =
+            |condition: &str| template(json!({"RestartPolicy": {"Condition": condition}}));
+        let reserving =
+            |bytes: u32| template(json!({"Resources": {"Reservations": {"MemoryBytes": bytes}}}));
+        let publishing = |mode: &str| json!({"TaskTemplate": plain["TaskTemplate"], "EndpointSpec": {"Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 80, "PublishMode": mode}]}});
+        let active = json!({"Availability": "active", "Labels": {"ssd": "true"}});
+        let paused = json!({"Availability": "pause"});
+        let moves = || Ok("node2".to_owned());
+
+        for (row, (spec, node2, neighbour, expected)) in (1..).zip([
+            (&plain, &active, &plain, moves()),
+            (&plain, &paused, &plain, Err(Obstacle::NoOtherNode)),
+            (&needs_ssd, &active, &plain, moves()),
+            (&pinned, &active, &plain, Err(Obstacle::Constraints)),
+            (&for_arm, &active, &plain, Err(Obstacle::Platform)),
+            (&restarted("on-failure"), &active, &plain, moves()),
+            (
+                &restarted("none"),
+                &active,
+                &plain,
+                Err(Obstacle::NotRestarted),
+            ),
+            (&reserving(600), &active, &reserving(400), moves()),
+            (
+                &reserving(600),
+                &active,
+                &reserving(401),
+                Err(Obstacle::Reservations),
+            ),
+            (
+                &publishing("host"),
+                &active,
+                &publishing("host"),
+                Err(Obstacle::HostPort(80)),
+            ),
+            (&publishing("ingress"), &active, &plain, moves()),
+        ]) {
+            assert_eq!(drain(spec, node2, neighbour), expected, "row {row}");
+        }
+    }
+}

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{NodeName, Snapshot, Timestamp};
 use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 
 const NANO_CPUS_PER_TENTH: i64 = 100_000_000;
 
@@ -77,10 +78,13 @@ impl ServiceUpdate {
 fn keeps_tasks(change: &ServiceChange) -> bool {
     use ServiceChange::{Constraint, ConstraintGone, Label, LabelGone, Replicas, StopFirst};
 
-    matches!(
-        change,
-        Constraint(_) | ConstraintGone(_) | Label(..) | LabelGone(_) | Replicas(1..) | StopFirst
-    )
+    match change {
+        ServiceChange::Other(option, _) => option.keeps_tasks(),
+        ServiceChange::Unprinted { change, .. } => keeps_tasks(change),
+        Constraint(_) | ConstraintGone(_) | Label(..) | LabelGone(_) | Replicas(1..)
+        | StopFirst => true,
+        _ => false,
+    }
 }
 
 fn apply_change(change: &ServiceChange, service: &mut Service) {
@@ -129,6 +133,9 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
             service.placement.platforms.clear();
         }
         ServiceChange::Unprinted { change, .. } => apply_change(change, service),
+        ServiceChange::Other(UpdateOption::MountRm, target) => {
+            service.mounts.retain(|mount| mount.target != *target)
+        }
         // Neither the placement nor a check of settings depends on these.
         ServiceChange::Force
         | ServiceChange::Arguments(_)
@@ -137,5 +144,7 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
         | ServiceChange::ProcessLimit(_)
         | ServiceChange::FileLimit(_)
         | ServiceChange::HealthStartPeriod(_) => {}
+        // A forecast knows only that these replace the tasks.
+        ServiceChange::Other(..) | ServiceChange::Unknown(..) => {}
     }
 }

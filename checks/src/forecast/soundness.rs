@@ -123,6 +123,14 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
             let file = DaemonJson::with_text(host.daemon_json_path(), text.clone(), host.taken);
             next.daemon_json = next.daemon_json.map(|_| Some(file));
         }
+        if *impact == Impact::RemoveLiveRestoreFlag
+            && let Fact::Seen(engine) = &mut next.engine
+            && let Some(process) = &mut engine.value.process
+        {
+            process
+                .args
+                .retain(|word| !word.starts_with("--live-restore"));
+        }
     }
     next
 }

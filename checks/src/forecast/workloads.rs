@@ -6,7 +6,7 @@ use super::data::with_pin;
 use super::outlook::StopReason;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use swarm_facts::TaskState;
-use swarm_facts::service::name_and_tag;
+use swarm_facts::service::{Mount, RestartCondition, Service, name_and_tag};
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
@@ -14,11 +14,15 @@ use swarm_model::service_change::update_command;
 pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
+        forecast.notes.extend(note_on_clean_exit(fate, outlook));
         // If the service is pinned for its data, its port stays in place too.
         if !forecast.suggests_pin_for(&fate.service.name)
             && let Some(loss) = moved_host_port(fate, outlook)
         {
             forecast.add(loss);
+        }
+        if outlook.replaces_tasks_of(&fate.service.name) {
+            forecast.add_all(overlapping_tasks(fate.service));
         }
         if super::schedule::blocks_its_own_update(fate, outlook) {
             forecast.add(hanging_update(&fate.service.name));
@@ -127,12 +131,38 @@ fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
     needs_manager_lists.then(|| format!("the tasks of the swarm could not be listed ({})", gap.why))
 }
 
+/// The writable volume or folder that an old and a new task would use at once, because an update starts the new one first.
+pub fn mount_shared_by_update(service: &Service) -> Option<&Mount> {
+    let holds_data = |mount: &&Mount| match mount.kind.as_str() {
+        "volume" => !mount.source.is_empty(),
+        "bind" => !super::next_task::is_system_path(&mount.source),
+        _ => false,
+    };
+    let mut writable = service.mounts.iter().filter(|mount| !mount.read_only);
+    writable
+        .find(holds_data)
+        .filter(|_| service.update_config.start_first)
+}
+
+fn overlapping_tasks(service: &Service) -> Option<Loss> {
+    let name = &service.name;
+    let summary = format!(
+        "two tasks of {name} would write to {} at once, because its updates start the new task first",
+        mount_shared_by_update(service)?.source
+    );
+    let stop_first = update_command([ServiceChange::StopFirst], name).line();
+    Some(Loss::new(LossKind::LocalData, name, summary).avoided_by([stop_first]))
+}
+
 fn hanging_update(service: &str) -> Loss {
     let summary = format!(
         "an update of {service} would hang, because it starts the new task first and no node has room for both"
     );
-    Loss::new(LossKind::Start, service, summary)
-        .avoided_by([update_command(ServiceChange::StopFirst.flag(), service)])
+    Loss::new(LossKind::Start, service, summary).avoided_by([update_command(
+        [ServiceChange::StopFirst],
+        service,
+    )
+    .line()])
 }
 
 /// Clients reach a port in host mode at the address of one node, and swarm may choose another for the next task.
@@ -177,6 +207,24 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let summary = format!("{reason}, and a new task may start on a node with another address");
     let loss = Loss::new(LossKind::Address, name, summary);
     Some(with_pin(loss, node, reason, outlook))
+}
+
+/// A server exits with 0 when dockerd stops it, and `on-failure` then leaves it down. That happens only in some restarts.
+fn note_on_clean_exit(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<String> {
+    let service = outlook.present_service(&fate.service.name)?;
+    let mut reasons = fate
+        .stopped
+        .iter()
+        .map(|task| outlook.stop_reason(task, service));
+    let may_stay_down = service.restart == RestartCondition::OnFailure
+        && !service.job
+        && reasons.any(|reason| reason == Some(StopReason::EngineRestart));
+    may_stay_down.then(|| {
+        format!(
+            "{} has the restart condition on-failure. If swarm leaves a task of it down, the doctor replaces its tasks.",
+            service.name
+        )
+    })
 }
 
 fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {

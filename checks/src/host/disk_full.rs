@@ -3,8 +3,10 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::host::{Bulk, ContainerLog, Disk};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host};
+use swarm_model::UpdateOption;
 use swarm_model::phrase::mebibytes;
 use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds,
     freshness,
@@ -208,11 +210,13 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
         .filter_map(|log| service_of_log(log, host))
         .collect();
     let limit = |service: &&str| {
-        let options = "--log-driver json-file --log-opt max-size=10m --log-opt max-file=3";
-        format!(
-            "docker service update -d {options} {}",
-            shell_quote(service)
-        )
+        let changes = [
+            UpdateOption::Detach.on(),
+            UpdateOption::LogDriver.with("json-file"),
+            UpdateOption::LogOpt.with("max-size=10m"),
+            UpdateOption::LogOpt.with("max-file=3"),
+        ];
+        update_command(changes, service)
     };
 
     let mut steps = vec![

@@ -1,4 +1,3 @@
-use swarm_model::networks::mesh_ports::ingress_sandbox;
 use super::firewall::engine_rules::is_engine_rule;
 use super::firewall::mesh::{MeshPath, Obstacle};
 use super::firewall::rule_owner::{removal_command, render_rule};
@@ -11,6 +10,7 @@ use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::ipvs_family::unknown_family;
 use swarm_model::networks::backend::{Balancing, writes_no_rules};
+use swarm_model::networks::mesh_ports::ingress_sandbox;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
 use swarm_model::vitals::Outage;
@@ -112,9 +112,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     // The engine writes a port's rules just before its first backend, and removes them just after the last.
     if !broken.is_empty() && ingress_sandbox(host).is_some_and(|sandbox| sandbox.changing) {
-        return Err(networks.starting(format!("the routing mesh of {} is changing, and lacks a firewall rule so far", host.name)));
+        return Err(networks.starting(format!(
+            "the routing mesh of {} is changing, and lacks a firewall rule so far",
+            host.name
+        )));
     }
-    for (cause, affected) in broken { report(host, cause, &affected, out)?;
+    for (cause, affected) in broken {
+        report(host, cause, &affected, out)?;
     }
     outcome
 }

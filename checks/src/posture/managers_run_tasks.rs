@@ -1,8 +1,12 @@
 use swarm_facts::TaskState;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
+use swarm_model::Command;
+use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 use swarm_model::placement::has_to_run;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target, shell_quote};
+use swarm_model::service_change::update_command;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// Managers run tasks of replicated services although there are workers.
@@ -91,9 +95,7 @@ fn can_move_to_worker(service: &Service, nodes: &[Node]) -> bool {
     fits_worker && has_no_stored_data
 }
 
-fn constrain_to_workers(service: &Service) -> String {
-    format!(
-        "docker service update -d --constraint-add node.role==worker {}",
-        shell_quote(&service.name)
-    )
+fn constrain_to_workers(service: &Service) -> Command {
+    let to_workers = ServiceChange::Constraint("node.role==worker".into());
+    update_command([UpdateOption::Detach.on(), to_workers], &service.name)
 }

@@ -8,6 +8,8 @@ use swarm_facts::Sourced;
 use swarm_facts::connection::with_joined_values;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::service::Service;
+use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 use swarm_model::apps::traefik::{
     Flaw, Proxy, WrongOption, flaw_without_swarm, label_flaw, network_flaw, proxy_flaw,
 };
@@ -336,7 +338,7 @@ fn report_option(
     let step = Step::update_by_hand(
         name,
         format!("{}, in {}", wrong.fix, file.unwrap_or("the stack file too")),
-        options,
+        options.unwrap_or_default(),
     )
     .with_effect(if proxy.mounts_engine_socket() {
         Effect::RestartsTasks
@@ -361,10 +363,10 @@ fn report_option(
 }
 
 /// The options of `docker service update` that point Traefik's endpoint `option` at the engine's socket.
-fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
+fn options_to_use_socket(proxy: &Service, option: &str) -> Option<Vec<ServiceChange>> {
     let args = with_joined_values(&proxy.args);
     // If no argument sets the option, it comes from the environment.
-    let mut options = if args.iter().any(|word| sets_option(word, option)) {
+    let endpoint = if args.iter().any(|word| sets_option(word, option)) {
         let corrected: Vec<_> = args
             .iter()
             .map(|word| {
@@ -375,18 +377,18 @@ fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
                 }
             })
             .collect();
-        ServiceValue::Arguments.option(proxy, &corrected.join(" "))?
+        ServiceValue::Arguments.change(proxy, &corrected.join(" "))?
     } else {
-        format!(
-            "--env-add TRAEFIK_{}=unix://{ENGINE_SOCKET}",
-            option.replace('.', "_").to_ascii_uppercase()
-        )
+        let name = format!("TRAEFIK_{}", option.replace('.', "_").to_ascii_uppercase());
+        ServiceChange::variable(name, format!("unix://{ENGINE_SOCKET}"))
     };
 
+    let mut options = vec![endpoint];
+
     if !proxy.mounts_engine_socket() {
-        options += &format!(
-            " --mount-add type=bind,src={ENGINE_SOCKET},dst={ENGINE_SOCKET},ro --constraint-add node.role==manager"
-        );
+        let socket = format!("type=bind,src={ENGINE_SOCKET},dst={ENGINE_SOCKET},ro");
+        options.push(UpdateOption::MountAdd.with(socket));
+        options.push(ServiceChange::Constraint("node.role==manager".into()));
     }
     Some(options)
 }

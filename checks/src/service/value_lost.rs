@@ -126,7 +126,7 @@ fn report(
         .filter(|value| have_same_remedy(value.defect, defect))
     {
         variables.push(alike.variable);
-        options.extend(alike.update_options());
+        options.extend(alike.changes().unwrap_or_default());
     }
 
     let evidence = Evidence::value(services, format!("{name}: {}", variables.join(", ")));
@@ -142,11 +142,6 @@ fn report(
         finding.confidence(Confidence::Medium);
     }
 
-    let options = if options.is_empty() {
-        None
-    } else {
-        Some(options.join(" "))
-    };
     let step = Step::update_by_hand(name, defect.advice(), options);
     finding.remedy(
         remedy!(

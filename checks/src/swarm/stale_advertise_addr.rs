@@ -553,6 +553,17 @@ fn check_raft_address(
         return Ok(());
     }
 
+    let mut remedy = restore_or_rejoin(host, raft_addr.ip(), interfaces, Role::OnlyManager, ctx);
+    if nodes.iter().filter(|other| other.manager.is_some()).count() == 1 {
+        add_move(
+            &mut remedy,
+            Relocation {
+                manager: host.name.clone(),
+                old: raft_addr.ip(),
+                new: advertised,
+            },
+        );
+    }
     let summary = format!(
         "nodes that join have no overlay network because raft sends them to this manager's old address {}",
         raft_addr.ip()
@@ -566,13 +577,7 @@ fn check_raft_address(
         ),
     )
     .with(Evidence::value(interfaces, describe_addresses(interfaces)))
-    .remedy(restore_or_rejoin(
-        host,
-        raft_addr.ip(),
-        interfaces,
-        Role::OnlyManager,
-        ctx,
-    ));
+    .remedy(remedy);
     Ok(())
 }
 
@@ -639,13 +644,21 @@ fn offer_move(remedy: &mut Remedy, roster: &Roster) {
     if let [manager] = managers[..]
         && let Some((old, new)) = manager.moved()
     {
-        remedy
-            .steps
-            .push(step!("swarm/move-only-manager", &manager.name, old, new));
-        remedy.relocation = Some(Relocation {
-            manager: manager.name.clone(),
-            old,
-            new,
-        });
+        add_move(
+            remedy,
+            Relocation {
+                manager: manager.name.clone(),
+                old,
+                new,
+            },
+        );
     }
+}
+
+fn add_move(remedy: &mut Remedy, relocation: Relocation) {
+    let Relocation { manager, old, new } = &relocation;
+    remedy
+        .steps
+        .push(step!("swarm/move-only-manager", manager, old, new));
+    remedy.relocation = Some(relocation);
 }

@@ -1,9 +1,11 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
+use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Availability, Gap, TaskState};
+use swarm_model::Command;
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::BACKUP;
 use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
@@ -87,16 +89,16 @@ fn step_to_drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
         );
     }
 
+    let drain = SwarmChange::UpdateNode {
+        node: node.id.to_string(),
+        options: vec![("--availability".into(), "drain".into())],
+    };
     let id = shell_quote(node.id.as_str());
-    Ok(Step::manual(
-        Target::AnyManager,
-        Effect::EmptiesNode,
-        text,
-        [
-            format!("docker node update --availability drain {id}"),
-            format!(
-                "while sleep 2; docker node ps {id} --format '{{{{.CurrentState}}}}' | grep -q Running; do :; done"
-            ),
-        ],
-    ))
+    let wait = format!(
+        "while sleep 2; docker node ps {id} --format '{{{{.CurrentState}}}}' | grep -q Running; do :; done"
+    );
+    Ok(
+        Step::manual(Target::AnyManager, Effect::EmptiesNode, text, None)
+            .running([Command::from(drain), wait.into()]),
+    )
 }

@@ -6,10 +6,11 @@
 use super::{Hazard, Prediction, examined_host, meta};
 use crate::forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
 use swarm_facts::swarm::Node;
+use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 use swarm_model::tasks::local_data::LocalData;
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
-    shell_quote,
 };
 
 pub(super) static NO_NODE: Hazard = Hazard {
@@ -229,15 +230,19 @@ fn report_services(
     Ok(())
 }
 
-fn update_step(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
-    Step::update_by_hand(&fate.service.name, text, options)
+fn update_step(
+    fate: &Fate<'_>,
+    text: &str,
+    changes: impl IntoIterator<Item = ServiceChange>,
+) -> Step {
+    Step::update_by_hand(&fate.service.name, text, changes)
 }
 
 fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
     // `stranded` has one obstacle for each task that finds no node. The advice is about the first one.
     let obstacle = fate.stranded.first()?;
-    let make_room = |text, options| {
+    let make_room = |text, options: Option<ServiceChange>| {
         remedy!(
             "what-if/make-room",
             Target::AnyManager,
@@ -262,13 +267,13 @@ fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
                 .saturating_add(fate.stranded.len() as u64);
             make_room(
                 "allow more tasks on one node",
-                Some(format!("--replicas-max-per-node {max_per_node}")),
+                Some(UpdateOption::ReplicasMaxPerNode.with(max_per_node)),
             )
         }
         Obstacle::HostPort(_) => make_room("add a node", None),
         Obstacle::Reservations => make_room("reserve less, or add a node", None),
-        Obstacle::NotRestarted => allow_restart(fate, node, "--restart-condition any"),
-        Obstacle::AttemptsUsedUp => allow_restart(fate, node, "--restart-max-attempts 0"),
+        Obstacle::NotRestarted => allow_restart(fate, node, ServiceChange::RestartAny),
+        Obstacle::AttemptsUsedUp => allow_restart(fate, node, ServiceChange::AttemptsUnlimited),
         Obstacle::Global => make_room("let it run on a second node", None),
     };
     Some(fewer_tasks(fate, node, &obstacle.reason(service), remedy))
@@ -290,19 +295,16 @@ fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Ad
 }
 
 /// Changing the restart policy replaces the tasks, so a service with local data has to be pinned in the same update.
-fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
+fn allow_restart(fate: &Fate<'_>, node: &Node, change: ServiceChange) -> Remedy {
     let (text, options) = match (LocalData::used_by(fate.service), pin_option(fate, node)) {
-        (None, _) => (
-            "change the restart policy before the drain",
-            Some(option.to_owned()),
-        ),
+        (None, _) => ("change the restart policy before the drain", vec![change]),
         (Some(_), Some(pin)) => (
             "change the restart policy, and keep the service with its data",
-            Some(format!("{option} {pin}")),
+            vec![change, pin],
         ),
         (Some(_), None) => (
             "move its data to shared storage, and then change the restart policy",
-            None,
+            Vec::new(),
         ),
     };
 
@@ -317,10 +319,10 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
 
 /// The option that pins the service to this node. A constraint holds for all replicas, so it is offered only if all of
 /// them are on the node already.
-fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<String> {
+fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<ServiceChange> {
     let on_node = (fate.moved.len() + fate.stranded.len()) as u64;
-    let constraint = shell_quote(&format!("node.hostname=={}", node.name));
-    (fate.service.replicas == Some(on_node)).then(|| format!("--constraint-add {constraint}"))
+    let constraint = format!("node.hostname=={}", node.name);
+    (fate.service.replicas == Some(on_node)).then_some(ServiceChange::Constraint(constraint))
 }
 
 fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
@@ -390,13 +392,11 @@ fn advise_on_interruption(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
         return None;
     }
 
-    let not_here = shell_quote(&format!("node.id!={}", node.id));
+    let not_here = ServiceChange::Constraint(format!("node.id!={}", node.id));
     let step = update_step(
         fate,
         "if two of its tasks may run at once, start the new one first; remove the constraint afterwards",
-        Some(format!(
-            "--update-order start-first --constraint-add {not_here}"
-        )),
+        [UpdateOption::UpdateOrder.with("start-first"), not_here],
     );
     Some(Advice {
         summary: format!(

@@ -1,6 +1,7 @@
 //! A command in a row or in a remedy.
 
 use crate::package_manager::PackageManager;
+use crate::swarm_change::SwarmChange;
 use serde::Deserialize;
 use swarm_facts::engine::{EngineAction, EngineService};
 
@@ -11,8 +12,14 @@ use swarm_facts::engine::{EngineAction, EngineService};
     expecting = "a command line, or a table such as { engine = \"restart\" }"
 )]
 pub enum Command {
-    /// A line for a shell.
+    /// A line for a shell that changes no service, node or membership.
     Shell(String),
+    /// A line for a shell, with the changes of the swarm that it makes. The forecast reads only those.
+    #[serde(skip)]
+    Changing {
+        line: String,
+        changes: Vec<SwarmChange>,
+    },
     /// A request to whatever runs dockerd on the node.
     Engine {
         #[serde(rename = "engine")]
@@ -72,10 +79,29 @@ pub enum Examined {
 }
 
 impl Command {
+    /// Reads a line that a row, a table or a user's rule has written.
+    pub fn parse(line: String) -> Self {
+        let changes = SwarmChange::in_line(&line);
+        if changes.is_empty() {
+            Self::Shell(line)
+        } else {
+            Self::Changing { line, changes }
+        }
+    }
+
+    /// Puts more shell syntax around the command, such as a loop.
+    pub fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
+        let line = wrap(&self.line());
+        match self {
+            Self::Changing { changes, .. } => Self::Changing { line, changes },
+            _ => Self::Shell(line),
+        }
+    }
+
     /// The command line as the user would type it.
     pub fn line(&self) -> String {
         match self {
-            Self::Shell(line) => line.clone(),
+            Self::Shell(line) | Self::Changing { line, .. } => line.clone(),
             Self::Engine { action, service } => service.command(*action),
             Self::Log {
                 filter,
@@ -113,7 +139,7 @@ impl Command {
     /// Passes each template in the command through `fill`, which replaces its placeholders.
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
-            Self::Shell(template) => Self::Shell(fill(template)),
+            Self::Shell(template) => Self::parse(fill(template)),
             Self::Log {
                 filter,
                 journal,
@@ -123,10 +149,22 @@ impl Command {
                 journal: journal.clone(),
                 reader: reader.clone(),
             },
-            Self::Engine { .. } | Self::Install { .. } | Self::Examine { .. } => self.clone(),
+            Self::Changing { .. }
+            | Self::Engine { .. }
+            | Self::Install { .. }
+            | Self::Examine { .. } => self.clone(),
             Self::Rollback { service } => Self::Rollback {
                 service: fill(service),
             },
+        }
+    }
+}
+
+impl From<SwarmChange> for Command {
+    fn from(change: SwarmChange) -> Self {
+        Self::Changing {
+            line: change.line(),
+            changes: vec![change],
         }
     }
 }

@@ -13,6 +13,8 @@ pub enum Effect {
     /// The effect depends on what the operator finds and decides, or a user's rule does not state it.
     #[default]
     Varies,
+    /// Changes a setting of the host or the engine on which something else may rely.
+    ChangesSettings,
     /// An engine or a node comes back, and tasks start there.
     StartsTasks,
     /// Changes an address, a route or a device that traffic may be using.
@@ -41,7 +43,8 @@ impl Effect {
         match self {
             Self::Reads | Self::Configures => Risk::Safe,
             Self::Varies => Risk::Manual,
-            Self::StartsTasks
+            Self::ChangesSettings
+            | Self::StartsTasks
             | Self::ChangesTraffic
             | Self::RestartsTasks
             | Self::RestartsEngine
@@ -62,6 +65,7 @@ impl Effect {
     pub fn warning(self) -> Option<&'static str> {
         Some(match self {
             Self::Reads | Self::Configures | Self::Varies => return None,
+            Self::ChangesSettings => "Check that nothing relies on the present setting.",
             Self::StartsTasks => "Swarm may start tasks on the node.",
             Self::ChangesTraffic => "This can interrupt open connections.",
             Self::RestartsTasks => "This may restart the service's tasks.",

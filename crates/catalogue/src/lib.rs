@@ -14,11 +14,14 @@ mod kind;
 mod near;
 pub mod package_manager;
 mod place;
+pub mod port_value;
 pub mod programs;
 pub mod quote;
 mod row;
+mod service_change;
 mod severity;
 pub mod swarm_change;
+mod update_option;
 mod verify;
 
 pub use command::{Command, Examined};
@@ -28,8 +31,10 @@ pub use kind::Kind;
 pub use place::ErrorSource;
 pub use quote::shell_quote;
 pub use row::{Meaning, Node, Row, When};
+pub use service_change::ServiceChange;
 pub use severity::Severity;
 pub use swarm_rows::{Pattern, embedded};
+pub use update_option::UpdateOption;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

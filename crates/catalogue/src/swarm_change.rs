@@ -1,17 +1,21 @@
 //! The commands of Docker that change a service, a node or the membership, as typed values.
 //!
-//! Rows, tables and users' rules write them in Docker's own syntax. This is the one place that reads it.
+//! Code builds these values. Rows, tables and users' rules write them in Docker's own syntax, and this is the one place that reads it.
+
+use crate::{ServiceChange, shell_quote};
 
 /// What one docker command asks of the swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SwarmChange {
-    /// `docker service update` or `scale`, with each option and its value.
+    /// `docker service update` or `scale`.
     UpdateService {
         service: String,
-        options: Vec<(String, String)>,
+        changes: Vec<ServiceChange>,
     },
-    /// `docker service rollback` or `rm`, which both end the present tasks.
-    EndTasks { service: String },
+    /// `docker service rollback`.
+    RollBack(String),
+    /// `docker service rm`.
+    RemoveService(String),
     /// `docker node update`, with each option and its value.
     UpdateNode {
         node: String,
@@ -52,6 +56,37 @@ const SWITCHES: [&str; 13] = [
 const COMMAND_SEPARATORS: [&str; 8] = [";", "&&", "||", "|", "do", "then", "until", "sudo"];
 
 impl SwarmChange {
+    /// The command that makes the change.
+    pub fn line(&self) -> String {
+        let (words, name) = match self {
+            Self::UpdateService { service, changes } => {
+                if let [ServiceChange::Replicas(count)] = changes[..] {
+                    return format!("docker service scale {}={count}", shell_quote(service));
+                }
+                let flags = Vec::from_iter(changes.iter().map(ServiceChange::flag));
+                (format!("service update {}", flags.join(" ")), service)
+            }
+            Self::UpdateNode { node, options } => {
+                let options = options.iter();
+                let flags =
+                    options.map(|(option, value)| format!(" {option} {}", shell_quote(value)));
+                (format!("node update{}", String::from_iter(flags)), node)
+            }
+            Self::RollBack(service) => ("service rollback".to_owned(), service),
+            Self::RemoveService(service) => ("service rm".to_owned(), service),
+            Self::Demote(node) => ("node demote".to_owned(), node),
+            Self::Promote(node) => ("node promote".to_owned(), node),
+            Self::RemoveNode(node) => ("node rm".to_owned(), node),
+            Self::Leave => return "docker swarm leave".to_owned(),
+            Self::Join => return "docker swarm join".to_owned(),
+            Self::Init { is_forced: false } => return "docker swarm init".to_owned(),
+            Self::Init { is_forced: true } => {
+                return "docker swarm init --force-new-cluster".to_owned();
+            }
+        };
+        format!("docker {words} {}", shell_quote(name))
+    }
+
     /// The changes that a line for a shell makes, in their order.
     pub fn in_line(line: &str) -> Vec<Self> {
         // shlex splits only at spaces, so the `;` in `a; b` needs one before it to become a word.
@@ -70,19 +105,20 @@ impl SwarmChange {
     fn parse(noun: &str, verb: &str, arguments: &[&str]) -> Vec<Self> {
         let (options, mut names) = split_options(arguments);
         match (noun, verb) {
-            ("service", "update") => Vec::from_iter(
-                names
-                    .pop()
-                    .map(|service| Self::UpdateService { service, options }),
-            ),
+            ("service", "update") => {
+                let options = options.iter();
+                let changes = options.map(|(option, value)| ServiceChange::parse(option, value));
+                Vec::from_iter(names.pop().map(|service| Self::UpdateService {
+                    service,
+                    changes: changes.collect(),
+                }))
+            }
             ("service", "scale") => names
                 .iter()
                 .filter_map(|argument| Self::parse_scale(argument))
                 .collect(),
-            ("service", "rollback" | "rm") => names
-                .into_iter()
-                .map(|service| Self::EndTasks { service })
-                .collect(),
+            ("service", "rollback") => names.into_iter().map(Self::RollBack).collect(),
+            ("service", "rm") => names.into_iter().map(Self::RemoveService).collect(),
             ("node", "update") => {
                 Vec::from_iter(names.pop().map(|node| Self::UpdateNode { node, options }))
             }
@@ -103,7 +139,7 @@ impl SwarmChange {
         let (service, replicas) = argument.split_once('=')?;
         Some(Self::UpdateService {
             service: service.into(),
-            options: vec![("--replicas".into(), replicas.into())],
+            changes: vec![ServiceChange::parse("--replicas", replicas)],
         })
     }
 }

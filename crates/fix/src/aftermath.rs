@@ -14,6 +14,7 @@ use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::Path;
 use swarm_facts::NodeName;
+use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::shell_quote;
 use swarm_terminal::text::count;
@@ -281,11 +282,12 @@ fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> O
         "\"$(docker node inspect -f '{{{{.ID}}}}' {})\"",
         shell_quote(hostname(node))
     );
-    let options = format!(
-        "--constraint-rm {} --constraint-add {}{new_id}",
-        shell_quote(old_constraint),
-        shell_quote(before_id)
-    );
+    let new = ServiceChange::Constraint(before_id.to_owned());
+    let option = format!("{}{new_id}", new.flag());
+    let changes = [
+        ServiceChange::ConstraintGone(old_constraint.to_owned()),
+        new.printed_as(option),
+    ];
     Some(Advice {
         text: format!(
             "Once {} has joined, give {} its new ID:",
@@ -294,7 +296,7 @@ fn advise_new_constraint(spec: &ServiceSpec, node: &Value, here: &NodeName) -> O
         ),
         commands: vec![format!(
             "on {here}: {}",
-            swarm_model::service_change::update_command(options, spec.name())
+            swarm_model::service_change::update_command(changes, spec.name()).line()
         )],
     })
 }

@@ -7,6 +7,7 @@ use crate::ops::Operation;
 use crate::raft::node_key;
 use hyper::Method;
 use serde_json::{Value, json};
+use std::path::Path;
 use std::time::Duration;
 use swarm_collect::Secret;
 use swarm_terminal::{Console, MessageKind};
@@ -62,7 +63,7 @@ pub(crate) async fn plain_containers<'o>(
 pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<String> {
     // A request would start a stopped engine through its socket.
     if context.system.engine_pid().is_none() {
-        return Vec::new();
+        return orphaned_containers(context).unwrap_or_default();
     }
 
     let listed = context.get("/containers/json").await.unwrap_or_default();
@@ -75,6 +76,35 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
     // The engine lists the newest container first.
     ids.reverse();
     ids
+}
+
+/// The plain containers that have outlived dockerd, after a crash or with live restore. Its next start stops them.
+fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<String>> {
+    let read_json = |path: &Path| {
+        let content = context.system.read(path).ok().flatten().unwrap_or_default();
+        serde_json::from_slice::<Value>(&content).unwrap_or_default()
+    };
+    let options = read_json(Path::new("/etc/docker/daemon.json"));
+    let folder =
+        Path::new(options["data-root"].as_str().unwrap_or("/var/lib/docker")).join("containers");
+
+    let mut running = Vec::new();
+    for id in context.system.list(&folder)? {
+        let container = read_json(&folder.join(&id).join("config.v2.json"));
+        let state = &container["State"];
+        let is_plain = container["Config"]["Labels"]["com.docker.swarm.task.id"].is_null();
+        // After a boot the file is outdated, and another process may have the number.
+        let cgroups = context
+            .system
+            .read(Path::new(&format!("/proc/{}/cgroup", state["Pid"])));
+        let is_alive =
+            String::from_utf8_lossy(&cgroups.ok().flatten().unwrap_or_default()).contains(&id);
+        if is_plain && state["Running"] == true && is_alive {
+            running.push((text(&container["Created"]).to_owned(), id));
+        }
+    }
+    running.sort();
+    Ok(running.into_iter().map(|(_, id)| id).collect())
 }
 
 /// Unlocks the manager and starts the containers. Failures are only printed, because the comparison after the fix finds them.

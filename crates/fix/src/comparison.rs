@@ -410,6 +410,11 @@ impl Comparison {
         Some(host.taken)
     }
 
+    /// The facts from before the fix.
+    pub(crate) fn before(&self) -> Option<&Snapshot> {
+        self.before.as_ref()
+    }
+
     fn has_accepted(&self, object: &str, kinds: &[LossKind]) -> bool {
         self.accepted
             .losses

@@ -6,8 +6,8 @@ use crate::signals::Interrupts;
 use crate::system::{Identity, System};
 use hyper::Method;
 use serde_json::Value;
-use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 use swarm_collect::Secret;
@@ -42,7 +42,11 @@ pub struct FixContext<'a> {
     pub(crate) advertise_addr: Option<String>,
     /// The services that had a task on this node before anything was changed. `None` if the engine was down.
     pub(crate) ran_here: Option<BTreeSet<String>>,
+    pub(crate) moved_tags: RefCell<MovedTags>,
 }
+
+/// For a tag and the ID of a local image, whether the registry has another image now, or why that is unknown.
+pub(crate) type MovedTags = BTreeMap<(String, String), std::result::Result<bool, String>>;
 
 impl<'a> FixContext<'a> {
     /// Records the identity of the engine, and the services that run on it.
@@ -64,6 +68,7 @@ impl<'a> FixContext<'a> {
             bundles_to_compare: Vec::new(),
             advertise_addr: None,
             ran_here: None,
+            moved_tags: RefCell::default(),
         };
         let has_engine_answered = context.identity.node_id.is_some();
         if has_engine_answered {

@@ -11,6 +11,7 @@ use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
 use crate::ops::Planned;
+use crate::unattended::Doubt;
 use serde::{Deserialize, Serialize};
 use swarm_checks::forecast::{Forecast, Loss, LossKind, Site};
 use swarm_facts::{NodeName, Snapshot};
@@ -129,6 +130,11 @@ impl Assessment {
         Ok(Self::new([(&context.here, preview)], &facts))
     }
 
+    /// Adds the reasons why the plans may not run unattended.
+    pub(crate) fn add_doubts(&mut self, doubts: impl IntoIterator<Item = Doubt>) {
+        self.forecast.add_all(doubts.into_iter().map(Loss::from));
+    }
+
     /// The losses that the plans will cause.
     pub fn forecast(&self) -> &Forecast {
         &self.forecast
@@ -204,9 +210,13 @@ fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
     } = terms;
     match losses.first() {
         Some(loss) if terms.consent(Level::Destructive) != Consent::Given => {
+            let what = if loss.kind == LossKind::Unproven {
+                "this fix".to_owned()
+            } else {
+                format!("the risk to {}", loss.object)
+            };
             Err(FixError::Refused(format!(
-                "the risk to {} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {confirm_id}={node}",
-                loss.object
+                "{what} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {confirm_id}={node}"
             )))
         }
         _ => Ok(()),

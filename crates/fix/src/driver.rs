@@ -151,7 +151,7 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
     let mut context = session.context(&system, here, &swarm).await;
 
-    if let Some((check, relocation)) = session.requested_move(&swarm.diagnosis, &context.here) {
+    if let Some((check, relocation)) = session.wanted_move(&swarm.diagnosis, &context).await {
         let comparison = Box::pin(session.move_swarm(relocation, check, &swarm, &context)).await?;
         if is_preview_only(session.fix_options) {
             return Ok(Ended::without_changes(swarm.diagnosis));

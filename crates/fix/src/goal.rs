@@ -292,15 +292,16 @@ impl Goal {
         })
     }
 
-    /// A clause that names something that was broken and works now. The last vital is chosen, because it is the closest to users.
+    /// A clause that names something that was broken and works now. It is about the problem's own subject if possible, and otherwise
+    /// the last vital, which is the closest to users.
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
         let restored = self
             .vitals_to_restore
             .iter()
             .filter_map(|part| after.vitals.get(part));
-        restored
-            .rev()
-            .find(|vital| vital.health == Health::Holds)
+        let working = restored.filter(|vital| vital.health == Health::Holds);
+        working
+            .max_by_key(|vital| vital.part.subject() == self.problem.subject)
             .map(|vital| vital.part.success())
     }
 

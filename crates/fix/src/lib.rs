@@ -4,7 +4,7 @@
 //!
 //! 1. A [`Plan`] picks the steps of a remedy that one node can apply.
 //! 2. The `ops` module turns those steps into operations ([`sequence::Planned`]), each of which knows how to revert itself.
-//! 3. The operations are forecast, and only a [`decision`] on that forecast clears them for use.
+//! 3. The operations are forecast, and their conditions for an unattended run are tested. Only a [`decision`] on both clears them.
 //! 4. A [`sequence::Sequence`] applies them. It writes each to the journal of a receipt first, and rolls back if one fails.
 //! 5. The swarm is examined again. The problem counts as fixed only if its finding is gone and the vitals that it broke hold.
 //!
@@ -22,6 +22,7 @@ mod conversation;
 pub mod decision;
 mod driver;
 mod ended;
+mod engine_unit;
 pub mod error;
 mod goal;
 mod history;
@@ -49,6 +50,7 @@ pub mod spec;
 pub mod stack_file;
 pub mod system;
 mod temporary;
+mod unattended;
 mod undo;
 mod unsettled;
 mod work;

@@ -1,11 +1,11 @@
 //! Finds the services whose image tag has moved in its registry. Without a digest, each new task pulls the tag again.
 
 use crate::api::{items, text};
-use crate::context::FixContext;
+use crate::context::{FixContext, MovedTags};
 use crate::error::{FixError, Result};
 use futures_util::future::join_all;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use swarm_checks::forecast::Impact;
 use swarm_facts::GapReason;
@@ -19,6 +19,12 @@ struct RunningImage<'a> {
     service: &'a str,
     name: &'a str,
     id: &'a str,
+}
+
+impl RunningImage<'_> {
+    fn key(&self) -> (String, String) {
+        (self.name.to_owned(), self.id.to_owned())
+    }
 }
 
 /// Adds an impact for each service with a moved tag whose task on this host is replaced by the other `impacts`.
@@ -55,9 +61,34 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         });
     }
 
-    for batch in within_limit.chunks(CONCURRENT_LOOKUPS) {
-        let lookups = batch.iter().map(|image| impact_of_pull(image, context));
-        impacts.extend(join_all(lookups).await.into_iter().flatten());
+    look_up_new_tags(within_limit, context).await;
+    let answers = context.moved_tags.borrow();
+    impacts.extend(
+        within_limit
+            .iter()
+            .filter_map(|image| impact_of_pull(image, &answers)),
+    );
+}
+
+/// Each tag is asked once in a run, because registries count the requests.
+async fn look_up_new_tags(images: &[RunningImage<'_>], context: &FixContext<'_>) {
+    let mut tags = BTreeSet::from_iter(images.iter().map(RunningImage::key));
+    tags.retain(|tag| !context.moved_tags.borrow().contains_key(tag));
+
+    for batch in Vec::from_iter(tags).chunks(CONCURRENT_LOOKUPS) {
+        let answers = join_all(
+            batch
+                .iter()
+                .map(|(name, id)| has_tag_moved(name, id, context)),
+        )
+        .await;
+        let answers = answers
+            .into_iter()
+            .map(|answer| answer.map_err(|error| error.to_string()));
+        context
+            .moved_tags
+            .borrow_mut()
+            .extend(batch.iter().cloned().zip(answers));
     }
 }
 
@@ -77,13 +108,13 @@ fn images_without_digest(containers: &Value) -> Vec<RunningImage<'_>> {
     images.into_values().collect()
 }
 
-async fn impact_of_pull(image: &RunningImage<'_>, context: &FixContext<'_>) -> Option<Impact> {
+fn impact_of_pull(image: &RunningImage<'_>, answers: &MovedTags) -> Option<Impact> {
     let service = image.service.to_owned();
-    match has_tag_moved(image.name, image.id, context).await {
+    match answers.get(&image.key())? {
         Ok(has_moved) => has_moved.then_some(Impact::PullOtherImage(service)),
-        Err(error) => Some(Impact::PullUnknownImage {
+        Err(why) => Some(Impact::PullUnknownImage {
             service,
-            why: error.to_string(),
+            why: why.clone(),
         }),
     }
 }
@@ -138,7 +169,7 @@ fn was_pulled(image: &Value, name: &str) -> bool {
 }
 
 /// Whether a task's pull would fail in the same way as our lookup. A refused login does not count, because a task may have
-/// credentials that we lack.
+/// credentials that we lack. Nor does a busy registry, which may answer the next request.
 fn fails_for_tasks_too(error: &FixError) -> bool {
     let FixError::Api {
         why: GapReason::Refused { status, what },
@@ -149,5 +180,49 @@ fn fails_for_tasks_too(error: &FixError) -> bool {
     };
     let lacks_credentials =
         matches!(status, 401 | 403) || what.contains("no basic auth credentials");
-    !lacks_credentials
+    // The engine reports most errors of a registry as 500, with that registry's status in the text.
+    let is_busy = matches!(status, 429 | 502..=504)
+        || [
+            "toomanyrequests",
+            "429 Too Many",
+            "unexpected HTTP status: 5",
+        ]
+        .iter()
+        .any(|words| what.contains(words));
+    !lacks_credentials && !is_busy
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_registry_may_serve_the_next_task() {
+        for (status, what, fails_too) in [
+            (404, "manifest unknown", true),
+            (500, "dial tcp: lookup registry.test: no such host", true),
+            (401, "unauthorized", false),
+            (429, "", false),
+            (
+                500,
+                "toomanyrequests: You have reached your pull rate limit",
+                false,
+            ),
+            (
+                500,
+                "received unexpected HTTP status: 503 Service Unavailable",
+                false,
+            ),
+        ] {
+            let why = GapReason::Refused {
+                status,
+                what: what.into(),
+            };
+            let error = FixError::Api {
+                request: String::new(),
+                why,
+            };
+            assert_eq!(fails_for_tasks_too(&error), fails_too, "{what}");
+        }
+    }
 }

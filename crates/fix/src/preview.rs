@@ -8,6 +8,7 @@ use crate::moved_tags;
 use crate::ops::{Operation, Planned, Reversal};
 use crate::restart;
 use crate::spec::diff::ServiceDiff;
+use crate::unattended::Condition;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -25,9 +26,13 @@ pub struct Preview {
     pub(crate) notes: Vec<String>,
     #[serde(default = "unknown_impacts")]
     pub(crate) impacts: Vec<Impact>,
+    /// What has to hold for the plan to run unattended.
+    #[serde(default = "unknown_conditions")]
+    pub(crate) conditions: Vec<Condition>,
     pub(crate) services: Vec<ServiceDiff>,
     pub(crate) expiries: Vec<Expiry>,
-    pub(crate) is_disruptive: bool,
+    /// Only earlier releases read this. The conditions give the level.
+    is_disruptive: bool,
     /// The plan stops or starts dockerd or its swarm component, so the tasks of the node start again.
     pub(crate) cycles_engine: bool,
     pub(crate) undo: Undo,
@@ -51,6 +56,12 @@ fn unknown_impacts() -> Vec<Impact> {
     )]
 }
 
+fn unknown_conditions() -> Vec<Condition> {
+    let intent =
+        "the plan is right, although an older swarm-doctor has made it and does not say why";
+    vec![Condition::Decision(intent.into())]
+}
+
 impl Preview {
     /// Describes a plan for this host.
     ///
@@ -58,12 +69,17 @@ impl Preview {
     /// If a saved specification or file cannot be read.
     pub async fn new(planned: &Planned, context: &FixContext<'_>) -> Result<Self> {
         let mut impacts = planned.further_impacts.clone();
+        let mut conditions = Vec::new();
         for operation in &planned.operations {
             impacts.extend(operation.impacts(context).await?);
+            conditions.extend(operation.conditions(context).await?);
         }
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
-        Ok(Self::with_impacts(planned, impacts))
+        Ok(Self {
+            conditions,
+            ..Self::with_impacts(planned, impacts)
+        })
     }
 
     /// The preview of an undo, which has only impacts.
@@ -95,6 +111,11 @@ impl Preview {
         })
     }
 
+    /// The impacts from which the forecast works out what the plan costs.
+    pub fn impacts(&self) -> &[Impact] {
+        &self.impacts
+    }
+
     /// The names of the services that the plan updates.
     pub(crate) fn updated_services(&self) -> impl Iterator<Item = &str> {
         self.impacts.iter().filter_map(|impact| match impact {
@@ -117,6 +138,7 @@ impl Preview {
             diff: planned.diff(DIFF_CONTEXT_LINES),
             notes: planned.notes.clone(),
             impacts,
+            conditions: Vec::new(),
             services: planned.services.clone(),
             expiries: planned.expiries.clone(),
             is_disruptive: operations().any(|operation| operation.level() > Level::Safe),

@@ -17,7 +17,7 @@ use crate::consent::{Consent, Permission};
 use crate::context::FixContext;
 use crate::error::{Expected, Result};
 use crate::lock::StateLock;
-use crate::ops::Planned;
+use crate::ops::{Planned, is_held_by_other_host};
 use crate::signals::Interrupts;
 use crate::stack_file::{self, Origin};
 use crate::system::System;
@@ -198,25 +198,39 @@ impl Session<'_> {
         executor.plan(work).await
     }
 
-    /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
-    pub(crate) fn requested_move<'d>(
+    /// The move of the swarm that this run is for, with the check that offers it. Either `--advertise-addr` asks for it, or a
+    /// person is there to ask, and another host has taken the old address.
+    pub(crate) async fn wanted_move<'d>(
         &self,
         diagnosis: &'d Diagnosis,
-        here: &NodeName,
+        context: &FixContext<'_>,
     ) -> Option<(&'d str, &'d Relocation)> {
         // A run with `--emit-script` only writes a script, so it starts no move.
         if self.fix_options.emit_script.is_some() {
             return None;
         }
 
-        let addr = self.fix_options.advertise_addr.as_ref()?;
-        diagnosis.all_findings().find_map(|finding| {
+        let (check, offer) = diagnosis.all_findings().find_map(|finding| {
             let offer = finding.remedy.as_ref()?.relocation.as_ref()?;
-            let is_requested = self.is_in_scope(finding)
-                && offer.manager == *here
-                && addr.parse() == Ok(offer.new);
-            is_requested.then_some((&*finding.check, offer))
-        })
+            (self.is_in_scope(finding) && offer.manager == context.here)
+                .then_some((&*finding.check, offer))
+        })?;
+        let is_wanted = match &self.fix_options.advertise_addr {
+            Some(addr) => addr.parse() == Ok(offer.new),
+            None if self.permission.yes || self.permission.limit() < Level::Destructive => false,
+            None => {
+                let is_taken = is_held_by_other_host(offer.old, context).await;
+                if is_taken {
+                    let reason = format!(
+                        "Another host has {} now, so this manager cannot get its old address back.",
+                        offer.old
+                    );
+                    self.console.say(MessageKind::Plain, &reason);
+                }
+                is_taken
+            }
+        };
+        is_wanted.then_some((check, offer))
     }
 
     pub(crate) fn is_in_scope(&self, finding: &Finding) -> bool {

@@ -73,19 +73,16 @@ fn write_manual_steps(
     plan: &Plan,
     remedy: &Remedy,
 ) -> io::Result<()> {
-    let has_automatic_steps = !plan.here.is_empty();
-    // An alternative replaces the automatic steps instead of following them.
-    let lead = if has_automatic_steps && !plan.rest[0].is_alternative() {
-        "Then, by hand:"
+    let lead = if plan.here.is_empty() {
+        // The risk is otherwise printed above the automatic steps.
+        risk_line(remedy)
+    } else if plan.rest[0].is_alternative() {
+        // An alternative replaces the automatic steps instead of following them.
+        "By hand:".to_owned()
     } else {
-        "By hand:"
+        "Then, by hand:".to_owned()
     };
     writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
-
-    // The risk is otherwise printed above the automatic steps.
-    if !has_automatic_steps {
-        writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;
-    }
     steps(writer, 0, &plan.rest)
 }
 

@@ -12,6 +12,7 @@ use swarm_facts::{Gap, NodeId, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
 use swarm_model::placement::satisfies_constraints;
+use swarm_model::tasks::task_slots::not_replaced;
 
 const RUNNING_CONTAINERS: &str = "/containers/json";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,6 +28,8 @@ pub(crate) enum Outage {
     SwarmStopped,
     /// These services lack tasks.
     Services(Vec<String>),
+    /// These services lack tasks, and the restart policy keeps some of them down.
+    Ended(Vec<String>),
     /// These services had tasks on this worker, which cannot see whether they run elsewhere now.
     NotBackOnWorker(Vec<String>),
 }
@@ -35,8 +38,10 @@ impl Outage {
     /// How long it is worth waiting for the outage to end.
     fn max_wait(&self) -> Duration {
         match self {
-            // Waiting does not unlock a node, or start its engine.
-            Self::SwarmStopped | Self::Unknown(FixError::NoEngine(_)) => Duration::ZERO,
+            // Waiting does not unlock a node, start its engine, or replace a task that has ended for good.
+            Self::SwarmStopped | Self::Ended(_) | Self::Unknown(FixError::NoEngine(_)) => {
+                Duration::ZERO
+            }
             Self::NotBackOnWorker(_) | Self::Connecting => Duration::from_secs(30),
             Self::Unknown(_) | Self::Services(_) => Duration::from_secs(90),
         }
@@ -53,7 +58,9 @@ impl fmt::Display for Outage {
             Self::SwarmStopped => f.write_str(
                 "this node starts no task because it is locked or its swarm component has failed",
             ),
-            Self::Services(names) => write!(f, "tasks of {} are not running", join_names(names)),
+            Self::Services(names) | Self::Ended(names) => {
+                write!(f, "tasks of {} are not running", join_names(names))
+            }
             Self::NotBackOnWorker(names) => write!(
                 f,
                 "no task of {} runs on this worker; `docker service ls` on a manager shows whether the tasks moved",
@@ -164,7 +171,14 @@ impl RestartedManager<'_> {
             .get()?
             .iter()
             .filter(|service| !service.job && self.counts_as_down(service, ctx));
-        let names: Vec<String> = down.map(|service| service.name.clone()).collect();
+        let down = Vec::from_iter(down);
+        let names: Vec<String> = down.iter().map(|service| service.name.clone()).collect();
+        if down
+            .iter()
+            .any(|service| !not_replaced(service, ctx).is_empty())
+        {
+            return Ok(Some(Outage::Ended(names)));
+        }
         Ok((!names.is_empty()).then_some(Outage::Services(names)))
     }
 

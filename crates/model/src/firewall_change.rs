@@ -106,7 +106,56 @@ pub enum FirewallChange {
     },
 }
 
+/// What a change of the firewall is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirewallPurpose {
+    /// It accepts the swarm's own traffic.
+    SwarmPort,
+    /// It accepts forwarded packets.
+    ContainerTraffic,
+    /// It opens a port to everyone.
+    Clients,
+    /// It deletes a rule that somebody has written.
+    Removal,
+}
+
 impl FirewallChange {
+    #[doc(hidden)]
+    pub fn purpose(&self) -> FirewallPurpose {
+        // Only the rules for containers name an interface, or stand in a chain of forwarded packets.
+        let names_interface = |rule: &[String]| {
+            let mut words = rule.iter().map(String::as_str);
+            words.any(|word| matches!(word, "-i" | "-o" | "iifname" | "oifname"))
+        };
+        match self {
+            Self::FirewalldRichRule { .. }
+            | Self::UfwDelete { .. }
+            | Self::IptablesDelete { .. }
+            | Self::NftDelete { .. } => FirewallPurpose::Removal,
+            Self::FirewalldPort { .. }
+            | Self::UfwRoutePort { .. }
+            | Self::UfwAllow { out: false, .. } => FirewallPurpose::Clients,
+            Self::FirewalldInterface { .. } | Self::UfwRoute { .. } => {
+                FirewallPurpose::ContainerTraffic
+            }
+            Self::IptablesInsert { chain, .. }
+                if matches!(chain.as_str(), "FORWARD" | "DOCKER-USER") =>
+            {
+                FirewallPurpose::ContainerTraffic
+            }
+            Self::IptablesInsert { rule, .. } | Self::NftInsert { rule, .. }
+                if names_interface(rule) =>
+            {
+                FirewallPurpose::ContainerTraffic
+            }
+            Self::FirewalldAccept { .. }
+            | Self::UfwAllowFrom { .. }
+            | Self::UfwAllow { out: true, .. }
+            | Self::IptablesInsert { .. }
+            | Self::NftInsert { .. } => FirewallPurpose::SwarmPort,
+        }
+    }
+
     /// The program and its arguments.
     pub fn argv(&self) -> Vec<String> {
         self.arguments(Direction::Apply)

@@ -120,7 +120,8 @@ impl<'a> CheckContext<'a> {
     }
 
     /// The service with exactly this name.
-    pub(crate) fn service_named(&self, name: &str) -> Option<&'a Service> {
+    #[doc(hidden)]
+    pub fn service_named(&self, name: &str) -> Option<&'a Service> {
         self.services_called(name)
             .find(|service| service.name == name)
     }

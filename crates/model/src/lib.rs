@@ -26,6 +26,7 @@ mod context;
 mod finding;
 mod firewall_change;
 mod index;
+mod kernel_effect;
 mod listed;
 mod released;
 mod steps;
@@ -61,13 +62,14 @@ pub use check::{BuiltIn, Check, CheckResult, Grounds, Meta, Run, Str};
 pub use conditions::{Condition, Role};
 pub use context::{CheckContext, Interest};
 pub use finding::{Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};
-pub use firewall_change::FirewallChange;
+pub use firewall_change::{FirewallChange, FirewallPurpose};
 pub use index::Index;
+pub use kernel_effect::KernelEffect;
 pub use links::overlay_echo::OverlayEcho;
 pub use links::table::{Path, paths};
 pub use remedies::fit::fit_remedies;
 pub use remedy::Remedy;
-pub use service_change::ServiceChange;
+pub use service_change::{ServiceChange, UpdateOption};
 pub use steps::{
     Command, Effect, Instruction, KnownRemedy, LineEdit, Properties, Repair, RuleChain,
     SYSCTL_FILE, Step, add_address,

@@ -1,12 +1,11 @@
-//! A published port as the value of an option of `docker service update`.
-//!
-//! Source: docker/cli `cli/command/service/update.go`, `updatePorts`.
+//! The commands that move a published port, and the choice of a free one.
 
-use crate::CheckContext;
 use crate::networks::mesh_ports::{PortInMesh, mesh_ports};
 use crate::service_change::update_command;
-use std::fmt::Display;
-use swarm_facts::host::Protocol;
+use crate::{CheckContext, Command, UpdateOption};
+pub use swarm_catalogue::port_value::{
+    add_all, publish_add_value, publish_add_value_at, publish_rm_value, removed_with,
+};
 use swarm_facts::service::PublishedPort;
 
 /// The commands that remove the port `old` from a service, and publish `new` in its place.
@@ -18,36 +17,16 @@ pub fn replace_port_commands(
     old: &PublishedPort,
     new: Option<String>,
     service_ports: &[PublishedPort],
-) -> Vec<String> {
-    let add = new
-        .map(|new| format!(" --publish-add {new}"))
-        .unwrap_or_default();
-    let mut updates = vec![format!("--publish-rm {}{add}", publish_rm_value(old))];
-    updates.extend(add_all(removed_with(old, service_ports)));
+) -> Vec<Command> {
+    let mut first = vec![UpdateOption::PublishRm.with(publish_rm_value(old))];
+    first.extend(new.map(|new| UpdateOption::PublishAdd.with(new)));
+    let second = add_all(removed_with(old, service_ports));
+
+    let updates = [first, second].into_iter();
     updates
-        .iter()
-        .map(|options| update_command(options, service))
+        .filter(|changes| !changes.is_empty())
+        .map(|changes| update_command(changes, service))
         .collect()
-}
-
-/// The other ports that `--publish-rm` removes along with this one.
-pub(crate) fn removed_with(
-    port: &PublishedPort,
-    service_ports: &[PublishedPort],
-) -> impl Iterator<Item = PublishedPort> {
-    let key = |port: &PublishedPort| (port.target, port.ingress, port.protocol);
-    service_ports
-        .iter()
-        .filter(move |other| other.published != port.published && key(other) == key(port))
-        .cloned()
-}
-
-/// The options that publish these ports; `None` without any.
-pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<String> {
-    let options: Vec<String> = ports
-        .map(|port| format!("--publish-add {}", publish_add_value(&port)))
-        .collect();
-    (!options.is_empty()).then(|| options.join(" "))
 }
 
 /// The ports that a service publishes. A worker knows only those of the routing mesh.
@@ -69,45 +48,6 @@ pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
         .filter(|port| port.service == service)
         .map(PortInMesh::specified)
         .collect()
-}
-
-/// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
-pub fn publish_rm_value(port: &PublishedPort) -> String {
-    match (mode_field(port), protocol_field(port)) {
-        ("", "") => port.target.to_string(),
-        (mode, protocol) => format!("{mode}target={}{protocol}", port.target),
-    }
-}
-
-/// The value of `--publish-add`, in the short syntax for TCP through the routing mesh.
-pub fn publish_add_value(port: &PublishedPort) -> String {
-    match (mode_field(port), protocol_field(port)) {
-        ("", "") => format!("{}:{}", port.published, port.target),
-        _ => publish_add_value_at(port, port.published),
-    }
-}
-
-/// The value of `--publish-add` with another published port, which may be a placeholder.
-pub fn publish_add_value_at(port: &PublishedPort, published: impl Display) -> String {
-    format!(
-        "{}published={published},target={}{}",
-        mode_field(port),
-        port.target,
-        protocol_field(port)
-    )
-}
-
-fn mode_field(port: &PublishedPort) -> &'static str {
-    if port.ingress { "" } else { "mode=host," }
-}
-
-fn protocol_field(port: &PublishedPort) -> &'static str {
-    match port.protocol {
-        Some(Protocol::Udp) => ",protocol=udp",
-        Some(_) => "",
-        // `Protocol` has no variant for SCTP.
-        None => ",protocol=sctp",
-    }
 }
 
 /// Suggests a replacement for a port that is taken: the next free one, or for a privileged port such as 80, one from 8080 on.
@@ -138,6 +78,7 @@ pub fn published_port_numbers(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use swarm_facts::host::Protocol;
 
     #[test]
     fn a_port_keeps_its_mode_and_protocol() {

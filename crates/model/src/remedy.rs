@@ -84,9 +84,18 @@ impl Remedy {
     }
 
     /// Adds commands that a check computes to the first step.
-    pub fn running(mut self, more: impl IntoIterator<Item = String>) -> Self {
+    pub fn running(mut self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
         if let Some(Step::Manual(first)) = self.steps.first_mut() {
-            first.commands.extend(more.into_iter().map(Command::Shell));
+            first.commands.extend(more.into_iter().map(Into::into));
+        }
+        self
+    }
+
+    /// Adds repairs to the first step, with the commands that make them.
+    #[doc(hidden)]
+    pub fn making(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+        if let Some(Step::Manual(first)) = self.steps.first_mut() {
+            first.add_repairs(repairs);
         }
         self
     }
@@ -121,15 +130,17 @@ impl Remedy {
     /// Makes all steps manual if the remedy `is_doubtful`, so that `--fix` does not apply it unattended.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
-            self.with_manual_steps()
+            self.needs_consent()
         } else {
             self
         }
     }
 
-    pub(crate) fn with_manual_steps(self) -> Self {
+    /// The same remedy, each of whose steps a person has to agree to.
+    #[doc(hidden)]
+    pub fn needs_consent(self) -> Self {
         Self {
-            steps: self.steps.iter().map(Step::by_hand).collect(),
+            steps: self.steps.iter().map(Step::needs_consent).collect(),
             ..self
         }
     }
@@ -137,7 +148,7 @@ impl Remedy {
     /// Marks a remedy that is based only on a program's own output. A person has to agree to it, and if it would widen access, it
     /// becomes advice without commands.
     pub fn on_claim(self) -> Self {
-        let mut remedy = self.with_manual_steps();
+        let mut remedy = self.needs_consent();
         if remedy
             .steps
             .iter()

@@ -1,21 +1,30 @@
 //! Changes one part of the command of a service, or of one of its configs.
 
+use crate::Command;
+use crate::ServiceChange;
+use crate::UpdateOption;
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
 use crate::service_value::QUOTED_WORD;
 use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{ConfigFile, Service};
 
-/// The option of `docker service update` that applies `(old, new)` replacements to the command.
+/// The change that applies `(old, new)` replacements to the command.
 /// Returns `None` unless each old text occurs exactly once.
 ///
 /// A command with a secret is not printed: the option then takes it from the service.
-pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<String> {
-    let (option, field, words) = if service.args.is_empty() {
-        ("--entrypoint", "Command", &service.command)
-    } else {
-        ("--args", "Args", &service.args)
-    };
+pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<ServiceChange> {
+    let (option, field, words, change): (_, _, _, fn(String) -> ServiceChange) =
+        if service.args.is_empty() {
+            (
+                "--entrypoint",
+                "Command",
+                &service.command,
+                ServiceChange::Entrypoint,
+            )
+        } else {
+            ("--args", "Args", &service.args, ServiceChange::Arguments)
+        };
     let has_no_secret = service
         .hidden
         .withheld
@@ -24,7 +33,7 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
     let line = shell_line(&replace_each_once(words, edits)?);
     let is_redacted = line.contains("***");
     if has_no_secret && !is_redacted {
-        return Some(format!("{option} {}", shell_quote(&line)));
+        return Some(change(line));
     }
 
     let script = shell_quote(&sed_script(edits)?);
@@ -34,7 +43,7 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
         "$(docker service inspect -f '{template}' {} | sed {script})",
         shell_quote(&service.name)
     );
-    Some(format!("{option} \"{value}\""))
+    Some(change(line).printed_as(format!("{option} \"{value}\"")))
 }
 
 fn replace_each_once(words: &[String], edits: &[(String, String)]) -> Option<Vec<String>> {
@@ -66,25 +75,24 @@ fn sed_script(edits: &[(String, String)]) -> Option<String> {
 }
 
 /// A config cannot be changed. These commands pass it through `sed` into a copy, and give the copy to the service.
-pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
+pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [Command; 2] {
     edit_config_as(&next_name(&config.name), service, config, script, &[])
 }
 
-/// Like [`edit_config`], with a name for the copy and further flags for the service update.
+/// Like [`edit_config`], with a name for the copy and further changes for the service update.
 pub(crate) fn edit_config_as(
     name: &str,
     service: &str,
     config: &ConfigFile,
     script: &str,
-    flags: &[String],
-) -> [String; 2] {
+    changes: &[ServiceChange],
+) -> [Command; 2] {
     let old = shell_quote(&config.name);
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
-    let swap = format!(
-        "--config-rm {old} --config-add {}",
-        config_add_value(name, config)
-    );
-    let options = [&[swap], flags].concat().join(" ");
+    let swap = [
+        UpdateOption::ConfigRm.with(&config.name),
+        add_config(name, config),
+    ];
 
     // A script that writes a placeholder such as `{{.Task.Slot}}` makes the copy a template. Otherwise the copy stays what it was.
     // A service does not show whether its config is a template, so the command looks up the old config's template driver.
@@ -100,8 +108,9 @@ pub(crate) fn edit_config_as(
         format!(
             "{} --template-driver {driver}",
             create_config(&read, script, name)
-        ),
-        update_command(options, service),
+        )
+        .into(),
+        update_command([&swap, changes].concat(), service),
     ]
 }
 
@@ -126,12 +135,21 @@ pub(crate) fn next_name(name: &str) -> String {
 }
 
 /// The value of `--config-add` that mounts a config as this file.
+pub(crate) fn add_config(name: &str, file: &ConfigFile) -> ServiceChange {
+    UpdateOption::ConfigAdd.with(config_fields(name, file))
+}
+
+/// The quoted value of `--config-add`.
 pub fn config_add_value(name: &str, file: &ConfigFile) -> String {
-    shell_quote(&format!(
+    shell_quote(&config_fields(name, file))
+}
+
+fn config_fields(name: &str, file: &ConfigFile) -> String {
+    format!(
         "source={name},{}{}",
         csv_field("target", &file.path),
         owner_and_mode_fields(file)
-    ))
+    )
 }
 
 /// The fields that keep the owner and the mode of a config, each after a comma. Docker's defaults, root and 0444, are left out.

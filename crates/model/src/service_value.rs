@@ -151,7 +151,7 @@ fn format_entry(name: &str, value: Option<&String>) -> String {
 
 /// The option that makes docker split the first word of a command at its spaces, without printing the secret in that command.
 /// Returns `None` if the command has no secret.
-pub fn split_unprinted(service: &Service) -> Option<String> {
+pub fn split_unprinted(service: &Service) -> Option<ServiceChange> {
     let (flag, field, words) = if service.command.is_empty() {
         ("--args", "Args", &service.args)
     } else {
@@ -173,7 +173,13 @@ pub fn split_unprinted(service: &Service) -> Option<String> {
         "{flag} \"$(docker service inspect -f '{template}' {})\"",
         shell_quote(&service.name)
     );
-    Some(option)
+    let line = words.join(" ");
+    let change = if service.command.is_empty() {
+        ServiceChange::Arguments(line)
+    } else {
+        ServiceChange::Entrypoint(line)
+    };
+    Some(change.printed_as(option))
 }
 
 /// Words as [`QUOTED_WORD`] prints them.

@@ -76,7 +76,7 @@ fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
         match printable {
             Some(printable) => *changes = printable,
             // The user cannot agree to a change that cannot be shown, so the step becomes manual.
-            None => *step = step.by_hand(),
+            None => *step = step.needs_consent(),
         }
     }
 

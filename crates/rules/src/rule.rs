@@ -38,7 +38,8 @@ pub(super) fn manual_remedy(
     } else {
         "run these commands".to_owned()
     };
-    let step = swarm_model::Step::manual(node, Effect::Varies, text, commands);
+    let step = swarm_model::Step::manual(node, Effect::Varies, text, None)
+        .running(commands.into_iter().map(swarm_model::Command::parse));
     swarm_model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
 

@@ -17,6 +17,7 @@ pub fn service_diff(key: &str, old: Value, new: Value) -> ServiceDiff {
         has_portainer: false,
     };
     ServiceDiff {
+        only_protects: false,
         service: "s_web".into(),
         images: ["shop:1".into(), "shop:2".into()],
         owner,

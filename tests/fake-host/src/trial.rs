@@ -37,7 +37,8 @@ pub fn trial<'a>(system: &'a FakeSystem, interrupts: &Interrupts) -> Trial<'a> {
 
 /// Each method that changes the host returns `None` if it closed no receipt.
 impl<'a> Trial<'a> {
-    async fn context(&self) -> FixContext<'a> {
+    /// The context in which a fix on this host runs.
+    pub async fn context(&self) -> FixContext<'a> {
         let mut context =
             FixContext::new(self.system, "node1".into(), self.interrupts.clone()).await;
         context.token = Some(Secret(FakeSystem::token().into()));

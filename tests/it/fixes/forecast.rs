@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::fixes::harm::seen;
-use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_checks::forecast::printed::{forecast_steps, review_remedies, step_indexes_by_way};
 use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_facts::TaskState;
@@ -13,7 +12,7 @@ use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
-use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
+use swarm_model::{CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
 
 const DATABASE: &str = "shop_db";
@@ -296,12 +295,8 @@ fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagno
         .diagnosis()
         .clone();
     let finding = &mut diagnosis.findings[0].finding;
-    let step = Step::manual(
-        Target::AnyManager,
-        Effect::RestartsTasks,
-        "update it",
-        [command.to_owned()],
-    );
+    let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, "update it", None)
+        .running([Command::parse(command.to_owned())]);
     finding.remedy = Some(Remedy::new("Update it", "", vec![step]));
     review_remedies(std::slice::from_mut(finding), &CheckContext::new(snapshot));
     diagnosis
@@ -364,14 +359,22 @@ fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
                 wrong.extend(errors.map(|loss| format!("{}: {loss}", scenario.check)));
             }
 
-            let commands = remedy
-                .steps
-                .iter()
-                .filter(|step| step.is_manual())
-                .flat_map(Step::commands);
-            wrong.extend(commands.filter(|line| {
-                changes_swarm.is_match(line) && SwarmChange::in_line(line).is_empty()
-            }));
+            // Such a command has to carry its change as a value, or else its step has.
+            for step in &remedy.steps {
+                let (Step::Manual(manual) | Step::Alternative(manual)) = step else {
+                    continue;
+                };
+                let typed = manual.original.iter().flat_map(|step| step.commands());
+                let typed = Vec::from_iter(typed);
+                wrong.extend(manual.commands.iter().filter_map(|command| match command {
+                    Command::Shell(line)
+                        if changes_swarm.is_match(line) && !typed.contains(line) =>
+                    {
+                        Some(line.clone())
+                    }
+                    _ => None,
+                }));
+            }
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -723,4 +726,44 @@ fn a_further_network_names_the_alias_that_it_makes_ambiguous() {
     let join = |network: &str| kinds(&snapshot, &[update(ServiceChange::Network(network.into()))]);
     assert!(join("billing").contains(&LossKind::Address));
     assert!(!join("metrics").contains(&LossKind::Address));
+}
+
+#[test]
+fn a_row_or_a_rule_is_read_into_changes_and_an_unknown_option_is_an_unknown() {
+    let snapshot = with_volume();
+    let losses_of = |options: &str| {
+        let command = Command::parse(format!("docker service update {options} {DATABASE}"));
+        let step = Step::manual(Target::AnyManager, Effect::Varies, "", None).running([command]);
+        forecast_steps([&step], &CheckContext::new(&snapshot)).losses
+    };
+
+    assert!(losses_of("-d --label-add a=b").is_empty());
+    assert!(losses_of("--force").iter().all(|loss| !loss.is_unknown));
+    let unknown = losses_of("--new-option 1");
+    assert!(
+        unknown
+            .iter()
+            .any(|loss| loss.is_unknown && loss.summary.contains("--new-option"))
+    );
+}
+
+#[test]
+fn two_tasks_must_not_write_to_one_volume() {
+    let mut snapshot = with_volume();
+    database(&mut snapshot).update_config.start_first = true;
+    let overlaps = |changes: Vec<ServiceChange>| {
+        let update = Impact::UpdateService(ServiceUpdate::with_changes(DATABASE, changes));
+        losses(&snapshot, &[update])
+            .iter()
+            .any(|loss| loss.summary.contains("at once"))
+    };
+    assert!(overlaps(vec![ServiceChange::Force]));
+    assert!(!overlaps(vec![
+        ServiceChange::Force,
+        ServiceChange::StopFirst
+    ]));
+    assert!(!overlaps(vec![ServiceChange::Label(
+        "a".into(),
+        "b".into()
+    )]));
 }

@@ -10,6 +10,7 @@
 mod boot_rules;
 mod meanwhile;
 mod recovery;
+mod same_impacts;
 mod senders;
 mod stack_files;
 mod unversioned;
@@ -66,22 +67,8 @@ fn find_cases() -> Vec<Case> {
             .collect();
         for finding in diagnosis.all_findings() {
             let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
-            let automatic = |step: &&Step| {
-                let is_question = |repair: &Repair| {
-                    matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. })
-                };
-                let is_offered = !step.is_alternative()
-                    && step
-                        .repairs()
-                        .first()
-                        .is_some_and(|repair| !is_question(repair));
-                is_offered
-                    || matches!(step.target(), Target::Node(_))
-                        && !step.is_manual()
-                        && !matches!(step, Step::DemoteManager { id: None, .. })
-            };
             let mut by_host: BTreeMap<&Target, Vec<Step>> = BTreeMap::new();
-            for step in steps.filter(automatic) {
+            for step in steps.filter(|step| can_be_applied(step)) {
                 by_host.entry(step.target()).or_default().push(step.clone());
             }
             for steps in by_host.into_values() {
@@ -107,6 +94,20 @@ fn find_cases() -> Vec<Case> {
     cases.extend(extra().map(|case| (case.name.clone(), case)));
     cases.extend(boot_rules::cases().map(|case| (case.name.clone(), case)));
     cases.into_values().collect()
+}
+
+fn can_be_applied(step: &Step) -> bool {
+    let is_question =
+        |repair: &Repair| matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. });
+    let is_offered = !step.is_alternative()
+        && step
+            .repairs()
+            .first()
+            .is_some_and(|repair| !is_question(repair));
+    is_offered
+        || matches!(step.target(), Target::Node(_))
+            && !step.is_manual()
+            && !matches!(step, Step::DemoteManager { id: None, .. })
 }
 
 /// Steps that no fixture has for a host that it was taken on.

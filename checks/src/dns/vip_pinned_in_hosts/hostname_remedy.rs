@@ -2,6 +2,7 @@
 
 use super::is_from_hostname;
 use swarm_facts::service::Service;
+use swarm_model::UpdateOption;
 use swarm_model::apps::app_member::visible_members;
 use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::remedies::app_naming::use_own_hostname;
@@ -83,10 +84,10 @@ fn steps_to_change_hostname(service: &str, spec: Option<&Service>, intent: Inten
         let dnsrr = Step::update_by_hand(
             service,
             "let the name resolve to the tasks",
-            "--endpoint-mode dnsrr".to_owned(),
+            [UpdateOption::EndpointMode.with("dnsrr")],
         );
         return vec![
-            Step::update_by_hand(service, text, hostname.flag()),
+            Step::update_by_hand(service, text, [hostname]),
             dnsrr.instead(),
         ];
     }
@@ -96,7 +97,7 @@ fn steps_to_change_hostname(service: &str, spec: Option<&Service>, intent: Inten
         let text = format!(
             "{text}; replace the old hostname in its command and health check in the same update"
         );
-        return vec![Step::update_by_hand(service, text, hostname.flag())];
+        return vec![Step::update_by_hand(service, text, [hostname])];
     }
 
     vec![Step::update(service, text, [hostname])]

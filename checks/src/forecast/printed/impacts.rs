@@ -5,6 +5,7 @@ use serde_json::Value;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::engine::EngineAction;
 use swarm_facts::{NodeId, only};
+use swarm_model::FirewallChange;
 use swarm_model::{CheckContext, Command, Effect, Instruction, Repair, ServiceChange, Step};
 
 /// `earlier` are the impacts of the steps before this one.
@@ -15,25 +16,21 @@ pub(super) fn impacts_of_step(
     ctx: &CheckContext<'_>,
 ) -> Vec<Impact> {
     match step {
-        // The forecast predicts no loss for these steps.
-        Step::SetSysctl { .. }
-        | Step::LoadModule { .. }
-        | Step::ReloadEngine { .. }
+        Step::SetSysctl { key, to, .. } => Impact::of_sysctl(key, to),
+        Step::LoadModule { .. }
         | Step::StartEngine { .. }
         | Step::StartUnit { .. }
         | Step::EnableUnit { .. }
         | Step::CreateIngress { .. }
-        | Step::CreateGatewayBridge { .. }
-        | Step::RepairJson { .. }
-        | Step::Init { .. } => Vec::new(),
+        | Step::CreateGatewayBridge { .. } => vec![Impact::Configure],
+        Step::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
+        Step::ReloadEngine { .. } => vec![Impact::ReloadEngine],
+        Step::RemoveLiveRestoreFlag { .. } => vec![Impact::RemoveLiveRestoreFlag],
+        Step::Init { .. } => Vec::new(),
         Step::EditJson { pointer, to, .. } => {
             Vec::from_iter(edit_daemon_json(pointer, to.as_deref(), site, earlier))
         }
-        Step::ChangeFirewall { changes, .. } => changes
-            .iter()
-            .filter_map(RuleEdit::new)
-            .map(Impact::EditFirewall)
-            .collect(),
+        Step::ChangeFirewall { changes, .. } => changes.iter().map(firewall_edit).collect(),
         Step::AddAddress { .. } => vec![Impact::ChangeAddress],
         Step::RestartEngine { .. } => vec![Impact::RestartEngine],
         Step::Unlock { .. } => vec![Impact::Unlock],
@@ -61,13 +58,32 @@ pub(super) fn impacts_of_step(
         Step::ForceNewCluster { .. } => vec![Impact::ForceCluster(Vec::new())],
         Step::RenewCertificate { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
         Step::Manual(instruction) | Step::Alternative(instruction) => {
-            impacts_of_instruction(instruction, ctx)
+            impacts_of_instruction(instruction, site, earlier, ctx)
         }
     }
 }
 
+fn firewall_edit(change: &FirewallChange) -> Impact {
+    RuleEdit::new(change).map_or_else(
+        || unknown_effect_of(&change.command()),
+        Impact::EditFirewall,
+    )
+}
+
+fn unknown_effect_of(command: &str) -> Impact {
+    Impact::Unknown(format!(
+        "the doctor cannot work out the effect of `{command}`"
+    ))
+}
+
 fn service_update(service: &str, changes: Vec<ServiceChange>) -> Impact {
     Impact::UpdateService(ServiceUpdate::with_changes(service, changes))
+}
+
+fn repair_daemon_json(site: &Site<'_>) -> Option<Impact> {
+    let file = site.host?.daemon_json.peek()?.as_ref()?;
+    let (repaired, _) = swarm_facts::repair_json(&file.text.0)?;
+    Some(Impact::WriteDaemonJson(repaired))
 }
 
 /// Sets the value at a JSON pointer, or removes it if `new_value` is `None`, on top of the edits of earlier steps.
@@ -94,26 +110,31 @@ fn edit_daemon_json(
     Some(Impact::WriteDaemonJson(options.to_string()))
 }
 
-fn impacts_of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> Vec<Impact> {
+fn impacts_of_instruction(
+    instruction: &Instruction,
+    site: &Site<'_>,
+    earlier: &[&Impact],
+    ctx: &CheckContext<'_>,
+) -> Vec<Impact> {
     // Only commands can be pasted, so advice in words has no impact.
     if instruction.commands.is_empty() {
         return Vec::new();
     }
-    // If the instruction carries its update as data, its commands need not be parsed.
-    if let [Repair::Update { service, changes }] = instruction.repairs.as_slice() {
-        return vec![service_update(service, changes.clone())];
-    }
 
-    let mut impacts = Vec::new();
-    if instruction.effect == Effect::RestartsEngine || instruction.commands.iter().any(stops_engine)
-    {
+    let mut impacts = match &instruction.original {
+        Some(step) => impacts_of_step(step, site, earlier, ctx),
+        None => instruction
+            .repairs
+            .iter()
+            .filter_map(impact_on_host)
+            .collect(),
+    };
+    let restarts_engine = instruction.effect == Effect::RestartsEngine
+        || instruction.commands.iter().any(stops_engine);
+    if restarts_engine && !impacts.contains(&Impact::RestartEngine) {
         impacts.push(Impact::RestartEngine);
     }
-    for change in instruction
-        .commands
-        .iter()
-        .flat_map(|command| SwarmChange::in_line(&command.line()))
-    {
+    for change in instruction.commands.iter().flat_map(changes_of) {
         // `NODE` is a placeholder that the user has yet to fill in, so the rest cannot be predicted.
         if matches!(&change, SwarmChange::UpdateNode { node, .. } if node == "NODE") {
             break;
@@ -121,6 +142,40 @@ fn impacts_of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> 
         impacts.extend(impacts_of_change(change, ctx));
     }
     impacts
+}
+
+/// What a repair does to its host. Its changes of the swarm are in its command.
+fn impact_on_host(repair: &Repair) -> Option<Impact> {
+    match repair {
+        Repair::AcceptPort { chain, rule, .. } => Some(firewall_edit(&chain.insert(rule.clone()))),
+        Repair::AllowPort { protocol, port } => {
+            Some(firewall_edit(&FirewallChange::UfwRoutePort {
+                port: format!("{port}/{protocol}"),
+            }))
+        }
+        Repair::AddAddress { .. } => Some(Impact::ChangeAddress),
+        Repair::RestartEngine => Some(Impact::RestartEngine),
+        Repair::CreateFolder { .. }
+        | Repair::StartContainer { .. }
+        | Repair::ConnectContainer { .. }
+        | Repair::EditFile { .. }
+        | Repair::SetProperties { .. } => Some(Impact::Configure),
+        Repair::Update { .. }
+        | Repair::RollBack { .. }
+        | Repair::SetVariable { .. }
+        | Repair::SetImage { .. }
+        | Repair::LabelNode { .. }
+        | Repair::ReplaceConfig { .. }
+        | Repair::SetConfigProperties { .. } => None,
+    }
+}
+
+fn changes_of(command: &Command) -> Vec<SwarmChange> {
+    match command {
+        Command::Changing { changes, .. } => changes.clone(),
+        Command::Rollback { service } => vec![SwarmChange::RollBack(service.clone())],
+        _ => Vec::new(),
+    }
 }
 
 fn stops_engine(command: &Command) -> bool {
@@ -135,12 +190,14 @@ fn stops_engine(command: &Command) -> bool {
 
 fn impacts_of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact> {
     let impact = match change {
-        SwarmChange::UpdateService { service, options } => {
-            let changes: Option<Vec<_>> = options.into_iter().map(service_changes).collect();
-            changes.map(|changes| service_update(&service, changes.concat()))
+        SwarmChange::UpdateService { service, changes } => {
+            return update_impacts(&service, changes);
         }
-        SwarmChange::EndTasks { service } => {
+        SwarmChange::RollBack(service) => {
             Some(service_update(&service, vec![ServiceChange::Force]))
+        }
+        SwarmChange::RemoveService(service) => {
+            Some(service_update(&service, vec![ServiceChange::Replicas(0)]))
         }
         SwarmChange::UpdateNode { node, options } => {
             return options
@@ -160,27 +217,20 @@ fn impacts_of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact>
     Vec::from_iter(impact)
 }
 
-/// What an option of `docker service update` changes. `None` if the user has yet to choose the node.
-fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChange>> {
-    let change = match option.as_str() {
-        "--constraint-add" if value.ends_with("==NODE") => return None,
-        "--constraint-add" => ServiceChange::Constraint(value),
-        "--constraint-rm" => ServiceChange::ConstraintGone(value),
-        "--replicas" => ServiceChange::Replicas(value.parse().ok()?),
-        "--update-order" if value == "stop-first" => ServiceChange::StopFirst,
-        "--hostname" => ServiceChange::Hostname(value),
-        "--image" => ServiceChange::Image(value),
-        // These options are assumed to replace no task.
-        "--detach"
-        | "-d"
-        | "--label-add"
-        | "--label-rm"
-        | "--update-order"
-        | "--replicas-max-per-node" => return Some(Vec::new()),
-        // Any other option is assumed to replace the tasks, as `--force` does.
-        _ => ServiceChange::Force,
-    };
-    Some(vec![change])
+fn update_impacts(service: &str, changes: Vec<ServiceChange>) -> Vec<Impact> {
+    let mut impacts = Vec::new();
+    for change in &changes {
+        match change {
+            // The user has yet to choose the node.
+            ServiceChange::Constraint(constraint) if constraint.ends_with("==NODE") => {
+                return Vec::new();
+            }
+            ServiceChange::Unknown(option, _) => impacts.push(unknown_effect_of(option)),
+            _ => {}
+        }
+    }
+    impacts.push(service_update(service, changes));
+    impacts
 }
 
 fn node_change(node: NodeId, (option, value): (String, String)) -> Option<Impact> {

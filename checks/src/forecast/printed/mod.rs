@@ -85,6 +85,19 @@ pub fn forecast_steps<'s>(
     steps: impl IntoIterator<Item = &'s Step>,
     ctx: &CheckContext<'_>,
 ) -> Forecast {
+    let plan = impacts_of_steps(steps, ctx);
+    if plan.is_empty() {
+        Forecast::default()
+    } else {
+        Forecast::new(&plan, ctx)
+    }
+}
+
+/// What these steps do, each impact with the machine that causes it.
+pub fn impacts_of_steps<'s, 'a>(
+    steps: impl IntoIterator<Item = &'s Step>,
+    ctx: &CheckContext<'a>,
+) -> Vec<(Site<'a>, Impact)> {
     let mut plan = Vec::new();
     for step in steps {
         let site = match step.target() {
@@ -101,10 +114,5 @@ pub fn forecast_steps<'s>(
             plan.push((site.clone(), impact));
         }
     }
-
-    if plan.is_empty() {
-        Forecast::default()
-    } else {
-        Forecast::new(&plan, ctx)
-    }
+    plan
 }

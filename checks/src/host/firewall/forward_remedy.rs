@@ -81,7 +81,7 @@ impl Obstacle<'_> {
             (None, _) => self.remedy_through_owner(&task.to_string()),
             (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
             // A policy blocks the task, so there is no rule to delete. Accepting rules would cover all containers, so a person decides.
-            (_, None) => with_manual_steps(self.let_out(Flow::New)),
+            (_, None) => self.let_out(Flow::New).needs_consent(),
         }
     }
 
@@ -91,7 +91,9 @@ impl Obstacle<'_> {
             return let_in_by_ufw(self.host, ports);
         }
         let Some(chain) = self.chain() else {
-            return with_manual_steps(self.remedy_through_owner(ADDRESS_PLACEHOLDER));
+            return self
+                .remedy_through_owner(ADDRESS_PLACEHOLDER)
+                .needs_consent();
         };
 
         // An allow list restricts the clients on purpose, so only the web ports are offered for opening then.
@@ -111,9 +113,7 @@ impl Obstacle<'_> {
                 .iter()
                 .map(|port| (self.accept_rule(&chain, port), *port)),
         );
-        let commands = port_by_rule
-            .keys()
-            .map(|rule| chain.insert(split_arguments(rule)).command());
+
         let repairs = port_by_rule.iter().map(|(rule, port)| Repair::AcceptPort {
             protocol: port.protocol.to_string(),
             port: port.forwarded(),
@@ -124,7 +124,7 @@ impl Obstacle<'_> {
 
         let text =
             "accept the connections now, and in the file that the rules are loaded from at boot";
-        let step = Step::manual(self.host, Effect::GrantsAccess, text, commands).offering(repairs);
+        let step = Step::manual(self.host, Effect::GrantsAccess, text, None).making(repairs);
         let port_list = joined(
             opened
                 .iter()
@@ -286,12 +286,6 @@ impl Obstacle<'_> {
     }
 }
 
-/// Keeps `--fix` from applying the remedy unattended.
-fn with_manual_steps(remedy: Remedy) -> Remedy {
-    let is_doubtful = true;
-    remedy.not_automatic(is_doubtful)
-}
-
 /// The published port that a new rule is limited to, because several published ports may lead to the same container port.
 /// `None` for nft, whose rule has no such match, and if DNAT leaves the port unchanged.
 fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
@@ -316,12 +310,7 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         Target::AnyManager,
         services = Vec::from_iter(services.iter().copied()).join(", ")
     )
-    .running(
-        services
-            .iter()
-            .map(|service| format!("docker service update --force {}", shell_quote(service))),
-    )
-    .offering(services.iter().map(|service| Repair::Update {
+    .making(services.iter().map(|service| Repair::Update {
         service: (*service).to_owned(),
         changes: vec![ServiceChange::Force],
     }))
@@ -330,12 +319,8 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
     let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
-    remedy!("host/route-in-ufw", host)
-        .running(opened.clone().map(|(protocol, port)| {
-            format!("ufw route allow proto {protocol} from any to any port {port}")
-        }))
-        .offering(opened.map(|(protocol, port)| Repair::AllowPort {
-            protocol: protocol.to_string(),
-            port,
-        }))
+    remedy!("host/route-in-ufw", host).making(opened.map(|(protocol, port)| Repair::AllowPort {
+        protocol: protocol.to_string(),
+        port,
+    }))
 }

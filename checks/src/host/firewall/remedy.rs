@@ -1,6 +1,7 @@
 //! How to let packets through that a rule blocks, with the commands of the tool that owns the rule.
 //!
-//! A rule that affects only the swarm is deleted. Any other rule stays, and gets an accepting rule in front of it.
+//! The rule stays, and gets an accepting rule in front of it. One that shuts single nodes out altogether is somebody's decision, so
+//! only a person lifts it.
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
@@ -112,9 +113,19 @@ pub(in crate::host) fn firewall_remedy(
         }
     }
 
+    // ufw and firewalld get accepting rules in front of a ban too, so there a person runs the commands.
+    if matches!(owner, RuleOwner::Ufw | RuleOwner::Firewalld { .. })
+        && blocking.iter().any(shuts_nodes_out)
+    {
+        remedy.text = format!("unless the node was shut out on purpose, {}", remedy.text);
+        for change in &mut remedy.changes {
+            *change = Change::Manual(change.command());
+        }
+    }
+
     let admits_single_nodes = blocking
         .iter()
-        .filter(|blocker| !is_safe_to_delete(blocker))
+        .filter(|blocker| !shuts_nodes_out(blocker))
         .flat_map(|blocker| &blocker.inbound)
         .any(|(_, sender)| !sender.is_subnet());
     if admits_single_nodes {
@@ -166,26 +177,9 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         let is_denied = ["_deny", "_pre"]
             .iter()
             .any(|end| blocker.location.chain.name.ends_with(end));
-        let rule_to_remove =
-            if blocker.location.chain.name.ends_with("_deny") && is_safe_to_delete(blocker) {
-                rich_rule(&blocker.location)
-            } else {
-                None
-            };
-
-        let needs_priority = is_denied && rule_to_remove.is_none();
         for permanent in [true, false] {
-            if let Some(rule) = rule_to_remove.clone() {
-                text = "remove the rich rule that blocks the port, and open the port to the nodes"
-                    .to_owned();
-                changes.push(Change::Automatic(FirewallChange::FirewalldRichRule {
-                    zone: zone(),
-                    rule,
-                    permanent,
-                }));
-            }
             for &(port, sender) in &blocker.inbound {
-                let rule = sender.rich_rule(port.flow(), needs_priority);
+                let rule = sender.rich_rule(port.flow(), is_denied);
                 changes.push(Change::accepting(
                     sender,
                     FirewallChange::FirewalldAccept {
@@ -198,7 +192,7 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         }
     }
 
-    // The changes above cover only inbound requests and rich rules, so without any, a person has to find the rule.
+    // The changes above cover only inbound requests, so without any, a person has to find the rule.
     if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
@@ -210,40 +204,6 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         ));
     }
     FirewallRemedy { text, changes }
-}
-
-/// The rich rule behind a rule of firewalld, if it matches a port and at most a source.
-fn rich_rule(location: &Location<'_>) -> Option<String> {
-    let (_, rule) = location.rule?;
-    let (matches, actions) = conditions(location.table, rule);
-    let value = |field| value_of_field(&matches, &field);
-    let protocol = value(Field::Protocol)?;
-    let port = value(Field::DestinationPort)?;
-    let action = if actions.iter().any(|action| action == "drop") {
-        "drop"
-    } else {
-        "reject"
-    };
-    let family = if value(Field::Family).is_some_and(|family| family == "ipv6") {
-        "ipv6"
-    } else {
-        "ipv4"
-    };
-
-    Some(match value(Field::Source) {
-        Some(source) => format!(
-            "rule family=\"{family}\" source address=\"{source}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
-        ),
-        None if matches
-            .iter()
-            .any(|condition| condition.field == Field::Family) =>
-        {
-            format!(
-                "rule family=\"{family}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
-            )
-        }
-        None => format!("rule port port=\"{port}\" protocol=\"{protocol}\" {action}"),
-    })
 }
 
 /// The value that a rule requires in a field, if it is exactly one.
@@ -339,7 +299,7 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
     for blocker in blocking {
         let location = &blocker.location;
         if let Some(rule) = location.rule
-            && is_safe_to_delete(blocker)
+            && shuts_nodes_out(blocker)
         {
             changes.push(
                 iptables_delete(program, location, rule)
@@ -450,7 +410,7 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes = Vec::new();
     for blocker in blocking {
         if let Some((_, rule)) = blocker.location.rule
-            && is_safe_to_delete(blocker)
+            && shuts_nodes_out(blocker)
         {
             let chain = nft_chain(&blocker.location);
             changes.push(Change::Automatic(FirewallChange::NftDelete {
@@ -505,8 +465,8 @@ pub(super) fn split_arguments(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-/// A rule can be deleted if it matches only swarm ports or only single nodes. A rule that also keeps strangers out must stay.
-fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
+/// Whether a rule drops all packets of single nodes, and nothing else.
+fn shuts_nodes_out(blocker: &BlockingRule<'_>) -> bool {
     let Some((_, rule)) = blocker.location.rule else {
         return false;
     };
@@ -533,24 +493,15 @@ fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
         return false;
     }
 
-    let swarm_ports: Vec<String> = blocker
-        .flows
-        .iter()
-        .map(|(_, port)| port.number.to_string())
-        .collect();
-    let ports = required_values(&matches, &[Field::DestinationPort, Field::SourcePort]);
-    if !ports.is_empty() {
-        return ports.iter().all(|port| swarm_ports.contains(port));
-    }
-
-    // A rule without ports is safe to delete only if it is limited to ESP, or to single hosts and not subnets.
+    let names_traffic = !required_values(
+        &matches,
+        &[Field::DestinationPort, Field::SourcePort, Field::Protocol],
+    )
+    .is_empty();
     let addresses = required_values(&matches, &[Field::Source, Field::Destination]);
-    let names_single_hosts =
-        !addresses.is_empty() && addresses.iter().all(|addr| addr.parse::<IpAddr>().is_ok());
-    let matches_esp = matches.iter().any(|condition| {
-        condition.field == Field::Protocol && !condition.negated && condition.values == ["esp"]
-    });
-    matches_esp || names_single_hosts
+    !names_traffic
+        && !addresses.is_empty()
+        && addresses.iter().all(|addr| addr.parse::<IpAddr>().is_ok())
 }
 
 /// The values of all conditions on these fields that are not negated.

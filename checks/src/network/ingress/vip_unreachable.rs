@@ -4,8 +4,9 @@ use std::net::IpAddr;
 use swarm_facts::container::{Connect, Container, Netns};
 use swarm_facts::link::Outcome;
 use swarm_facts::{Host, Sourced};
+use swarm_model::UpdateOption;
 use swarm_model::phrase::joined;
-use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target,
 };
@@ -170,11 +171,7 @@ impl SilentVip<'_> {
 }
 
 fn switch_to_dnsrr<'a>(services: impl Iterator<Item = &'a str>) -> Remedy {
-    let commands = services.map(|name| {
-        format!(
-            "docker service update --endpoint-mode dnsrr {}",
-            shell_quote(name)
-        )
-    });
+    let commands =
+        services.map(|name| update_command([UpdateOption::EndpointMode.with("dnsrr")], name));
     remedy!("network/use-dnsrr", Target::AnyManager).running(commands)
 }

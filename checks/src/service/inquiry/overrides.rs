@@ -7,6 +7,8 @@ use swarm_catalogue::embedded;
 use swarm_facts::Host;
 use swarm_facts::hidden::harmless_command;
 use swarm_facts::service::Service;
+use swarm_model::Command;
+use swarm_model::shell_quote;
 use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Step, Target};
 
 /// A row of `overrides.toml`, which describes the keys.
@@ -50,7 +52,13 @@ impl Override {
         let (key, value) = service.overrides.get_key_value(self.key.as_ref()?)?;
 
         let text = format!("correct {key} in the stack file, or remove it");
-        let mut step = Step::update_by_hand(name, text, self.reset.clone());
+        let reset = self.reset.as_ref().map(|options| {
+            Command::parse(format!(
+                "docker service update {options} {}",
+                shell_quote(name)
+            ))
+        });
+        let mut step = Step::update_by_hand(name, text, None).running(reset);
         if self.protects {
             step = step.with_effect(Effect::GrantsAccess);
         }

@@ -5,16 +5,18 @@ use std::path::Path;
 use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{Mount, Service};
-use swarm_model::remedy::shell_quote;
+use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 use swarm_model::service_edit::owner_and_mode_fields;
 use swarm_model::{Step, Target};
 
 /// A single file that the swarm puts into the containers.
 struct ProvidedFile {
     path: String,
-    /// The options of `docker service update` that add it again, such as `--secret-rm NAME --secret-add`.
-    option: String,
-    /// The value of the last option, without its `target` field.
+    /// A mount needs none, because a new one replaces it.
+    removal: Option<ServiceChange>,
+    addition: UpdateOption,
+    /// The value of the addition, without its `target` field.
     fields: String,
 }
 
@@ -48,8 +50,7 @@ pub(super) fn explain(missing: Claim<'_>, writer: Writer, service: &Service) -> 
         mount.source
     );
     // A running web server logs such a line for every page that does not exist, so offer the command only after an exit.
-    let option =
-        (writer == Writer::Exited).then(|| format!("--mount-rm {}", shell_quote(&mount.target)));
+    let option = (writer == Writer::Exited).then(|| UpdateOption::MountRm.with(&mount.target));
     Some(Reason {
         clause: format!(
             "{} is mounted over {} and does not have it there",
@@ -82,7 +83,7 @@ fn align_paths(
     let corrects_all_related = corrections.len() >= related.len();
     if is_path_from_variable && corrects_all_related {
         let text = "write the paths that the files have, and update the stack file too";
-        return Step::update_by_hand(&service.name, text, corrections.join(" "));
+        return Step::update_by_hand(&service.name, text, corrections);
     }
 
     // Move the file only to a path that the settings name, or within its folder. At any other path, the program might serve
@@ -102,31 +103,38 @@ fn align_paths(
     Step::update_by_hand(
         &service.name,
         "mount it at that path, and update the stack file too",
-        options.join(" "),
+        options,
     )
     .using([wanted])
 }
 
 /// An `--env-add` for each variable that points to the wrong path for a provided file.
-fn options_to_correct_variables(provided: &[ProvidedFile], service: &Service) -> Vec<String> {
+fn options_to_correct_variables(
+    provided: &[ProvidedFile],
+    service: &Service,
+) -> Vec<ServiceChange> {
     let mut options = Vec::new();
     for (variable, value) in &service.env {
         if value.starts_with('/')
             && let Some(file) = find_misplaced_file(value, provided)
         {
-            let setting = format!("{variable}={}", file.path);
-            options.push(format!("--env-add {}", shell_quote(&setting)));
+            options.push(ServiceChange::variable(variable, &file.path));
         }
     }
     options
 }
 
 /// The options that mount `file` at `wanted`, and the other related files beside it.
-fn options_to_move(file: &ProvidedFile, related: &[&ProvidedFile], wanted: &str) -> Vec<String> {
+fn options_to_move(
+    file: &ProvidedFile,
+    related: &[&ProvidedFile],
+    wanted: &str,
+) -> Vec<ServiceChange> {
     let mut options = Vec::new();
     for ProvidedFile {
         path,
-        option,
+        removal,
+        addition,
         fields,
     } in related
     {
@@ -137,7 +145,8 @@ fn options_to_move(file: &ProvidedFile, related: &[&ProvidedFile], wanted: &str)
             _ => wanted.to_owned(),
         };
         let value = format!("{fields},{}", csv_field("target", &target));
-        options.push(format!("{option} {}", shell_quote(&value)));
+        options.extend(removal.clone());
+        options.push(addition.with(value));
     }
     options
 }
@@ -176,10 +185,18 @@ fn provided_files(service: &Service) -> Vec<ProvidedFile> {
     let mut files = Vec::new();
     for (name, file) in &service.secrets {
         let path = Path::new("/run/secrets").join(file).display().to_string();
-        files.push(ProvidedFile::from_swarm("secret", name, path));
+        files.push(ProvidedFile::from_swarm(
+            [UpdateOption::SecretRm, UpdateOption::SecretAdd],
+            name,
+            path,
+        ));
     }
     for config in &service.configs {
-        let mut file = ProvidedFile::from_swarm("config", &config.name, config.path.clone());
+        let mut file = ProvidedFile::from_swarm(
+            [UpdateOption::ConfigRm, UpdateOption::ConfigAdd],
+            &config.name,
+            config.path.clone(),
+        );
         file.fields += &owner_and_mode_fields(config);
         files.push(file);
     }
@@ -193,10 +210,11 @@ fn provided_files(service: &Service) -> Vec<ProvidedFile> {
 }
 
 impl ProvidedFile {
-    fn from_swarm(kind: &str, name: &str, path: String) -> Self {
+    fn from_swarm([removal, addition]: [UpdateOption; 2], name: &str, path: String) -> Self {
         Self {
             path,
-            option: format!("--{kind}-rm {} --{kind}-add", shell_quote(name)),
+            removal: Some(removal.with(name)),
+            addition,
             fields: format!("source={name}"),
         }
     }
@@ -205,7 +223,8 @@ impl ProvidedFile {
         let access = if mount.read_only { ",readonly" } else { "" };
         Self {
             path: mount.target.clone(),
-            option: "--mount-add".to_owned(),
+            removal: None,
+            addition: UpdateOption::MountAdd,
             fields: format!("type=bind,{}{}", csv_field("source", &mount.source), access),
         }
     }

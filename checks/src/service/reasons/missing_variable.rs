@@ -4,6 +4,7 @@ use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::remedies::roll_back::has_way_back;
 use swarm_model::remedies::spec_value;
+use swarm_model::service_change::variable_from_shell;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Remedy, Repair, Step, Target};
 
@@ -166,7 +167,7 @@ fn set_variable(text: &str, value: NewValue<'_>, cause: &Explained<'_>, service:
     let confirmed = cause.claim().at_exit(cause.writer).zip(value);
     let option = confirmed
         .as_ref()
-        .map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
+        .map(|(variable, value)| variable_from_shell(variable.as_str(), value));
 
     let text = format!("{text}, and update the stack file too");
     Step::update_by_hand(&service.name, text, option)

@@ -9,10 +9,13 @@ use swarm_facts::connection::Origin;
 use swarm_facts::hidden::is_password;
 use swarm_facts::only;
 use swarm_facts::service::Service;
+use swarm_model::UpdateOption;
 use swarm_model::apps::workload::{base_name, is_stateful};
 use swarm_model::paths::{ClientService, Server};
 use swarm_model::remedies::spec_value;
 use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
+use swarm_model::service_change::variable_from_shell;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Target};
 
@@ -177,7 +180,6 @@ fn share_a_password(client: &Service, database: &Service) -> bool {
 
 /// The official images remove the line break when they read a secret, and most programs do not.
 fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
-    let name = shell_quote(client.name);
     let new = format!("{secret}.2");
     let container = client
         .container
@@ -188,11 +190,14 @@ fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> R
         format!(
             "docker exec {container} cat {path} | tr -d '\\r\\n' | docker secret create {} -",
             shell_quote(&new)
-        ),
-        format!(
-            "docker service update --secret-rm {} --secret-add {} {name}",
-            shell_quote(secret),
-            shell_quote(&format!("source={new},target={file}"))
+        )
+        .into(),
+        update_command(
+            [
+                UpdateOption::SecretRm.with(secret),
+                UpdateOption::SecretAdd.with(format!("source={new},target={file}")),
+            ],
+            client.name,
         ),
     ];
 
@@ -282,10 +287,7 @@ fn explain_different_passwords(client: &Service, database: &Service) -> Option<R
         &format!("s/^{database_variable}=//p"),
     );
     let is_shell_safe = |name: &str| shell_quote(name) == name;
-    let command = format!(
-        "docker service update --env-add \"{client_variable}={value}\" {}",
-        shell_quote(&client.name)
-    );
+    let command = update_command([variable_from_shell(client_variable, &value)], &client.name);
     let can_be_copied = is_password(client_variable)
         && is_shell_safe(client_variable)
         && is_shell_safe(database_variable);

@@ -4,6 +4,8 @@ use super::Reason;
 use std::path::Path;
 use swarm_facts::TaskState;
 use swarm_facts::service::{Mount, Service, base_name};
+use swarm_model::ServiceChange;
+use swarm_model::UpdateOption;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Step, Target};
 
@@ -37,7 +39,11 @@ pub(super) fn explain(
         Step::update_by_hand(
             name,
             text,
-            "-d --update-order stop-first --rollback-order stop-first".to_owned(),
+            [
+                UpdateOption::Detach.on(),
+                ServiceChange::StopFirst,
+                UpdateOption::RollbackOrder.with("stop-first"),
+            ],
         ),
     );
     if let Some(steps) = reset_postgres(service, mount, ctx) {

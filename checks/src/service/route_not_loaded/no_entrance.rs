@@ -93,14 +93,13 @@ fn report_dropped_sites(
         "{name}: PreviousSpec has the labels {}",
         join_names(&Vec::from_iter(removed.keys()))
     );
-    let flags: Vec<String> = removed
+    let labels = removed
         .iter()
-        .map(|(key, value)| ServiceChange::Label(key.clone(), value.clone()).flag())
-        .collect();
+        .map(|(key, value)| ServiceChange::Label(key.clone(), value.clone()));
     let step = Step::update_by_hand(
         name,
         "unless you meant to take the site down, add its labels again",
-        flags.join(" "),
+        labels,
     );
 
     // A new image that leaves the service unreachable is probably a mistake, so this is an error.

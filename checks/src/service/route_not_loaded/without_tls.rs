@@ -3,6 +3,8 @@
 use super::{Absence, assess_absence, describe_declaration, report};
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{FileLine, Proxy};
+use swarm_model::Command;
+use swarm_model::ServiceChange;
 use swarm_model::paths::{ClientService, edit_address_steps, place_of};
 use swarm_model::service_change::update_command;
 use swarm_model::{CheckContext, Findings, Subject, Target, shell_quote};
@@ -119,16 +121,16 @@ fn command_to_add_tls(
     route: &Route,
     proxy: &ClientService<'_>,
     ctx: &CheckContext<'_>,
-) -> (Target, Option<String>) {
+) -> (Target, Option<Command>) {
     let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
     if let Some(owner) = &route.owner
         && let Some(service) = ctx.service_meant(owner)
         && service.labels.contains_key(&label("rule"))
     {
-        let option = format!("--label-add {}", shell_quote(&label("tls=true")));
+        let change = ServiceChange::Label(label("tls"), "true".into());
         return (
             Target::AnyManager,
-            Some(update_command(option, &service.name)),
+            Some(update_command([change], &service.name)),
         );
     }
 
@@ -143,7 +145,7 @@ fn command_to_add_tls(
         // Insert `tls: {}` above the router's `rule:`, with the same indentation.
         let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
         let command = format!("sed -i {} {}", shell_quote(&script), shell_quote(source));
-        return (proxy.node(), Some(command));
+        return (proxy.node(), Some(command.into()));
     }
     (proxy.node(), None)
 }

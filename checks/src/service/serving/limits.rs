@@ -5,9 +5,10 @@
 use super::{Hypothesis, Symptom};
 use swarm_catalogue::quote::csv_field;
 use swarm_facts::usage::{Gauge, Resource, Usage};
+use swarm_model::UpdateOption;
 use swarm_model::phrase::format_bytes;
 use swarm_model::tasks::usage::{blocking_gauge, usage_of};
-use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
+use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target};
 
 const MIB: u64 = 1 << 20;
 /// The size of /dev/shm in a container, unless it is configured.
@@ -161,7 +162,7 @@ pub fn describe_gauge(gauge: &Gauge) -> String {
 pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
     let doubled_or_at_least = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
     let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
-    let update_step = |change| Step::update(name, text, [change]).by_hand();
+    let update_step = |change| Step::update(name, text, [change]).needs_consent();
 
     let (what, step) = match &gauge.resource {
         // A limit above the node's number of CPUs would be rejected. So raise it to one CPU, or remove it with 0.
@@ -195,7 +196,7 @@ pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
             );
             (
                 "space",
-                Step::update_by_hand(name, text, format!("--mount-add {}", shell_quote(&mount))),
+                Step::update_by_hand(name, text, [UpdateOption::MountAdd.with(mount)]),
             )
         }
     };

@@ -10,8 +10,9 @@ use swarm_facts::connection::router::Router;
 use swarm_facts::connection::routes::{Obstacle, Route};
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
+use swarm_model::ServiceChange;
 use swarm_model::paths::{ClientService, Server, place_of, workload_of};
-use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
+use swarm_model::{CheckContext, Effect, Step, Target};
 
 /// How many letters of a host in a rule may be wrong.
 const MAX_TYPOS: usize = 2;
@@ -394,10 +395,10 @@ fn label_named_by<'a>(error: &str, service: &'a Service) -> Option<&'a String> {
 }
 
 fn blame_missing_label(name: &str, label: &str, value: &str) -> Hypothesis {
+    let change = ServiceChange::Label(label.into(), value.into());
     let label = format!("{label}={value}");
     let text = "if it is meant to be public, add the label, and update the stack file too";
-    let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
-        .with_effect(Effect::GrantsAccess);
+    let step = Step::update_by_hand(name, text, [change]).with_effect(Effect::GrantsAccess);
     let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
     Hypothesis::reason(format!(" because {name} lacks the label {label}"), remedy)
 }

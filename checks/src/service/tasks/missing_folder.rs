@@ -194,7 +194,7 @@ impl<'a> MissingFolders<'a> {
                 let text = format!(
                     "run {name} only on {holder}, which has {path}, and add the constraint to the stack file. It is then down whenever {holder} is"
                 );
-                std::iter::once(Step::update(name, text, [pin]).by_hand())
+                std::iter::once(Step::update(name, text, [pin]).needs_consent())
                     .chain(copies.map(Step::instead))
                     .collect()
             }

@@ -5,7 +5,7 @@ use swarm_catalogue::quote::{csv_field, quote_word};
 use swarm_catalogue::{Command, ErrorMatch, Kind, has_placeholder};
 use swarm_facts::service::{Mount, Service};
 use swarm_model::KnownRemedy as _;
-use swarm_model::remedy::shell_quote;
+use swarm_model::UpdateOption;
 use swarm_model::service_change::update_command;
 use swarm_model::service_value::split_unprinted;
 use swarm_model::tasks::mounted_files::make_executable;
@@ -53,14 +53,14 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
     if let Some(option) = split_unprinted(service)
         && has_placeholder(template, "command_line")
     {
-        return vec![update_command(option, &service.name).into()];
+        return vec![update_command([option], &service.name)];
     }
     // The engine could not copy the image's files into the volume, so mount it with `volume-nocopy`.
     if let Some(mount) = mount_of(error, service)
         && error.is(Kind::NoCopy)
     {
-        let option = format!("--mount-add {}", shell_quote(&nocopy_volume_option(mount)));
-        return vec![update_command(option, &service.name).into()];
+        let option = UpdateOption::MountAdd.with(nocopy_volume_option(mount));
+        return vec![update_command([option], &service.name)];
     }
     if let Some(file) = mounted_program(error, service)
         && error.is(Kind::NotExecutable)

@@ -2,6 +2,7 @@
 
 use super::proxy::Traefik;
 use swarm_facts::service::{PublishedPort, Service};
+use swarm_model::UpdateOption;
 use swarm_model::apps::traefik::{Flaw, label_flaw, network_label};
 use swarm_model::apps::traefik_provider::with_swarm_provider;
 use swarm_model::paths::Server;
@@ -101,12 +102,13 @@ fn update_proxies(
     name: &str,
     text: String,
     proxies: &[Traefik<'_>],
-    options_for: fn(&Service) -> Option<String>,
+    options_for: fn(&Service) -> Option<Vec<ServiceChange>>,
 ) -> Remedy {
     let commands = proxies
         .iter()
         .filter_map(|proxy| Some(update_command(options_for(proxy.service?)?, proxy.name)));
-    let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, text, commands);
+    let step =
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None).running(commands);
     remedy!("service/correct-proxy", Target::AnyManager, name).then([step])
 }
 
@@ -170,20 +172,17 @@ fn labels_from_containers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> V
     labels
 }
 
-fn options_for_host_mode(proxy: &Service) -> String {
+fn options_for_host_mode(proxy: &Service) -> Vec<ServiceChange> {
     let mut options = Vec::new();
     for port in proxy.ports.iter().filter(|port| port.ingress) {
         let new = PublishedPort {
             ingress: false,
             ..port.clone()
         };
-        options.push(format!(
-            "--publish-rm {} --publish-add {}",
-            port_option::publish_rm_value(port),
-            port_option::publish_add_value(&new)
-        ));
+        options.push(UpdateOption::PublishRm.with(port_option::publish_rm_value(port)));
+        options.push(UpdateOption::PublishAdd.with(port_option::publish_add_value(&new)));
     }
-    options.join(" ")
+    options
 }
 
 /// Translates `Host:a,b;PathPrefix:/c` to ``(Host(`a`) || Host(`b`)) && PathPrefix(`/c`)``.

@@ -193,13 +193,7 @@ impl Scheduling<'_> {
             service: name.clone(),
             changes: vec![ServiceChange::Replicas(capacity)],
         };
-        let scale_down = step!(
-            "scheduling/run-fewer-tasks",
-            Target::AnyManager,
-            name,
-            room = capacity
-        )
-        .offering([repair]);
+        let scale_down = step!("scheduling/run-fewer-tasks", Target::AnyManager).making([repair]);
         Diagnosis::new(
             reason,
             unavailable,
@@ -241,7 +235,10 @@ impl Scheduling<'_> {
             Step::update_by_hand(
                 name,
                 format!("run no more tasks than nodes, and {text}"),
-                format!("--update-order stop-first --replicas {available}"),
+                [
+                    ServiceChange::StopFirst,
+                    ServiceChange::Replicas(available as u64),
+                ],
             )
         } else {
             Step::update(name, text, [ServiceChange::StopFirst])

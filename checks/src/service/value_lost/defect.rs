@@ -4,9 +4,10 @@ use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::hidden::{ValueFlaw, is_password};
 use swarm_facts::service::Service;
+use swarm_model::ServiceChange;
 use swarm_model::Severity;
+use swarm_model::UpdateOption;
 use swarm_model::remedies::spec_value;
-use swarm_model::remedy::shell_quote;
 use swarm_model::workloads::variables::Mistake;
 
 /// The placeholder for a secret.
@@ -217,7 +218,7 @@ impl WrongValue<'_> {
     }
 
     /// The options of `docker service update` that repair the value, if the right one can be worked out.
-    pub(super) fn update_options(&self) -> Option<String> {
+    pub(super) fn changes(&self) -> Option<Vec<ServiceChange>> {
         match self.defect {
             Defect::Flaw(ValueFlaw::Quoted) => {
                 Some(self.option_to_trim(r"s/=.\(.*\).$/=\1/", |value| {
@@ -250,16 +251,15 @@ impl WrongValue<'_> {
         }
     }
 
-    fn replace_entry(&self, name: &str, value: &str) -> String {
-        format!(
-            "--env-rm {} --env-add {}",
-            shell_quote(self.variable),
-            shell_quote(&format!("{name}={value}"))
-        )
+    fn replace_entry(&self, name: &str, value: &str) -> Vec<ServiceChange> {
+        vec![
+            UpdateOption::EnvRm.with(self.variable),
+            ServiceChange::variable(name, value),
+        ]
     }
 
     /// Sets the trimmed value. For a secret, the sed script does the same without printing it.
-    fn option_to_trim(&self, sed_script: &str, trim: fn(&str) -> &str) -> String {
+    fn option_to_trim(&self, sed_script: &str, trim: fn(&str) -> &str) -> Vec<ServiceChange> {
         let variable = self.variable;
         let withheld = &self.service.hidden.withheld;
         // The command may show the value only if no part of it is redacted or must be withheld from reports.
@@ -267,27 +267,27 @@ impl WrongValue<'_> {
             && !value.contains(REDACTED)
             && withheld.places(&format!("{variable}={value}")).is_empty()
         {
-            return format!(
-                "--env-add {}",
-                shell_quote(&format!("{variable}={}", trim(value)))
-            );
+            return vec![ServiceChange::variable(variable, trim(value))];
         }
         self.edit_without_printing(sed_script)
     }
 
     /// Makes the shell read the value from the service and pass it through a sed script.
-    fn edit_without_printing(&self, script: &str) -> String {
+    fn edit_without_printing(&self, script: &str) -> Vec<ServiceChange> {
         let is_label = self.value().is_none();
-        let option = if is_label { "--label-add" } else { "--env-add" };
+        let option = if is_label {
+            UpdateOption::LabelAdd
+        } else {
+            UpdateOption::EnvAdd
+        };
         // The script edits and prints only the line `NAME=...`.
         // In the pattern, `.` stands in for `/` and `[`, which are special to sed.
         let script = format!(
             "/^{}=/{{{script};p}}",
             self.variable.replace(['/', '['], ".")
         );
-        format!(
-            "{option} \"{}\"",
-            spec_value(self.service, is_label, &script)
-        )
+        let value = spec_value(self.service, is_label, &script);
+        let printed = format!("{} \"{value}\"", option.name());
+        vec![option.with(self.variable).printed_as(printed)]
     }
 }

@@ -360,13 +360,8 @@ fn stat_field(stat: &str, number: usize) -> Option<&str> {
 fn start_time(proc: &Path, stat: &str) -> Option<Timestamp> {
     let ticks: i64 = stat_field(stat, START_TIME_FIELD)?.parse().ok()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK).ok()??;
-    let seconds_since_boot = ticks.checked_div(per_second)?;
-    Timestamp::from_second(
-        boot_time(proc)?
-            .as_second()
-            .checked_add(seconds_since_boot)?,
-    )
-    .ok()
+    let since_boot = ticks.checked_mul(1000)?.checked_div(per_second)?;
+    Timestamp::from_millisecond(boot_time(proc)?.as_millisecond().checked_add(since_boot)?).ok()
 }
 
 fn boot_time(proc: &Path) -> Option<Timestamp> {

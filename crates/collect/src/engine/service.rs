@@ -285,13 +285,29 @@ fn change_time(path: &Path) -> Option<Timestamp> {
     Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()
 }
 
-/// When the unit of the engine, or one of its drop-ins, was last written.
+/// The files that the unit names in `EnvironmentFile=`.
+fn environment_files(root: &Path, unit_files: &[PathBuf]) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
+    for file in unit_files.iter().filter_map(|path| files::read(path).ok()?) {
+        for line in String::from_utf8_lossy(&file.content).lines() {
+            if let Some(path) = line
+                .trim()
+                .strip_prefix("EnvironmentFile=")
+                .filter(|path| !path.is_empty())
+            {
+                paths.push(root.join(path.trim_start_matches(['-', '/'])));
+            }
+        }
+    }
+    paths
+}
+
+/// When the unit of the engine, one of its drop-ins or one of its environment files was last written.
 pub(crate) fn unit_written(root: &Path, service: &EngineService) -> Option<Timestamp> {
     let written = |path: PathBuf| Timestamp::try_from(path.metadata().ok()?.modified().ok()?).ok();
-    unit_files(root, service)
-        .into_iter()
-        .filter_map(written)
-        .max()
+    let mut paths = unit_files(root, service);
+    paths.extend(environment_files(root, &paths));
+    paths.into_iter().filter_map(written).max()
 }
 
 #[cfg(test)]

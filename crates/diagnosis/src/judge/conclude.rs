@@ -179,6 +179,7 @@ pub(super) fn conclude(
         collected: collection_times(manifest),
         next: Vec::new(),
         open_steps: Vec::new(),
+        after_refusal: None,
         selection: policy.selection.note(),
         timeline: None,
     };

@@ -242,6 +242,9 @@ pub struct Dependency {
     /// An attempt of the program that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
+    /// Whether an attempt already failed in the first seconds of the program.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails_since_start: bool,
     /// The result of probing the dependency now. A host outside the swarm is probed only if a failure names it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Probe>,
@@ -256,6 +259,7 @@ impl Dependency {
             origin,
             port_is_logged: false,
             failure: None,
+            fails_since_start: false,
             probe: None,
         }
     }

@@ -40,6 +40,9 @@ pub struct TaskContainer {
     pub image: ImageState,
     /// The sources of its bind mounts that no longer exist.
     pub missing_sources: Vec<String>,
+    /// A mounted file of settings that has changed since it started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub newer_file: Option<String>,
     /// Its local volumes and its writable bind mounts.
     pub mounts: Vec<DataMount>,
 }
@@ -55,6 +58,9 @@ pub struct PlainContainer {
     pub is_auto_removed: bool,
     /// The sources of its bind mounts that no longer exist.
     pub missing_sources: Vec<String>,
+    /// A mounted file of settings that has changed since it started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub newer_file: Option<String>,
     /// Whether `docker run` runs it in the foreground, as a systemd unit does. That command ends with dockerd.
     pub is_attached: bool,
     /// Whether it publishes a port whose number the engine chooses at each start.

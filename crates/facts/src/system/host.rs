@@ -226,6 +226,8 @@ impl Route {
         routes
             .iter()
             .filter(|route| route.destination().covers(addr))
+            // Of equal routes, the kernel takes the first.
+            .rev()
             .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)))
     }
 

@@ -48,8 +48,12 @@ impl Conversation<'_> {
         let lost_managers = plan.lost_managers().unwrap_or_default();
         goal.give_up(&self.swarm.with_hostnames(lost_managers));
 
-        let apply_result = self.apply(&mut proposal, &plan, &clearance).await;
+        let mut apply_result = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {
+            if let (Ok(()), Some(before)) = (&apply_result, goal.comparison.before()) {
+                let brought_back = self.bring_back_services(&proposal, before, &clearance);
+                apply_result = Box::pin(brought_back).await.map_err(Into::into);
+            }
             tally.engine_restarted_at = Some(self.context.system.uptime());
         }
 

@@ -4,6 +4,7 @@
 //! `permission.yes` is `--yes`: the run is unattended, so no question can be asked.
 
 mod attempt;
+mod bring_back;
 mod proposal;
 mod questions;
 mod stack_edits;
@@ -17,11 +18,15 @@ use crate::problem::Problem;
 use crate::session::{Applied, Session, Swarm, Tally};
 use crate::show;
 use crate::signals::Signal;
+use crate::unattended::{Doubt, Situation};
 use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use swarm_checks::forecast::LossKind;
 use swarm_diagnosis::judge::Cause;
 use swarm_examine::fleet::Reach;
+use swarm_facts::Snapshot;
+use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
 use swarm_model::{Remedy, Severity};
 use swarm_options::Level;
@@ -144,7 +149,8 @@ impl Conversation<'_> {
         }
 
         let facts = Box::pin(self.prepare(&mut proposal)).await?;
-        let assessment = Assessment::of_jobs(&proposal.jobs, &facts);
+        let mut assessment = Assessment::of_jobs(&proposal.jobs, &facts);
+        assessment.add_doubts(self.doubts(&proposal, &facts));
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
         Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await?;
@@ -239,9 +245,36 @@ impl Conversation<'_> {
         let nodes = BTreeSet::from_iter(proposal.jobs.iter().map(|job| &job.node));
         let node_names = join_names(&Vec::from_iter(nodes));
         let ask = async |name: Option<&str>| self.agree(plan, &node_names, name).await;
-        assessment
+        let losses = &assessment.forecast().losses;
+        let has_doubt = losses.iter().any(|loss| loss.kind == LossKind::Unproven);
+        match assessment
             .decide(&self.terms(proposal.level, plan), ask)
             .await
+        {
+            // A recurring job must not fail for ever over a warning that is somebody's choice.
+            Err(EarlyExit::Error(FixError::Refused(why)))
+                if has_doubt && self.cause.severity() < Severity::Error =>
+            {
+                Err(FixError::AboveLevel(why).into())
+            }
+            decided => decided,
+        }
+    }
+
+    /// Tests the conditions of the operations. A safeguard has none, because it only keeps what is there.
+    fn doubts(&self, proposal: &Proposal, facts: &Snapshot) -> Vec<Doubt> {
+        let ctx = &CheckContext::new(facts);
+        let mut doubts = Vec::new();
+        for job in proposal.jobs.iter().filter(|job| !job.work.is_safeguard) {
+            let situation = Situation {
+                ctx,
+                node: &job.node,
+                is_broken: self.cause.severity() == Severity::Error,
+            };
+            let conditions = job.preview.conditions.iter();
+            doubts.extend(conditions.filter_map(|condition| condition.doubt(&situation)));
+        }
+        doubts
     }
 
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.

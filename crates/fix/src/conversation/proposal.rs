@@ -8,6 +8,7 @@ use crate::lasting::Expiry;
 use crate::plan::Plan;
 use crate::session::{Job, ReachableNode};
 use crate::show;
+use crate::unattended::Condition;
 use crate::work::{HostSteps, Work};
 use swarm_checks::forecast::Forecast;
 use swarm_facts::Snapshot;
@@ -130,11 +131,9 @@ impl Conversation<'_> {
             }
             self.mask_secrets(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
 
-            // Host steps keep the level of their plan. Repairs can turn out to be disruptive once their operations are known.
-            let has_host_steps = job.work.host.is_some();
-            if !has_host_steps && job.preview.is_disruptive {
-                proposal.level = proposal.level.max(Level::Disruptive);
-            }
+            // Only proven operations are safe.
+            let levels = job.preview.conditions.iter().map(Condition::level);
+            proposal.level = levels.fold(proposal.level, Level::max);
         }
         Ok(facts)
     }
@@ -256,23 +255,22 @@ impl Conversation<'_> {
             .losses
             .iter()
             .any(|loss| !loss.matters_only_unattended());
-        // A loss needs the same consent as a destructive plan, so the risk is shown as destructive.
-        let level = if has_loss {
-            Level::Destructive
-        } else {
-            proposal.level
-        };
         let undo = if plan.is_final() {
             " It cannot be undone."
         } else {
             ""
         };
 
-        let line = format!(
-            "Risk: {}. {}{undo}",
-            level.as_str(),
-            self.describe_impact(remedy, plan)
-        );
+        // A loss needs the same consent as a destructive plan, and outweighs what the remedy says of itself.
+        let line = if has_loss && proposal.level < Level::Destructive {
+            format!("Risk: destructive, because of the loss above.{undo}")
+        } else {
+            format!(
+                "Risk: {}. {}{undo}",
+                proposal.level.as_str(),
+                self.describe_impact(remedy, plan)
+            )
+        };
         self.say_indented(line.trim_end());
     }
 

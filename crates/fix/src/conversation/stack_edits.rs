@@ -33,7 +33,9 @@ impl Conversation<'_> {
             self.mask_secrets(expiry.lines.iter_mut());
 
             let Some(file) = &self.session.stack_file else {
-                proposal.expiries.push(expiry);
+                proposal
+                    .expiries
+                    .extend((!diff.only_protects).then_some(expiry));
                 continue;
             };
             if let Some(obstacle) = self.find_obstacle(file, &diff).await? {

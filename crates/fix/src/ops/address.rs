@@ -68,7 +68,7 @@ pub(super) fn is_local_only(addr: IpAddr) -> bool {
     is_link_local || addr.is_loopback() || addr.is_unspecified()
 }
 
-async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
+pub(crate) async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
     let target = SocketAddr::from((addr, PROBE_PORT));
     match context.system.connect(target, PROBE_TIMEOUT).await {
         Ok(()) => return true,

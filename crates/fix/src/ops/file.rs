@@ -20,6 +20,9 @@ pub(crate) struct FileEdit {
     /// Set if the file is daemon.json. Only applying the edit needs it, so receipts do not record it.
     #[serde(skip)]
     pub(super) validation: Option<Validation>,
+    /// Whether a container mounts the file. Only a plan needs to know.
+    #[serde(skip)]
+    pub(super) is_mounted: bool,
 }
 
 /// Plans to set the key at the JSON `pointer` of daemon.json, or to remove it if `new_value` is `None`.
@@ -42,8 +45,14 @@ pub(super) fn plan_edit(
     if let Some(edit) = find_planned_edit(planned, path) {
         let validation = edit.validation.get_or_insert_default();
         // dockerd is asked about the top-level key, such as `log-opts` for `/log-opts/max-size`.
-        if dockerd_rejects_key && let Some(key) = json::pointer_keys(pointer).next() {
-            validation.rejected_keys.insert(key);
+        if let Some(key) = json::pointer_keys(pointer).next() {
+            if dockerd_rejects_key {
+                validation.rejected_keys.insert(key.clone());
+            }
+            // dockerd has never had an option that it rejects, so removing one changes nothing.
+            if new_value.is_some() || !dockerd_rejects_key {
+                validation.changed_keys.insert(key);
+            }
         }
     }
     Ok(())
@@ -97,6 +106,44 @@ pub(super) fn is_managed(text: &str) -> bool {
         .any(|comment| SIGNS.iter().any(|sign| comment.contains(sign)))
 }
 
+/// The files of a folder such as /etc/sysctl.d that are read at boot.
+pub(super) fn conf_files_in(folder: &str, context: &FixContext<'_>) -> Result<Vec<PathBuf>> {
+    let names = context.system.list(Path::new(folder))?.into_iter();
+    let paths = names.map(|name| Path::new(folder).join(name));
+    Ok(paths
+        .filter(|path| path.extension().is_some_and(|end| end == "conf"))
+        .collect())
+}
+
+/// The first of these files that has such a line.
+pub(super) fn find_line(
+    files: &[PathBuf],
+    is_wanted: impl Fn(&str) -> bool,
+    context: &FixContext<'_>,
+) -> Result<Option<PathBuf>> {
+    for path in files {
+        let content = context.system.read(path)?.unwrap_or_default();
+        if String::from_utf8_lossy(&content).lines().any(&is_wanted) {
+            return Ok(Some(path.clone()));
+        }
+    }
+    Ok(None)
+}
+
+/// Like [`edit`], for a file that a container mounts.
+pub(super) fn edit_mounted(
+    planned: &mut Planned,
+    path: &Path,
+    context: &FixContext<'_>,
+    change: impl Fn(&str) -> Result<String>,
+) -> Result<()> {
+    edit(planned, path, context, change)?;
+    if let Some(edit) = find_planned_edit(planned, path) {
+        edit.is_mounted = true;
+    }
+    Ok(())
+}
+
 /// The change of a file that is planned already.
 fn find_planned_edit<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
     planned
@@ -129,6 +176,7 @@ pub(super) fn edit(
             before: Saved::new(before),
             after: Saved::new(Some(after)),
             validation: None,
+            is_mounted: false,
         };
         planned.push(Operation::File(edit));
     }

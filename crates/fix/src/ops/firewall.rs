@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 use swarm_checks::forecast::RuleEdit;
-use swarm_model::FirewallChange;
+use swarm_model::{FirewallChange, FirewallPurpose};
 use swarm_options::Level;
 
 /// The time limit of one program; firewalld writes and loads its rules before it answers.
@@ -27,6 +27,8 @@ pub(crate) struct FirewallEdit {
     /// The change as the forecast evaluates it. Only a plan needs it, so no receipt has it.
     #[serde(skip)]
     pub(super) rule_edit: Option<Box<RuleEdit>>,
+    #[serde(skip)]
+    pub(super) purpose: Option<FirewallPurpose>,
 }
 
 /// A command that shows whether a change is in effect.
@@ -101,6 +103,7 @@ impl FirewallEdit {
         let store = RuleStore::for_change(change, context)?;
         Ok(Self {
             rule_edit: RuleEdit::new(change).map(Box::new),
+            purpose: Some(change.purpose()),
             argv: change.argv(),
             applied: Some(query),
             inverse,

@@ -25,11 +25,8 @@ impl Operation {
     /// The impacts of applying the operation.
     pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
         Ok(match self {
-            Self::Sysctl(edit) if edit.enables_forwarding() => {
-                vec![Impact::Configure, Impact::EnableForwarding]
-            }
-            Self::Sysctl(_)
-            | Self::Module(_)
+            Self::Sysctl(edit) => Impact::of_sysctl(&edit.key, &edit.after),
+            Self::Module(_)
             | Self::Unit(_)
             | Self::Folder(_)
             | Self::Container(_)

@@ -67,7 +67,7 @@ pub(super) async fn plan_join(
     let advertise = advertise.or_else(|| address_if_held(&old["AdvertiseAddr"], context));
     let request = json!({
         "RemoteAddrs": [manager],
-        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(DEFAULT_LISTEN_ADDR),
+        "ListenAddr": listen_address(&old["ListenAddr"], context),
         "AdvertiseAddr": advertise.unwrap_or_default(),
         "DataPathAddr": address_if_held(&old["DataPathAddr"], context).unwrap_or_default(),
         "Availability": availability,
@@ -108,6 +108,20 @@ impl Planned {
     }
 }
 
+/// The node goes on listening where it did, unless the host has lost that address.
+fn listen_address(old: &Value, context: &FixContext<'_>) -> String {
+    match old
+        .as_str()
+        .map(|text| (text, text.parse::<std::net::SocketAddr>()))
+    {
+        Some((_, Ok(addr))) if !addr.ip().is_unspecified() && !context.system.holds(addr.ip()) => {
+            format!("0.0.0.0:{}", addr.port())
+        }
+        Some((text, _)) => text.to_owned(),
+        None => DEFAULT_LISTEN_ADDR.to_owned(),
+    }
+}
+
 pub(super) async fn plan_init(
     planned: &mut Planned,
     advertise: &str,
@@ -118,7 +132,7 @@ pub(super) async fn plan_init(
     let info = context.get("/info").await?;
     let old = recorded_settings(&info, context);
     let request = json!({
-        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(DEFAULT_LISTEN_ADDR),
+        "ListenAddr": listen_address(&old["ListenAddr"], context),
         "AdvertiseAddr": advertise,
         "Spec": {},
     });

@@ -4,7 +4,7 @@ use super::{Change, Operation, Planned, file};
 use crate::context::FixContext;
 use crate::error::Result;
 use serde::{Deserialize, Serialize};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_options::Level;
 
@@ -14,7 +14,7 @@ const MODPROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Loads a module that is not loaded yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ModuleLoad {
-    name: String,
+    pub(super) name: String,
 }
 
 pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>) -> Result<()> {
@@ -28,6 +28,19 @@ pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>
     file::edit(planned, Path::new(&path), context, |_| {
         Ok(format!("{module}\n"))
     })
+}
+
+/// The file in which somebody has kept the module from being loaded.
+pub(super) fn file_that_forbids(module: &str, context: &FixContext<'_>) -> Result<Option<PathBuf>> {
+    let forbids = |line: &str| {
+        let words = Vec::from_iter(line.split_whitespace());
+        matches!(words[..], ["blacklist" | "install", name, ..] if name.replace('-', "_") == module)
+    };
+    file::find_line(
+        &file::conf_files_in("/etc/modprobe.d", context)?,
+        forbids,
+        context,
+    )
 }
 
 fn is_loaded(module: &str, context: &FixContext<'_>) -> bool {

@@ -109,6 +109,13 @@ impl Planned {
                 }
                 _ => None,
             };
+            if let (Operation::Service(edit), Some(diff)) = (operation, diff)
+                && diff.only_protects
+                && diff.restarts
+                && !diff.settings.is_empty()
+            {
+                lines.push(format!("replace the tasks of {}", edit.name));
+            }
             match diff {
                 // An edit that changes no setting only forces new tasks.
                 Some(diff) if diff.settings.is_empty() => {
@@ -154,6 +161,7 @@ impl Planned {
             Step::RepairJson { file, repairs, .. } => {
                 file::plan_repair(self, Path::new(file), repairs, context)
             }
+            Step::RemoveLiveRestoreFlag { .. } => super::engine_flag::plan(self, context),
             Step::SetSysctl { key, to, .. } => sysctl::plan(self, key, to, context),
             Step::LoadModule { module, .. } => module::plan(self, module, context),
             Step::ChangeFirewall { changes, .. } => firewall::plan(self, changes, context),

@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::Pin;
+use swarm_checks::forecast::{Pin, ServiceUpdate, SpecEdit, mount_shared_by_update};
 use swarm_facts::GapReason;
+use swarm_facts::service::Service;
 use swarm_model::ServiceChange;
 use swarm_options::Level;
 
@@ -46,6 +47,12 @@ pub(crate) struct ServiceEdit {
     /// The service is a job. False in receipts that do not record it.
     #[serde(default)]
     pub(super) job: bool,
+    /// `pinned` only makes the update stop the old task first.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_no_pin: bool,
+    /// The changes that were asked for. `None` for a rollback, and in a receipt.
+    #[serde(skip)]
+    pub(super) changes: Option<Vec<ServiceChange>>,
 }
 
 /// The kind of rollout that an edit starts.
@@ -76,7 +83,7 @@ pub(super) async fn plan(
             _ => after.apply(change)?,
         }
     }
-    plan_spec(planned, &service, after, context).await
+    plan_spec(planned, &service, after, Some(changes), context).await
 }
 
 /// Plans the return to the previous specification as an ordinary edit, so that it is journaled and can be undone.
@@ -91,7 +98,7 @@ pub(super) async fn plan_rollback(
             "{name} has no previous specification"
         )));
     };
-    plan_spec(planned, &service, previous, context).await
+    plan_spec(planned, &service, previous, None, context).await
 }
 
 /// Plans the edit that gives `service` the specification `after`, plus the pin that the plan has for it, if any.
@@ -99,6 +106,7 @@ async fn plan_spec(
     planned: &mut Planned,
     service: &Value,
     mut after: ServiceSpec,
+    changes: Option<&[ServiceChange]>,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let before = ServiceSpec::current(service);
@@ -108,7 +116,8 @@ async fn plan_spec(
         .iter()
         .position(|pin| pin.service == before.name());
     let is_only_pin = after == before && pin_index.is_some();
-    let is_rollback = !is_only_pin && previous.as_ref() == Some(&after);
+    // An edit that happens to restore the previous specification stays an update, because swarm records a rollback as a failure.
+    let is_rollback = changes.is_none();
 
     let mut pinned = None;
     if let Some(index) = pin_index {
@@ -126,6 +135,19 @@ async fn plan_spec(
     // the specification equals the previous one.
     if !is_rollback && !after.has_endpoint_of(&before) {
         after.apply(&ServiceChange::Force)?;
+    }
+
+    let has_no_pin = pinned.is_none();
+    // A revert replaces the tasks too, so it goes through the old specification with the same order.
+    if let Some(mount) = mount_of_overlapping_tasks(&before, &after) {
+        planned.notes.push(format!(
+            "Two tasks of {} must not write to {mount} at once, so its updates now stop the old task first.",
+            before.name()
+        ));
+        after.apply(&ServiceChange::StopFirst)?;
+        pinned
+            .get_or_insert_with(|| before.clone())
+            .apply(&ServiceChange::StopFirst)?;
     }
 
     let services = context.get("/services").await?;
@@ -146,9 +168,16 @@ async fn plan_spec(
         ));
     }
 
-    planned.services.push(diff);
+    let only_protects =
+        changes.is_some_and(|all| all.iter().all(|change| *change == ServiceChange::Force));
+    planned.services.push(ServiceDiff {
+        only_protects,
+        ..diff
+    });
     planned.push(Operation::Service(ServiceEdit {
-        pinned,
+        has_no_pin: has_no_pin && pinned.is_some(),
+        pinned: pinned.map(|spec| Saved::new(Some(spec.to_bytes()))),
+        changes: changes.map(<[_]>::to_vec),
         is_rollback,
         is_only_pin,
         ..ServiceEdit::new(text(&service["ID"]), &before, &after)
@@ -161,7 +190,7 @@ fn add_pin(
     constraint: String,
     before: &ServiceSpec,
     after: &mut ServiceSpec,
-) -> Result<Option<Saved>> {
+) -> Result<Option<ServiceSpec>> {
     // If only the ports change, the pin would be the only difference in the template. Swarm would then keep the old task
     // with its old ports, because its node meets the pin. So force new tasks.
     if after.has_template_of(before) && !after.has_endpoint_of(before) {
@@ -172,7 +201,19 @@ fn add_pin(
     let mut old_with_pin = before.clone();
     old_with_pin.apply(&pin)?;
     after.apply(&pin)?;
-    Ok((old_with_pin != *after).then(|| Saved::new(Some(old_with_pin.to_bytes()))))
+    Ok((old_with_pin != *after).then_some(old_with_pin))
+}
+
+fn mount_of_overlapping_tasks(before: &ServiceSpec, after: &ServiceSpec) -> Option<String> {
+    let update = ServiceUpdate {
+        service: before.name().to_owned(),
+        edit: SpecEdit::Whole(after.without_secrets()?),
+        replaces_tasks: after.replaces_tasks_of(before),
+        image_volumes: None,
+    };
+    let updated = update.applied_to(&Service::default())?;
+    let mount = mount_shared_by_update(&updated).filter(|_| update.replaces_tasks)?;
+    Some(mount.source.clone())
 }
 
 impl ServiceEdit {
@@ -182,6 +223,8 @@ impl ServiceEdit {
             name: before.name().to_owned(),
             job: before.is_job(),
             pinned: None,
+            has_no_pin: false,
+            changes: None,
             is_rollback: false,
             is_only_pin: false,
             ports: !after.has_endpoint_of(before),
@@ -192,7 +235,7 @@ impl ServiceEdit {
 
     /// The name of the service, if this edit has pinned it.
     pub(crate) fn pinned_service(&self) -> Option<&str> {
-        (self.is_only_pin || self.pinned.is_some()).then_some(&self.name)
+        (self.is_only_pin || (self.pinned.is_some() && !self.has_no_pin)).then_some(&self.name)
     }
 
     /// Whether this planned edit leads to the same specification as a recorded one.

@@ -5,7 +5,7 @@ use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
 use serde::{Deserialize, Serialize};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_model::SYSCTL_FILE;
 use swarm_options::Level;
@@ -16,18 +16,9 @@ const LAST_FILE: &str = "/etc/sysctl.conf";
 /// Sets a kernel parameter in the running kernel.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SysctlEdit {
-    key: String,
+    pub(super) key: String,
     before: String,
-    after: String,
-}
-
-impl SysctlEdit {
-    pub(super) fn enables_forwarding(&self) -> bool {
-        matches!(
-            self.key.as_str(),
-            "net.ipv4.ip_forward" | "net.ipv4.conf.all.forwarding"
-        ) && self.after == "1"
-    }
+    pub(super) after: String,
 }
 
 pub(super) fn plan(
@@ -69,6 +60,24 @@ fn is_overridden_at_boot(key: &str, wanted: &str, context: &FixContext<'_>) -> R
         .lines()
         .filter_map(|line| value_in(line, key))
         .any(|value| value != wanted))
+}
+
+/// The file in which somebody has given the parameter another value. The files of the distribution are below /usr.
+pub(super) fn file_with_other_value(
+    key: &str,
+    wanted: &str,
+    context: &FixContext<'_>,
+) -> Result<Option<PathBuf>> {
+    let mut files = file::conf_files_in("/etc/sysctl.d", context)?;
+    files.retain(|path| path != Path::new(SYSCTL_FILE));
+    files.push(LAST_FILE.into());
+    // Both names stand for the same switch.
+    let alias = key.replace("net.ipv4.ip_forward", "net.ipv4.conf.all.forwarding");
+    let differs = |line: &str| {
+        let value = value_in(line, key).or_else(|| value_in(line, &alias));
+        value.is_some_and(|value| value != wanted)
+    };
+    file::find_line(&files, differs, context)
 }
 
 /// The value that a line of a sysctl file gives to a parameter. `net/ipv4/ip_forward` is the same as `net.ipv4.ip_forward`.

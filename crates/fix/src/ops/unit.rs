@@ -16,12 +16,14 @@ const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(120);
 pub(crate) enum Action {
     Start,
     Enable,
+    /// Makes systemd read the files of its units again.
+    ReadFiles,
 }
 
 /// Starts or enables a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct UnitChange {
-    action: Action,
+    pub(super) action: Action,
     unit: String,
 }
 
@@ -54,22 +56,34 @@ impl UnitChange {
         match self.action {
             Action::Start => "start",
             Action::Enable => "enable",
+            Action::ReadFiles => "daemon-reload",
         }
     }
 
     fn systemctl(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
-        let argv = ["systemctl", verb, "--", &self.unit].map(str::to_owned);
+        let argv = match self.action {
+            Action::ReadFiles => super::to_argv(&["systemctl", verb]),
+            Action::Start | Action::Enable => {
+                super::to_argv(&["systemctl", verb, "--", &self.unit])
+            }
+        };
         context.system.run(&argv, SYSTEMCTL_TIMEOUT).map(drop)
     }
 }
 
 impl Change for UnitChange {
     fn describe(&self) -> String {
-        format!("systemctl {} {}", self.verb(), self.unit)
+        match self.action {
+            Action::ReadFiles => "systemctl daemon-reload".to_owned(),
+            Action::Start | Action::Enable => format!("systemctl {} {}", self.verb(), self.unit),
+        }
     }
 
     fn describe_revert(&self) -> String {
-        format!("systemctl disable {}", self.unit)
+        match self.action {
+            Action::ReadFiles => self.describe(),
+            Action::Start | Action::Enable => format!("systemctl disable {}", self.unit),
+        }
     }
 
     fn level(&self) -> Level {
@@ -80,7 +94,7 @@ impl Change for UnitChange {
     fn reversal(&self) -> Reversal {
         match self.action {
             Action::Start => Reversal::Unneeded,
-            Action::Enable => Reversal::Revert,
+            Action::Enable | Action::ReadFiles => Reversal::Revert,
         }
     }
 
@@ -96,6 +110,7 @@ impl Change for UnitChange {
         let question = match self.action {
             Action::Start => "is-active",
             Action::Enable => "is-enabled",
+            Action::ReadFiles => return Ok(true),
         };
         Ok(self.systemctl(question, context).is_ok())
     }
@@ -104,6 +119,7 @@ impl Change for UnitChange {
         match self.action {
             Action::Start => Ok(()),
             Action::Enable => self.systemctl("disable", context),
+            Action::ReadFiles => self.systemctl(self.verb(), context),
         }
     }
 }

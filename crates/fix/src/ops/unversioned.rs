@@ -137,6 +137,7 @@ async fn revert_firewall(
     let edit = FirewallEdit {
         argv: Vec::new(),
         rule_edit: None,
+        purpose: None,
         applied,
         inverse,
         store,
@@ -255,6 +256,7 @@ impl Change for Unversioned {
                     before: Saved::stored(before.clone(), backup.clone()),
                     after: Saved::stored(after.clone(), None),
                     validation: None,
+                    is_mounted: false,
                 };
                 edit.revert(receipt_dir, context).await
             }

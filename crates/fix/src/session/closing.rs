@@ -5,7 +5,7 @@ use crate::ended::Ended;
 use crate::plan::{Plan, note_open_steps};
 use crate::problem::Problem;
 use crate::unsettled::UnseenTasks;
-use swarm_model::{Finding, Severity};
+use swarm_model::{Effect, Finding, Severity, Step};
 use swarm_options::Level;
 use swarm_terminal::exit::ExitCode;
 
@@ -28,6 +28,11 @@ impl Session<'_> {
         lines.extend(remaining_problems);
         lines.push(totals);
 
+        let first = swarm.diagnosis.findings.first();
+        if first.is_some_and(|cause| tally.refused.contains(&Problem::of(&cause.finding))) {
+            swarm.diagnosis.after_refusal = Some(self.step_after_refusal(&swarm));
+        }
+
         // A failed or refused fix gets its own exit code, so that it can be distinguished from a finding that was left alone.
         let has_gone_wrong = tally.failed() > 0 || !tally.refused.is_empty();
         Ended {
@@ -36,6 +41,27 @@ impl Session<'_> {
             exit: has_gone_wrong.then_some(ExitCode::Refused),
             has_verdict: !tally.applied.is_empty() || !tally.failures.is_empty(),
         }
+    }
+
+    /// The remedy's own command would do what has just been refused.
+    fn step_after_refusal(&self, swarm: &Swarm) -> Step {
+        let here = &swarm.diagnosis.header.host;
+        let text = if self.permission.yes {
+            "decide at a terminal, where the fix says what is at stake and asks"
+        } else {
+            "remove the obstacle that the refusal names, and try again"
+        };
+        let scope = if self.run_options.fleet.all_nodes {
+            " --all-nodes"
+        } else {
+            ""
+        };
+        Step::manual(
+            here,
+            Effect::Varies,
+            text,
+            [format!("sudo swarm-doctor run{scope} --fix")],
+        )
     }
 
     fn describe_remaining_problems(&self, swarm: &Swarm, tally: &Tally) -> Vec<String> {
@@ -64,6 +90,10 @@ impl Session<'_> {
     fn why_left(&self, finding: &Finding, swarm: &Swarm, tally: &Tally) -> String {
         if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
             return "it is a former manager; see above".to_owned();
+        }
+
+        if !tally.tried.contains(&Problem::of(finding)) {
+            return "this run has stopped before its turn".to_owned();
         }
 
         let highest_level = Level::Destructive;

@@ -7,7 +7,7 @@ use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
-use swarm_model::Finding;
+use swarm_model::{Finding, Subject};
 
 #[derive(Default)]
 pub(crate) struct Tally {
@@ -84,7 +84,11 @@ impl Tally {
     pub(crate) fn verdicts(&self, final_diagnosis: &Diagnosis) -> Vec<String> {
         let mut lines = Vec::new();
         for fix in &self.applied {
-            lines.push(fix.verdict(final_diagnosis));
+            let verdict = fix.verdict(final_diagnosis);
+            // The same fault on two nodes has the same verdict.
+            if !lines.contains(&verdict) {
+                lines.push(verdict);
+            }
             lines.extend_from_slice(&fix.remarks);
         }
         for (_, why) in &self.failures {
@@ -158,11 +162,15 @@ impl Applied {
                 let until = describe_duration(&self.expiries)
                     .map(|limit| format!(" {limit}"))
                     .unwrap_or_default();
-                let state = self
-                    .goal
-                    .proof(final_diagnosis)
-                    .or_else(|| healthy_text(&problem.check, final_diagnosis))
-                    .unwrap_or_else(|| format!("{problem} is gone"));
+                let cure = healthy_text(&problem.check, final_diagnosis);
+                let state = match (cure, self.goal.proof(final_diagnosis)) {
+                    // The check's own text speaks of all services.
+                    (_, Some(proof)) if matches!(problem.subject, Subject::Service(_)) => proof,
+                    (Some(cure), Some(proof)) => format!("{cure}, and {proof}"),
+                    (Some(cure), None) => cure,
+                    (None, Some(proof)) => format!("{problem} is gone, and {proof}"),
+                    (None, None) => format!("{problem} is gone"),
+                };
                 format!("Fixed{until}: {state}.")
             }
             Verification::Failed(why) => format!("Failed: {why}."),

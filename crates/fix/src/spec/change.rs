@@ -63,6 +63,12 @@ fn split_command(line: &str) -> Result<Value> {
 pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<()> {
     let task = &mut spec["TaskTemplate"];
     match change {
+        ServiceChange::Other(..) | ServiceChange::Unknown(..) => {
+            return Err(FixError::Refused(format!(
+                "only a person can apply {}",
+                change.flag()
+            )));
+        }
         ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
         // Swarm replaces the tasks whenever this counter changes.
         ServiceChange::Force => {

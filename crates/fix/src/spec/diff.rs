@@ -21,6 +21,9 @@ pub struct ServiceDiff {
     pub restarts: bool,
     /// The settings that differ.
     pub settings: Vec<Setting>,
+    /// Whether the settings only protect its data during the fix, so that the fault stays fixed without them.
+    #[serde(default)]
+    pub only_protects: bool,
 }
 
 /// One setting before and after. `Null` means that it is not set.
@@ -193,6 +196,7 @@ impl ServiceDiff {
 
         Self {
             service: before.name().to_owned(),
+            only_protects: false,
             restarts: after.replaces_tasks_of(before),
             settings,
             images,

@@ -88,6 +88,13 @@ impl ServiceSpec {
         items(&self.0["EndpointSpec"]["Ports"]).cloned().collect()
     }
 
+    pub(crate) fn target_ports(&self) -> Vec<u16> {
+        let ports = self.ports().into_iter();
+        ports
+            .filter_map(|port| port["TargetPort"].as_u64()?.try_into().ok())
+            .collect()
+    }
+
     pub(crate) fn has_endpoint_of(&self, other: &Self) -> bool {
         self.0["EndpointSpec"] == other.0["EndpointSpec"]
     }

@@ -1,5 +1,6 @@
 //! Rewrites Traefik's command line so that it reads the services of the swarm.
 
+use crate::ServiceChange;
 use crate::service_value::ServiceValue;
 use swarm_catalogue::quote::quote_word;
 use swarm_facts::app::version;
@@ -8,7 +9,7 @@ use swarm_facts::service::Service;
 
 /// The options of `docker service update` that switch Traefik to the swarm provider of its version, keeping the provider's settings.
 /// Returns `None` if the command line has no provider, or contains a secret.
-pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
+pub fn with_swarm_provider(proxy: &Service) -> Option<Vec<ServiceChange>> {
     let args = with_joined_values(&proxy.args);
     if !args.iter().any(|arg| strip_provider(arg).is_some()) {
         return None;
@@ -30,7 +31,7 @@ pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
     }
     words.push(quote_word(switch));
 
-    let mut options = ServiceValue::Arguments.option(proxy, &words.join(" "))?;
+    let mut options = vec![ServiceValue::Arguments.change(proxy, &words.join(" "))?];
     // Only the engine of a manager lists services, so a Traefik that uses the local socket has to run on one.
     let has_role_constraint = proxy
         .placement
@@ -38,7 +39,7 @@ pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
         .iter()
         .any(|constraint| constraint.contains("node.role"));
     if proxy.mounts_engine_socket() && !has_role_constraint {
-        options.push_str(" --constraint-add node.role==manager");
+        options.push(ServiceChange::Constraint("node.role==manager".into()));
     }
     Some(options)
 }
@@ -69,6 +70,7 @@ mod tests {
                 args,
                 ..Service::default()
             })
+            .map(|changes| changes[0].flag())
         };
         assert_eq!(
             of(

@@ -103,6 +103,6 @@ pub(super) fn move_bridge(
     Some(
         remedy!("paths/move-docker0", host, bip, addr)
             .then([edit, Step::restart_engine(host)])
-            .with_manual_steps(),
+            .needs_consent(),
     )
 }

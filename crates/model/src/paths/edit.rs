@@ -3,7 +3,7 @@
 use super::{ClientService, Platform};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{config_add_value, create_config, edit_config, next_name};
+use crate::service_edit::{add_config, create_config, edit_config, next_name};
 use crate::{CheckContext, Effect, LineEdit, Repair, ServiceChange, Step, Target};
 use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
@@ -137,11 +137,8 @@ fn cover_file_of_image(
         mode: READABLE_AND_EXECUTABLE,
         ..ConfigFile::default()
     };
-    let update = update_command(
-        format!("--config-add {}", config_add_value(&config_name, &file)),
-        workload.name,
-    );
-    step!("paths/cover-file-of-image", node, new, line, path).running([create, update])
+    let update = update_command([add_config(&config_name, &file)], workload.name);
+    step!("paths/cover-file-of-image", node, new, line, path).running([create.into(), update])
 }
 
 pub(super) fn restart_workload(workload: &ClientService<'_>, text: String) -> Step {

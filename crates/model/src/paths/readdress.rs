@@ -62,7 +62,7 @@ pub fn readdress(
         Origin::Argument => {
             let text = format!("write {new} in its command, and update the stack file too");
             let change = change_arguments(trace, new);
-            vec![Step::update(client, text, Vec::from_iter(change)).by_hand()]
+            vec![Step::update(client, text, Vec::from_iter(change)).needs_consent()]
         }
         Origin::File { at, port_line, .. } => edit_file(trace, at, *port_line, new, ctx),
         Origin::Label => {

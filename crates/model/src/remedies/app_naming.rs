@@ -100,7 +100,7 @@ struct Renaming<'a> {
     name: &'a str,
     service_changes: Vec<ServiceChange>,
     /// The option of `docker service update` that rewrites the command line.
-    command_option: Option<String>,
+    command_option: Option<ServiceChange>,
     file_edits: Vec<Step>,
     /// Instructions for which there is no command.
     manual_instructions: Vec<String>,
@@ -230,16 +230,12 @@ impl<'a> Renaming<'a> {
 
         // A rewritten command line is an option that `--fix` cannot apply, so all changes go into one manual command.
         if let Some(option) = &self.command_option {
-            let mut options: Vec<String> = self
-                .service_changes
-                .iter()
-                .map(ServiceChange::flag)
-                .collect();
+            let mut options = self.service_changes.clone();
             options.push(option.clone());
             return Step::update_by_hand(
                 service,
                 format!("{text}, and update the stack file too"),
-                options.join(" "),
+                options,
             );
         }
 
@@ -259,7 +255,7 @@ impl<'a> Renaming<'a> {
 
         // Without the manual instructions, the update would leave some settings with the old name. So it is not automatic.
         match self.member.spec {
-            Some(_) => Step::update(service, text, changes).by_hand(),
+            Some(_) => Step::update(service, text, changes).needs_consent(),
             // The specification is unknown, so give no command. A run on a manager may find commands for all of the changes.
             None => Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None),
         }
@@ -310,7 +306,7 @@ fn write_name_into_config(
 }
 
 /// The option of `docker service update` that gives these arguments new values. `None` if the place of a value is not certain.
-fn rewrite_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<String> {
+fn rewrite_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<ServiceChange> {
     let service = member.spec?;
     if new.is_empty() {
         return None;
@@ -414,7 +410,7 @@ fn bind_all_addresses(
     } else if are_all_in(Origin::Argument)
         && let Some(option) = rewrite_arguments(member, &new_values)
     {
-        Step::update_by_hand(member.service, text, option)
+        Step::update_by_hand(member.service, text, [option])
     } else {
         manual_step(member, text, ctx)
     }
@@ -470,7 +466,7 @@ fn use_eth0_address(
         "set {} to the address of its overlay, and update the stack file too",
         host_setting.setting.name
     );
-    Some(Step::update_by_hand(member.service, text, option))
+    Some(Step::update_by_hand(member.service, text, [option]))
 }
 
 /// Puts 0.0.0.0 in place of the host in a list of URLs. Drops other URLs with the same port, because binding them would then fail.

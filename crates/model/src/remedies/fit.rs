@@ -129,7 +129,7 @@ fn review_new_networks(step: &mut Step, is_internal: impl Fn(&str) -> bool) -> V
 
     // Someone closed that network on purpose, so a person has to open it.
     if opens_internal {
-        *step = step.by_hand();
+        *step = step.needs_consent();
     }
     warnings
 }

@@ -1,5 +1,6 @@
 //! Publishing a port on the nodes that run a task, without the routing mesh.
 
+use crate::Command;
 use crate::port_option;
 use std::fmt::Display;
 use swarm_facts::service::PublishedPort;
@@ -11,7 +12,7 @@ pub fn publish_in_host_mode(
     published: impl Display,
     target: u16,
     kept: &[PublishedPort],
-) -> Vec<String> {
+) -> Vec<Command> {
     let new = PublishedPort {
         ingress: false,
         target,
@@ -40,7 +41,7 @@ mod tests {
                 ingress,
             };
             let command =
-                publish_in_host_mode("dns", &old, old.published, old.target, &[]).concat();
+                publish_in_host_mode("dns", &old, old.published, old.target, &[])[0].line();
             assert!(
                 command.contains(&format!("--publish-rm {removed} ")),
                 "{command}"

@@ -1,7 +1,9 @@
 //! How a member of a swarm leaves it to join another.
 
+use crate::Command;
 use crate::remedies::BACKUP;
 use crate::{Remedy, Target};
+use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 
@@ -24,12 +26,13 @@ pub fn leave_first(host: &Host) -> Remedy {
     }
 
     // The engine needs `--force` if its swarm component is not running. A demoted manager refuses until it has become a worker.
+    let leave = Command::from(SwarmChange::Leave);
     let leave = if swarm.is_some_and(|swarm| swarm.state != LocalState::Active) {
-        "docker swarm leave --force".to_owned()
+        leave.wrapped(|line| format!("{line} --force"))
     } else if is_manager {
-        super::with_retries("docker swarm leave")
+        leave.wrapped(super::with_retries)
     } else {
-        "docker swarm leave".to_owned()
+        leave
     };
     steps.push(step!("shared/leave-and-repeat", name).running([leave]));
     remedy!("shared/leave-present-swarm", host, name).then(steps)

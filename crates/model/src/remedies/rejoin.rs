@@ -3,10 +3,12 @@
 //! The node leaves and joins again, and its old entry is removed from the node list. A manager is demoted first.
 
 use super::with_retries;
+use crate::Command;
 use crate::data_root::data_root_of;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
 use std::net::SocketAddr;
+use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::only;
 use swarm_facts::{Host, NodeId, NodeName};
 
@@ -232,10 +234,13 @@ pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let id = examined_host(node, ctx)
         .and_then(Host::own_id)
         .or_else(|| Some(only(entries)?.id.clone()));
-    let id = old_entry(id.as_ref(), node);
+    let word = old_entry(id.as_ref(), node);
 
     // The managers take some seconds to notice that it is down.
-    let commands = vec![with_retries(&format!("docker node rm {id}"))];
+    let commands = [Command::Changing {
+        line: with_retries(&format!("docker node rm {word}")),
+        changes: Vec::from_iter(id.map(|id| SwarmChange::RemoveNode(id.to_string()))),
+    }];
     step!("shared/remove-old-entry", Target::AnyManager).running(commands)
 }
 

@@ -2,8 +2,12 @@
 
 use super::with_retries;
 use crate::CheckContext;
+use crate::Command;
+use crate::ServiceChange;
+use crate::UpdateOption;
 use crate::port_option::{publish_add_value, publish_rm_value};
 use crate::remedy::shell_quote;
+use crate::service_change::update_command;
 use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 
@@ -45,7 +49,7 @@ pub fn create_again(wanted: &Network) -> Vec<String> {
 
 /// Like [`create_again`], for networks in use: also stops and detaches their services, and brings them back afterwards.
 /// Without the service list, which only a manager has, that part is left to the operator.
-pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<String> {
+pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<Command> {
     let updates: Vec<_> = ctx
         .snapshot
         .services
@@ -65,9 +69,14 @@ pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<St
         .map(|update| update.service.stop_seconds())
         .max()
     {
-        commands.push(format!("sleep {}", stop_secs.saturating_add(TEARDOWN_SECS)));
+        commands.push(format!("sleep {}", stop_secs.saturating_add(TEARDOWN_SECS)).into());
     }
-    commands.extend(wanted.iter().flat_map(recreate_with_retries));
+    commands.extend(
+        wanted
+            .iter()
+            .flat_map(recreate_with_retries)
+            .map(Command::Shell),
+    );
     commands.extend(updates.iter().map(|update| update.command(&update.attach)));
     commands
 }
@@ -75,8 +84,8 @@ pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<St
 /// The options of `docker service update` that take a service off some networks, and put it back.
 struct Reattachment<'a> {
     service: &'a Service,
-    detach: Vec<String>,
-    attach: Vec<String>,
+    detach: Vec<ServiceChange>,
+    attach: Vec<ServiceChange>,
 }
 
 impl<'a> Reattachment<'a> {
@@ -87,11 +96,11 @@ impl<'a> Reattachment<'a> {
         for network in networks {
             if network.ingress {
                 for port in service.ports.iter().filter(|port| port.ingress) {
-                    detach.push(format!("--publish-rm {}", publish_rm_value(port)));
-                    attach.push(format!("--publish-add {}", publish_add_value(port)));
+                    detach.push(UpdateOption::PublishRm.with(publish_rm_value(port)));
+                    attach.push(UpdateOption::PublishAdd.with(publish_add_value(port)));
                 }
             } else if service.networks.iter().any(|id| id == network.id.as_str()) {
-                detach.push(format!("--network-rm {}", shell_quote(&network.name)));
+                detach.push(UpdateOption::NetworkRm.with(&network.name));
                 attach.push(network_add_option(service, network));
             }
         }
@@ -101,12 +110,12 @@ impl<'a> Reattachment<'a> {
 
         // Tasks that start without the network might fail, and a failed update leaves old tasks on it. So run none meanwhile.
         if let Some(replicas) = service.replicas {
-            detach.push("--replicas 0".to_owned());
-            attach.push(format!("--replicas {replicas}"));
+            detach.push(ServiceChange::Replicas(0));
+            attach.push(ServiceChange::Replicas(replicas));
         } else {
             // A global service cannot be scaled, so give it a constraint that no node satisfies.
-            detach.push("--constraint-add node.id==none".to_owned());
-            attach.push("--constraint-rm node.id==none".to_owned());
+            detach.push(ServiceChange::Constraint("node.id==none".into()));
+            attach.push(ServiceChange::ConstraintGone("node.id==none".into()));
         }
         Some(Self {
             service,
@@ -115,23 +124,22 @@ impl<'a> Reattachment<'a> {
         })
     }
 
-    fn command(&self, options: &[String]) -> String {
-        format!(
-            "docker service update -d {} {}",
-            options.join(" "),
-            shell_quote(&self.service.name)
+    fn command(&self, changes: &[ServiceChange]) -> Command {
+        update_command(
+            [&[UpdateOption::Detach.on()], changes].concat(),
+            &self.service.name,
         )
     }
 }
 
-fn network_add_option(service: &Service, network: &Network) -> String {
+fn network_add_option(service: &Service, network: &Network) -> ServiceChange {
     let mut attachment = format!("name={}", network.name);
     for (id, alias) in &service.network_aliases {
         if id == network.id.as_str() {
             attachment += &format!(",alias={alias}");
         }
     }
-    format!("--network-add {}", shell_quote(&attachment))
+    UpdateOption::NetworkAdd.with(attachment)
 }
 
 /// Docker refuses both the removal and the creation for some seconds, until tasks have stopped and the node has let go of the network.

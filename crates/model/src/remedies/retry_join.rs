@@ -1,11 +1,13 @@
 //! The next attempt after a failed join.
 
 use super::rejoin::{join_command, role_name};
+use crate::Command;
 use crate::KnownRemedy as _;
 use crate::links::open_port::{Frontend, allow_port_commands, node_ports};
 use crate::members::join_failure::JoinFailure;
 use crate::{Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
+use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_catalogue::{Kind, Node as RemedyPlace};
 use swarm_facts::Host;
 use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, MANAGER_PORT};
@@ -99,8 +101,8 @@ pub fn join_again(
     as_manager: bool,
 ) -> Vec<Step> {
     let role = role_name(as_manager);
-    let join =
-        step!("join/with-printed-token", host, role).running([join_command(None, manager_addr)]);
+    let join = step!("join/with-printed-token", host, role)
+        .running([Command::from(SwarmChange::Join).wrapped(|_| join_command(None, manager_addr))]);
     if must_leave {
         vec![step!("shared/end-failed-join", host), join]
     } else {

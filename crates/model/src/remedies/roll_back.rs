@@ -178,7 +178,7 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
     };
 
     for step in &other.steps {
-        match step.by_hand() {
+        match step.needs_consent() {
             // The rollback is already the first step.
             Step::Manual(instruction) | Step::Alternative(instruction)
                 if instruction.commands.contains(&rollback) => {}

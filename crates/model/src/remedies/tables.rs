@@ -239,7 +239,7 @@ impl Call<'_> {
     }
 
     fn fill_instruction(&self, step: &StepTemplate) -> Instruction {
-        Instruction {
+        let mut instruction = Instruction {
             node: self.target_of(step),
             effect: step.effect,
             text: self.fill_text(&step.text),
@@ -249,8 +249,11 @@ impl Call<'_> {
                 .map(|command| command.filled(|line| self.fill_command(line)))
                 .collect(),
             logged: Vec::new(),
-            repairs: Vec::from_iter(step.repair.clone().map(|repair| self.fill_repair(repair))),
-        }
+            repairs: Vec::new(),
+            original: None,
+        };
+        instruction.add_repairs(step.repair.clone().map(|repair| self.fill_repair(repair)));
+        instruction
     }
 
     fn fill_step(&self, step: &StepTemplate) -> Step {

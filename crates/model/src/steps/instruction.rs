@@ -18,6 +18,18 @@ pub struct Instruction {
     pub logged: Vec<Logged>,
     /// Repairs that do the same as the commands. `--fix` offers them only at a terminal.
     pub repairs: Vec<Repair>,
+    /// The step that this one was before it came to need a person's consent. Its forecast stays the same.
+    #[doc(hidden)]
+    pub original: Option<Box<Step>>,
+}
+
+impl Instruction {
+    pub(crate) fn add_repairs(&mut self, repairs: impl IntoIterator<Item = Repair>) {
+        for repair in repairs {
+            self.commands.extend(repair.command());
+            self.repairs.push(repair);
+        }
+    }
 }
 
 impl Step {
@@ -36,6 +48,7 @@ impl Step {
             commands,
             logged: Vec::new(),
             repairs: Vec::new(),
+            original: None,
         })
     }
 
@@ -48,8 +61,13 @@ impl Step {
         })
     }
 
-    /// Turns the step into a manual one, which `--fix` does not apply unattended.
+    #[doc(hidden)]
     pub fn by_hand(&self) -> Self {
+        self.needs_consent()
+    }
+
+    /// The same change, which a person has to agree to. `--fix` does not apply it unattended.
+    pub fn needs_consent(&self) -> Self {
         let change_nothing = |_: &mut Instruction| ();
         self.clone().edited(change_nothing)
     }
@@ -65,7 +83,12 @@ impl Step {
         })
     }
 
-    /// Declares the repairs that do the same as all its commands.
+    /// Adds repairs, with the commands that make them.
+    pub fn making(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+        self.edited(|instruction| instruction.add_repairs(repairs))
+    }
+
+    /// Declares the repairs that do the same as all its commands. It is for those that have no [`Repair::command`].
     pub fn offering(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
         self.edited(|instruction| instruction.repairs.extend(repairs))
     }
@@ -156,6 +179,7 @@ impl Step {
             commands,
             logged: Vec::new(),
             repairs: self.repairs(),
+            original: Some(Box::new(self)),
         }
     }
 }

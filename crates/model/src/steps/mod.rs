@@ -17,7 +17,8 @@ use crate::remedies::BACKUP;
 use crate::remedies::rejoin::{join_command, role_name};
 use crate::remedies::remove_network::create_again;
 use crate::service_change::update_command;
-use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
+use crate::{FirewallChange, JsonRepair, ServiceChange, Target, UpdateOption, port_option};
+use crate::{FirewallPurpose, KernelEffect};
 use std::net::{IpAddr, SocketAddr};
 use swarm_catalogue::quote::shell_line;
 use swarm_catalogue::quote::shell_quote;
@@ -29,6 +30,8 @@ use swarm_facts::service::PublishedPort;
 
 /// The file for the kernel settings of a swarm. The last file wins, and hardening scripts name theirs `99-*.conf`.
 pub const SYSCTL_FILE: &str = "/etc/sysctl.d/zz-swarm.conf";
+
+const LIVE_RESTORE: &str = "/live-restore";
 
 const RENEW_CERTIFICATE_TEXT: &str = "back up the swarm state, start dockerd without it, then re-create the cluster \
                                       from it, which accepts the expired certificate and renews it";
@@ -57,6 +60,8 @@ pub enum Step {
         /// The syntax errors, each with only one possible repair.
         repairs: Vec<JsonRepair>,
     },
+    /// Remove `--live-restore` from the unit or the environment file that starts dockerd.
+    RemoveLiveRestoreFlag { node: Target },
     /// Set a kernel parameter, now and at every boot.
     SetSysctl {
         node: Target,
@@ -230,18 +235,36 @@ impl Step {
     /// The effect of the step on the swarm.
     pub fn effect(&self) -> Effect {
         match self {
+            Self::EditJson {
+                to: None,
+                rejected: true,
+                ..
+            } => Effect::Configures,
+            Self::EditJson { pointer, .. } if pointer != LIVE_RESTORE => Effect::ChangesSettings,
+            Self::SetSysctl { key, .. } if KernelEffect::of_sysctl(key) == KernelEffect::Other => {
+                Effect::ChangesSettings
+            }
+            Self::EnableUnit { .. } => Effect::ChangesSettings,
+            Self::ChangeFirewall { changes, .. }
+                if changes
+                    .iter()
+                    .any(|change| change.purpose() != FirewallPurpose::SwarmPort) =>
+            {
+                Effect::GrantsAccess
+            }
             Self::EditJson { .. }
+            | Self::RemoveLiveRestoreFlag { .. }
             | Self::RepairJson { .. }
             | Self::SetSysctl { .. }
             | Self::LoadModule { .. }
             | Self::ChangeFirewall { .. }
             | Self::ReloadEngine { .. }
-            | Self::StartUnit { .. }
-            | Self::EnableUnit { .. }
             | Self::CreateIngress { .. }
             | Self::CreateGatewayBridge { .. }
             | Self::Unlock { .. } => Effect::Configures,
-            Self::StartEngine { .. } | Self::ActivateNode { .. } => Effect::StartsTasks,
+            Self::StartEngine { .. } | Self::StartUnit { .. } | Self::ActivateNode { .. } => {
+                Effect::StartsTasks
+            }
             Self::AddAddress { .. } => Effect::ChangesTraffic,
             Self::UpdateService { changes, .. } => changes
                 .iter()
@@ -265,6 +288,7 @@ impl Step {
     pub fn target(&self) -> &Target {
         match self {
             Self::EditJson { node, .. }
+            | Self::RemoveLiveRestoreFlag { node }
             | Self::RepairJson { node, .. }
             | Self::SetSysctl { node, .. }
             | Self::LoadModule { node, .. }
@@ -298,6 +322,7 @@ impl Step {
         pub fn kind, const KINDS;
         Self::EditJson { .. } => "edit-json",
         Self::RepairJson { .. } => "repair-json",
+        Self::RemoveLiveRestoreFlag { .. } => "remove-flag",
         Self::SetSysctl { .. } => "set-sysctl",
         Self::LoadModule { .. } => "load-module",
         Self::ChangeFirewall { .. } => "change-firewall",
@@ -346,6 +371,7 @@ impl Step {
                 let repairs: Vec<_> = repairs.iter().map(JsonRepair::to_string).collect();
                 format!("in {file}, {}", repairs.join(", then "))
             }
+            Self::RemoveLiveRestoreFlag { node } => remove_live_restore_flag(node).text(),
             Self::SetSysctl { key, to, .. } => format!("set {key} to {to}, now and at every boot"),
             Self::LoadModule { module, .. } => {
                 format!("load the kernel module {module}, now and at every boot")
@@ -412,7 +438,12 @@ impl Step {
     /// The shell commands that carry out the step.
     pub fn commands(&self) -> Vec<String> {
         match self {
+            // No reload may follow that would show the result.
+            Self::EditJson { file, pointer, .. } if pointer == LIVE_RESTORE => {
+                vec![format!("grep -n live-restore {}", shell_quote(file))]
+            }
             Self::EditJson { .. } => Vec::new(),
+            Self::RemoveLiveRestoreFlag { node } => remove_live_restore_flag(node).commands(),
             Self::RepairJson { .. } => vec!["dockerd --validate".to_owned()],
             Self::SetSysctl { key, to, .. } => {
                 vec![
@@ -517,6 +548,16 @@ impl Step {
     }
 }
 
+/// The same step, as a person carries it out.
+fn remove_live_restore_flag(node: &Target) -> Step {
+    step!(
+        "engine/remove-flag",
+        node.clone(),
+        key = "live-restore",
+        shell_flag = "--live-restore(=[a-z]+)?"
+    )
+}
+
 fn describe_ingress_recreation(
     network: &str,
     subnet: &str,
@@ -544,10 +585,9 @@ fn describe_forced_cluster(lost: &[String]) -> String {
 
 /// One update with all changes, followed by a further update for each change that takes two, such as that of a port.
 fn update_commands(service: &str, changes: &[ServiceChange]) -> Vec<String> {
-    let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
-    let mut commands = vec![update_command(flags.join(" "), service)];
-    for flag in changes.iter().filter_map(ServiceChange::later_flag) {
-        commands.push(update_command(flag, service));
+    let mut commands = vec![update_command(changes.iter().cloned(), service).line()];
+    for change in changes.iter().filter_map(ServiceChange::later_changes) {
+        commands.push(update_command(change, service).line());
     }
     commands
 }
@@ -560,13 +600,10 @@ fn recreate_ingress_commands(
     let mut unpublish = Vec::new();
     let mut publish = Vec::new();
     for (service, ports) in published {
-        let remove: Vec<_> = ports
-            .iter()
-            .map(|port| format!("--publish-rm {}", port_option::publish_rm_value(port)))
-            .collect();
-        let add = port_option::add_all(ports.iter().cloned()).unwrap_or_default();
-        unpublish.push(update_command(remove.join(" "), service));
-        publish.push(update_command(add, service));
+        let remove = ports.iter().map(port_option::publish_rm_value);
+        let remove = remove.map(|value| UpdateOption::PublishRm.with(value));
+        unpublish.push(update_command(remove, service).line());
+        publish.push(update_command(port_option::add_all(ports.iter().cloned()), service).line());
     }
 
     let wanted = Network {

@@ -1,8 +1,10 @@
 //! The changes that `--fix` can make once the user has agreed to a step.
 
-use crate::{FirewallChange, Properties, ServiceChange};
+use crate::service_change::update_command;
+use crate::{Command, FirewallChange, Properties, ServiceChange, shell_quote};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
+use swarm_catalogue::swarm_change::SwarmChange;
 
 /// An ordinary repair. It is data, so that the node which finds a problem can hand it to the node which can repair it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,6 +141,40 @@ impl RuleChain {
 }
 
 impl Repair {
+    /// The command that makes the repair. Returns `None` if that depends on more than the repair holds, such as how a file is mounted.
+    pub fn command(&self) -> Option<Command> {
+        Some(match self {
+            Self::Update { service, changes } => update_command(changes.clone(), service),
+            Self::RollBack { service } => SwarmChange::RollBack(service.clone()).into(),
+            Self::SetVariable { service, name } => {
+                update_command([ServiceChange::variable(name, "VALUE")], service)
+            }
+            Self::SetImage { service } => {
+                update_command([ServiceChange::Image("IMAGE".into())], service)
+            }
+            Self::LabelNode { node, label, value } => Command::from(SwarmChange::UpdateNode {
+                node: node.clone(),
+                options: vec![("--label-add".into(), format!("{label}={value}"))],
+            }),
+            Self::StartContainer { name } => format!("docker start {}", shell_quote(name)).into(),
+            Self::ConnectContainer { name, network } => {
+                let (name, network) = (shell_quote(name), shell_quote(network));
+                format!("docker network connect {network} {name}").into()
+            }
+            Self::SetProperties { path, properties } => properties.command(path).into(),
+            Self::AllowPort { protocol, port } => {
+                format!("ufw route allow proto {protocol} from any to any port {port}").into()
+            }
+            Self::AcceptPort { chain, rule, .. } => chain.insert(rule.clone()).command().into(),
+            Self::CreateFolder { .. }
+            | Self::EditFile { .. }
+            | Self::ReplaceConfig { .. }
+            | Self::SetConfigProperties { .. }
+            | Self::AddAddress { .. }
+            | Self::RestartEngine => return None,
+        })
+    }
+
     /// The service whose specification it changes.
     pub fn service(&self) -> Option<&str> {
         match self {

@@ -117,7 +117,7 @@ impl Cause {
                     SUGGESTED_START_PERIOD_MINUTES,
                 )],
             );
-            vec![wait.by_hand(), correction.instead()]
+            vec![wait.needs_consent(), correction.instead()]
         } else {
             vec![correction]
         };

@@ -2,8 +2,8 @@
 
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
+use crate::ServiceChange;
 use crate::apps::workload::base_name;
-use crate::remedy::shell_quote;
 
 /// Finds a Caddy route in the labels of a service that shares no network with Caddy.
 pub fn flaws(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Vec<Flaw> {
@@ -58,7 +58,7 @@ fn find_unreachable_route(service: &Workload<'_>, workloads: &[Workload<'_>]) ->
         edit: format!("add {network} under networks of {name}"),
         update: (
             format!("attach it to {network}"),
-            Some(format!("--network-add {}", shell_quote(network))),
+            Some(ServiceChange::Network(network.to_string())),
         ),
     })
 }

@@ -3,6 +3,8 @@
 use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
+use crate::ServiceChange;
+use crate::UpdateOption;
 use crate::apps::traefik::docker_provider;
 
 const SOCKET: &str = "/var/run/docker.sock";
@@ -125,7 +127,7 @@ fn find_missing_socket(
         edit: format!("add `- {SOCKET}:{SOCKET}` under volumes"),
         update: (
             "mount the socket".to_owned(),
-            Some(format!("--mount-add type=bind,src={SOCKET},dst={SOCKET}")),
+            Some(UpdateOption::MountAdd.with(format!("type=bind,src={SOCKET},dst={SOCKET}"))),
         ),
     })
 }
@@ -155,7 +157,7 @@ fn find_wrong_cluster_address(service: &Workload<'_>, workloads: &[Workload<'_>]
         edit: format!("write {CLUSTER}={wanted}"),
         update: (
             "name its tasks".to_owned(),
-            Some(format!("--env-add {CLUSTER}={wanted}")),
+            Some(ServiceChange::variable(CLUSTER, wanted)),
         ),
     })
 }

@@ -12,6 +12,7 @@ mod view;
 
 pub use view::{Setting, Workload};
 
+use crate::ServiceChange;
 use crate::{Confidence, Severity};
 
 /// Judges one service; the slice has all services of its file or swarm.
@@ -35,6 +36,6 @@ pub struct Flaw {
     pub title: String,
     /// What to change in the stack file, at the line of the first setting.
     pub edit: String,
-    /// What to do for a running service, and the options of `docker service update` for it.
-    pub update: (String, Option<String>),
+    /// What to do for a running service, and the change for it.
+    pub update: (String, Option<ServiceChange>),
 }

@@ -2,7 +2,8 @@
 
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
-use crate::remedy::shell_quote;
+use crate::ServiceChange;
+use crate::UpdateOption;
 use std::collections::BTreeSet;
 use swarm_facts::only;
 
@@ -91,7 +92,7 @@ fn missing_secret(service: &Workload<'_>, reference: Reference<'_>) -> Flaw {
 }
 
 /// The option of `docker service update` that corrects the path, or else adds the secret.
-fn update_option(service: &Workload<'_>, reference: Reference<'_>) -> Option<String> {
+fn update_option(service: &Workload<'_>, reference: Reference<'_>) -> Option<ServiceChange> {
     let Reference { place, path, .. } = reference;
     let normalize = |name: &str| name.to_ascii_lowercase().replace(['-', '_', '.'], "");
     let similar = service
@@ -105,14 +106,13 @@ fn update_option(service: &Workload<'_>, reference: Reference<'_>) -> Option<Str
 
     // A variable that holds nothing but the path can be pointed at the secret with a similar name, or at the only secret.
     if is_whole_variable && let Some(meant) = similar.or(only(service.secret_files.iter())) {
-        let assignment = format!("{place}={FOLDER}{meant}");
-        return Some(format!("--env-add {}", shell_quote(&assignment)));
+        return Some(ServiceChange::variable(place, format!("{FOLDER}{meant}")));
     }
     // If the path is only misspelt, there is no secret of that name to add.
     if similar.is_some() {
         return None;
     }
-    Some(format!("--secret-add {}", shell_quote(path)))
+    Some(UpdateOption::SecretAdd.with(path))
 }
 
 fn secret_paths(text: &str) -> impl Iterator<Item = &str> {

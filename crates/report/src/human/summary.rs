@@ -173,6 +173,9 @@ pub(super) fn write_first_step(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
+    if let Some(step) = &diagnosis.after_refusal {
+        return write_next(writer, step, "");
+    }
     let Some(step) = remedy.steps.first() else {
         return Ok(());
     };
@@ -200,6 +203,14 @@ pub(super) fn write_first_step(
         format!(" ({})", notes.join(", "))
     };
 
+    write_next(writer, step, &aside)
+}
+
+fn write_next(
+    writer: &mut ReportWriter<'_>,
+    step: &swarm_model::Step,
+    aside: &str,
+) -> io::Result<()> {
     let lead = Span::new(Style::Bold, format!("Next, on {}{aside}: ", step.target()));
     writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
     for command in step.commands() {

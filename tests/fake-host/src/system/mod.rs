@@ -135,6 +135,10 @@ impl FakeSystem {
             b"0: 00000000:1F0A 00000000:0000 0A".to_vec(),
         );
         state.files.insert(CERTIFICATE.into(), PEM.into());
+        state.files.insert(
+            "/etc/default/docker".into(),
+            b"DOCKER_OPTS=--live-restore\n".to_vec(),
+        );
         state
             .files
             .insert(format!("{STATE}/state.json").into(), b"[]".to_vec());

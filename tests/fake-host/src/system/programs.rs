@@ -14,6 +14,7 @@ impl State {
             ["systemctl", "stop", units @ ..] => {
                 self.engine_runs = !units.contains(&"docker.socket")
             }
+            ["systemctl", "show" | "daemon-reload", ..] => {}
             ["systemctl", _, _] => self.engine_runs = true,
             ["systemctl", "enable", "--", unit] => drop(self.enabled_units.insert((*unit).into())),
             ["systemctl", "disable", "--", unit] => drop(self.enabled_units.remove(*unit)),

@@ -4,8 +4,8 @@ use super::{Diagnosis, Scheduling};
 use swarm_facts::TaskState;
 use swarm_facts::service::{Resources, Task};
 use swarm_facts::swarm::Node;
+use swarm_model::UpdateOption;
 use swarm_model::phrase::join_names;
-use swarm_model::remedy::shell_quote;
 use swarm_model::{ServiceChange, Step};
 
 const MAX_LISTED_NODES: usize = 8;
@@ -43,7 +43,7 @@ impl Scheduling<'_> {
             text,
             self.reservations_that_fit(available),
         )
-        .by_hand();
+        .needs_consent();
         Diagnosis::new(self.describe_shortage(available), nodes.collect(), [step])
     }
 
@@ -156,13 +156,9 @@ impl Scheduling<'_> {
 
         let remove = lacking
             .iter()
-            .map(|(kind, _)| format!("--generic-resource-rm {}", shell_quote(kind)));
+            .map(|(kind, _)| UpdateOption::GenericResourceRm.with(kind));
         let text = "list the node's devices under `node-generic-resources` in its daemon.json and restart its engine, or reserve less";
-        let step = Step::update_by_hand(
-            &self.service.name,
-            text,
-            remove.collect::<Vec<_>>().join(" "),
-        );
+        let step = Step::update_by_hand(&self.service.name, text, remove);
         let reason = format!(
             "each task reserves {}, and no node has that much",
             join_names(&asked)

@@ -2,6 +2,7 @@
 
 use super::inspected::{Inspected, Mount, existing_tag, inspect_container, is_image_id};
 use super::listed::RunningContainer;
+use super::newer_file::find_newer_file;
 use crate::concurrency::{join_at_most, spawn_detached};
 use crate::engine::api::running;
 use crate::{Artifact, ArtifactLocation, Session, millis};
@@ -96,6 +97,7 @@ async fn read_plain(
         anonymous_volumes,
         is_paused: state.paused,
         missing_sources: missing_sources(session, container).await,
+        newer_file: find_newer_file(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
     })
 }
@@ -138,6 +140,7 @@ async fn read_task(
         image: image_state(session, container).await,
         missing_sources: missing_sources(session, container).await,
         is_global: slot.is_some_and(|slot| slot.parse::<u64>().is_err()),
+        newer_file: find_newer_file(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
         mounts: data_mounts(session, container).await,
     }

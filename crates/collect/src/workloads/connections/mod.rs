@@ -9,6 +9,7 @@ mod inside;
 mod inspected;
 pub(crate) mod inventory;
 mod listed;
+mod newer_file;
 mod output;
 mod proxy;
 pub(crate) mod published;
@@ -406,6 +407,7 @@ fn examine_inside(
     add_failures(&mut client.dependencies, output.failures(now), |host| {
         inside::possible_addresses(host, &hosts, directory, &client.attachments)
     });
+    note_failures_at_start(&mut client, output);
     proxy.remove_unused(&mut client.dependencies);
 
     inside::probe_dependencies(&process, &mut client, &hosts, directory).map_err(|why| {
@@ -425,6 +427,23 @@ fn examine_inside(
         process.real_path(path)
     });
     Ok(client)
+}
+
+fn note_failures_at_start(client: &mut Client, output: &Output) {
+    if client.dependencies.iter().all(|own| own.failure.is_none()) {
+        return;
+    }
+    let lines = Line::all(&output.start).chain(Line::all(&output.tail));
+    let startup_lines = lines.filter(|line| output::is_from_startup(line, client.started));
+    let mut at_start = client.dependencies.clone();
+    for dependency in &mut at_start {
+        dependency.failure = None;
+    }
+    add_failures(&mut at_start, startup_lines, |_| Vec::new());
+
+    for (dependency, early) in client.dependencies.iter_mut().zip(at_start) {
+        dependency.fails_since_start = dependency.failure.is_some() && early.failure.is_some();
+    }
 }
 
 /// Lists the mount points whose source was deleted on the node.

@@ -1,6 +1,7 @@
 //! Remedies for a ZooKeeper server's own entry in the server list, `server.N=HOST:PORT:PORT`.
 
 use super::replace_host;
+use crate::UpdateOption;
 use crate::apps::app_member::Member;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
 use swarm_facts::app::{HostSetting, Origin};
@@ -47,7 +48,11 @@ pub(super) fn bind_zookeeper_wildcard(
                 "let {} resolve to its task (endpoint_mode: dnsrr), and update the stack file too",
                 host_setting.host
             );
-            Step::update_by_hand(member.service, text, "--endpoint-mode dnsrr".to_owned())
+            Step::update_by_hand(
+                member.service,
+                text,
+                [UpdateOption::EndpointMode.with("dnsrr")],
+            )
         }
         _ => step!(
             "shared/replace-own-entry",

@@ -7,7 +7,6 @@ use super::identity::Identity;
 use crate::apps::app_member::Member;
 use crate::apps::host_scope::scope_of_literal;
 use crate::remedy::shell_quote;
-use crate::service_change::update_command;
 use crate::service_edit::edit_config_as;
 use crate::{CheckContext, Effect, Properties, Repair, ServiceChange, Step, Target};
 use swarm_facts::NodeName;
@@ -201,17 +200,12 @@ impl Changes {
             _ if self.file_changes.is_empty() => vec![update],
             PropertiesSource::File { node, path, .. } => {
                 let text = format!("in {path}, {}", self.file_changes);
-                let edit = Step::manual(
-                    node.clone(),
-                    Effect::Configures,
-                    text,
-                    [self.file_changes.command(path)],
-                );
+                let edit = Step::manual(node.clone(), Effect::Configures, text, None);
                 let repair = Repair::SetProperties {
                     path: path.clone(),
                     properties: self.file_changes,
                 };
-                vec![edit.offering([repair]), update]
+                vec![edit.making([repair]), update]
             }
             PropertiesSource::Config(config) => vec![self.into_new_config(config, member)],
             PropertiesSource::Variables | PropertiesSource::Unknown => vec![update],
@@ -225,36 +219,25 @@ impl Changes {
             instructions.push(format!("in nifi.properties, {}", self.file_changes));
         }
 
-        let flags = Vec::from_iter(self.service_changes.iter().map(ServiceChange::flag));
-        let has_command = !flags.is_empty() && member.spec.is_some();
-        let command = has_command.then(|| update_command(flags.join(" "), member.service));
-        Step::manual(
-            Target::AnyManager,
-            Effect::RestartsTasks,
-            instructions.join("; "),
-            command,
-        )
+        let changes = self.service_changes.into_iter();
+        let changes = changes.filter(|_| member.spec.is_some());
+        Step::update_by_hand(member.service, instructions.join("; "), changes)
     }
 
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
     fn into_new_config(self, config: &ConfigFile, member: &Member<'_>) -> Step {
-        let flags: Vec<String> = self
-            .service_changes
-            .iter()
-            .map(ServiceChange::flag)
-            .collect();
         // Other nodes may share the config, and a deploy leaves an earlier copy behind. So the name is new with each update.
         let service = member.service;
         let updated = member.spec.and_then(|spec| spec.updated);
         let copy = format!("{service}.{}", updated.map_or(0, |at| at.as_second()));
-        let command = edit_config_as(
+        let [create, update] = edit_config_as(
             &copy,
             service,
             config,
             &self.file_changes.sed_script(),
-            &flags,
-        )
-        .join(" && ");
+            &self.service_changes,
+        );
+        let command = update.wrapped(|update| format!("{} && {update}", create.line()));
         let text = format!(
             "in a copy of the config {} and in its source, {}",
             config.name, self.file_changes
@@ -267,7 +250,9 @@ impl Changes {
             properties: self.file_changes,
             changes: self.service_changes,
         };
-        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, [command]).offering([repair])
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
+            .running([command])
+            .offering([repair])
     }
 }
 

@@ -7,6 +7,8 @@
 
 use super::Explained;
 use crate::KnownRemedy as _;
+use crate::ServiceChange;
+use crate::UpdateOption;
 use crate::apps::traefik_provider::with_swarm_provider;
 use crate::data_root::data_root_of;
 use crate::phrase::join_names;
@@ -114,8 +116,9 @@ impl Explained<'_> {
                 Target::AnyManager,
                 Effect::RestartsTasks,
                 self.error.remedy(),
-                commands,
-            );
+                None,
+            )
+            .running(commands);
             return Some(base_remedy.then([step]));
         }
 
@@ -139,7 +142,7 @@ impl Explained<'_> {
                 ]
             }
             Kind::SwarmProvider => vec![self.update_step(service, with_swarm_provider(service)?)],
-            Kind::NoSpace => vec![self.update_step(service, self.larger_tmpfs_option(service)?)],
+            Kind::NoSpace => vec![self.update_step(service, [self.larger_tmpfs_option(service)?])],
             Kind::PrivateFile => self.make_file_private(service, services, node, &data_roots)?,
             Kind::ReadOnly => {
                 return Some(
@@ -153,13 +156,17 @@ impl Explained<'_> {
         Some(base_remedy.then(steps))
     }
 
-    fn update_step(&self, service: &Service, options: String) -> Step {
+    fn update_step(
+        &self,
+        service: &Service,
+        options: impl IntoIterator<Item = ServiceChange>,
+    ) -> Step {
         Step::update_by_hand(&service.name, self.error.remedy(), options)
     }
 
     fn return_to_earlier_image(&self, service: &Service) -> Option<Step> {
         let with_image =
-            |image: &str| self.update_step(service, format!("--image {}", shell_quote(image)));
+            |image: &str| self.update_step(service, [ServiceChange::Image(image.to_owned())]);
         if let Some(previous) = service
             .previous_image
             .as_ref()
@@ -198,11 +205,11 @@ impl Explained<'_> {
             || "mode=0444".to_owned(),
             |uid| format!("uid={uid},mode=0400"),
         );
-        let added = shell_quote(&format!(
-            "source={secret},{},{rights}",
-            csv_field("target", file)
-        ));
-        let options = format!("--secret-rm {} --secret-add {added}", shell_quote(secret));
+        let added = format!("source={secret},{},{rights}", csv_field("target", file));
+        let options = [
+            UpdateOption::SecretRm.with(secret),
+            UpdateOption::SecretAdd.with(added),
+        ];
         Some(
             self.update_step(service, options)
                 .with_effect(Effect::GrantsAccess),
@@ -248,21 +255,19 @@ impl Explained<'_> {
         )
         .running([make_private(&file, service)]);
         let restart =
-            Step::update_by_hand(&service.name, "restart the service", "--force".to_owned());
+            Step::update_by_hand(&service.name, "restart the service", [ServiceChange::Force]);
         Some(vec![restrict.using([file.path]), restart])
     }
 
     fn make_secret_private(&self, service: &Service, secret: &str, file: &str) -> Step {
         let owner =
             known_uid(service).map_or_else(|| uid_lookup_command(service), |uid| uid.to_string());
-        let added = shell_quote(&format!(
-            "source={secret},{},mode=0400",
-            csv_field("target", file)
-        ));
-        let options = format!(
-            "--secret-rm {} --secret-add {added},uid={owner}",
-            shell_quote(secret)
-        );
+        let added = format!("source={secret},{},mode=0400", csv_field("target", file));
+        let option = format!("--secret-add {},uid={owner}", shell_quote(&added));
+        let options = [
+            UpdateOption::SecretRm.with(secret),
+            UpdateOption::SecretAdd.with(added).printed_as(option),
+        ];
         self.update_step(service, options)
     }
 
@@ -301,7 +306,7 @@ impl Explained<'_> {
         ))
     }
 
-    fn larger_tmpfs_option(&self, service: &Service) -> Option<String> {
+    fn larger_tmpfs_option(&self, service: &Service) -> Option<ServiceChange> {
         const GROWTH_FACTOR: u64 = 4;
         const MIN_SIZE_MIB: u64 = 256;
 
@@ -326,7 +331,7 @@ impl Explained<'_> {
             "type=tmpfs,{},tmpfs-size={mib}m",
             csv_field("target", &mount.target)
         );
-        Some(format!("--mount-add {}", shell_quote(&value)))
+        Some(UpdateOption::MountAdd.with(value))
     }
 
     /// Makes the service's user the owner of a folder that the specification mounts for writing.

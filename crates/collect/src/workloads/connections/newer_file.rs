@@ -1,0 +1,140 @@
+//! Finds a mounted file of settings that has changed since its container started. The next start would be the first to read it.
+
+use super::inspected::{Mount, inspect_container};
+use super::listed::RunningContainer;
+use crate::Session;
+use crate::concurrency::spawn_detached;
+use std::collections::VecDeque;
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use swarm_facts::{SignedDuration, Timestamp};
+
+/// The entries of one mount that are looked at, those near its top first.
+const MAX_ENTRIES: usize = 500;
+/// A start script may write to a writable mount.
+const START_TIME: SignedDuration = SignedDuration::from_secs(10);
+/// In a folder, a file with another ending counts as data or content.
+const ENDINGS_OF_SETTINGS: [&str; 12] = [
+    "cfg",
+    "cnf",
+    "conf",
+    "env",
+    "hcl",
+    "ini",
+    "properties",
+    "sh",
+    "template",
+    "toml",
+    "yaml",
+    "yml",
+];
+/// The system changes these all the time, and programs mount them to watch it.
+const SYSTEM_FOLDERS: [&str; 7] = [
+    "/dev",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/lib/docker",
+    "/var/log",
+    "/var/run",
+];
+
+pub(super) async fn find_newer_file(
+    session: &Session,
+    container: &RunningContainer,
+) -> Option<String> {
+    let mounts = container
+        .mounts
+        .iter()
+        .flatten()
+        .filter(|mount| is_of_user(mount));
+    let mounts =
+        Vec::from_iter(mounts.map(|mount| (PathBuf::from(&mount.source), mount.is_writable)));
+    if mounts.is_empty() || session.off_node_gap().is_some() {
+        return None;
+    }
+
+    let started = inspect_container(session, &container.id)
+        .await
+        .ok()?
+        .state
+        .started_at?;
+    let search = move || {
+        Ok(mounts.iter().find_map(|(source, is_writable)| {
+            let grace = if *is_writable && source.is_dir() {
+                START_TIME
+            } else {
+                SignedDuration::ZERO
+            };
+            find_in(source, started + grace)
+        }))
+    };
+    Some(spawn_detached(search).await.ok()??.display().to_string())
+}
+
+fn is_of_user(mount: &Mount) -> bool {
+    let source = Path::new(&mount.source);
+    mount.r#type == "bind"
+        && source != Path::new("/")
+        && !SYSTEM_FOLDERS
+            .iter()
+            .any(|folder| source.starts_with(folder))
+}
+
+fn find_in(source: &Path, since: Timestamp) -> Option<PathBuf> {
+    // A copy may keep the time of its content, but not that of its inode.
+    let is_newer = |file: &Metadata| {
+        let changed = Timestamp::new(file.ctime(), file.ctime_nsec().try_into().unwrap_or(0));
+        file.is_file() && changed.is_ok_and(|changed| changed > since)
+    };
+    if is_newer(&source.metadata().ok()?) {
+        return Some(source.to_owned());
+    }
+
+    let mut folders = VecDeque::from([source.to_owned()]);
+    let mut remaining = MAX_ENTRIES;
+    while let Some(folder) = folders.pop_front() {
+        for entry in folder.read_dir().into_iter().flatten().flatten() {
+            remaining = remaining.checked_sub(1)?;
+            let path = entry.path();
+            let ending = path
+                .extension()
+                .and_then(|ending| ending.to_str())
+                .unwrap_or_default();
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                folders.push_back(path);
+            } else if ENDINGS_OF_SETTINGS.contains(&ending)
+                && path.metadata().is_ok_and(|file| is_newer(&file))
+            {
+                return Some(path);
+            }
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn in_a_folder_only_settings_count() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name| folder.path().join(name);
+        let before = Timestamp::now() - SignedDuration::from_mins(1);
+        let after = Timestamp::now() + SignedDuration::from_mins(1);
+
+        std::fs::write(path("rows.db"), "").unwrap();
+        assert_eq!(find_in(folder.path(), before), None);
+        assert_eq!(find_in(&path("rows.db"), before), Some(path("rows.db")));
+
+        std::fs::create_dir(path("sites")).unwrap();
+        std::fs::write(path("sites/shop.conf"), "").unwrap();
+        assert_eq!(
+            find_in(folder.path(), before),
+            Some(path("sites/shop.conf"))
+        );
+        assert_eq!(find_in(folder.path(), after), None);
+    }
+}

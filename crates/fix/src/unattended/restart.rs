@@ -1,0 +1,176 @@
+//! Operations that start a process. It has to get what it got before.
+//!
+//! The forecast compares daemon.json and the unit with the running dockerd, option by option.
+
+use super::{Doubt, Situation};
+use serde::{Deserialize, Serialize};
+use swarm_facts::log::Line;
+use swarm_facts::{Host, Timestamp};
+use swarm_model::phrase::join_names;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Restart {
+    /// dockerd stops and starts, with all its containers.
+    Engine {
+        /// The running units that systemd stops with it. `None` if systemd did not say.
+        bound_units: Option<Vec<String>>,
+    },
+    /// A dockerd that does not run is started.
+    StoppedEngine {
+        /// Whether its last start has failed, or it has crashed. Otherwise somebody has stopped it.
+        has_failed: bool,
+        /// When systemd last started it, in seconds since the boot.
+        started_after_boot: Option<i64>,
+    },
+    /// The tasks of this service are replaced.
+    Tasks(String),
+}
+
+impl Restart {
+    pub(super) fn doubt(&self, situation: &Situation<'_>) -> Option<Doubt> {
+        let node = situation.node;
+        match self {
+            Self::Engine { bound_units: None } => Some(Doubt::new(
+                node,
+                format!("systemd on {node} did not say which units stop with dockerd"),
+            )),
+            Self::Engine {
+                bound_units: Some(units),
+            } if !units.is_empty() => Some(Doubt::new(
+                node,
+                format!(
+                    "systemd on {node} stops {} with dockerd, and the doctor cannot know what that removes",
+                    join_names(units)
+                ),
+            )),
+            Self::Engine { .. } => newer_file(situation.host()?, |_| true),
+            Self::StoppedEngine {
+                has_failed: true, ..
+            } => None,
+            Self::StoppedEngine {
+                started_after_boot, ..
+            } => {
+                let is_unchanged = situation
+                    .host()
+                    .is_some_and(|host| has_started_with_its_settings(host, *started_after_boot));
+                let summary = format!(
+                    "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
+                );
+                (!is_unchanged).then(|| Doubt::new(node, summary))
+            }
+            Self::Tasks(service) => {
+                let mut hosts = situation.ctx.snapshot.hosts.iter();
+                hosts.find_map(|host| newer_file(host, |name| name == service))
+            }
+        }
+    }
+}
+
+/// The forecast reports a host whose containers are unknown.
+fn newer_file(host: &Host, is_restarted: impl Fn(&str) -> bool) -> Option<Doubt> {
+    let inventory = host.inventory.peek()?;
+    let tasks = inventory
+        .tasks
+        .iter()
+        .map(|task| (&task.service, &task.newer_file));
+    let plain = inventory
+        .plain
+        .iter()
+        .map(|own| (&own.name, &own.newer_file));
+
+    let mut restarted = tasks.chain(plain).filter(|(name, _)| is_restarted(name));
+    let (name, path) = restarted.find_map(|(name, path)| Some((name, path.as_ref()?)))?;
+    let summary = format!(
+        "{path} on {} has changed since {name} started, so {name} may not start as it did",
+        host.name
+    );
+    Some(Doubt::new(name, summary))
+}
+
+fn has_started_with_its_settings(host: &Host, started_after_boot: Option<i64>) -> bool {
+    let (Some(engine), Some(file)) = (host.engine.peek(), host.daemon_json.peek()) else {
+        return false;
+    };
+    let written = file
+        .as_ref()
+        .and_then(|file| file.written)
+        .max(engine.unit_written);
+
+    let by_systemd = engine
+        .booted
+        .zip(started_after_boot)
+        .and_then(|(booted, seconds)| {
+            // Both times are cut to whole seconds.
+            Timestamp::from_second(booted.as_second() + seconds + 2).ok()
+        });
+    let mut lines = host.log.peek().into_iter().flat_map(|log| &log.lines);
+    let in_log = lines
+        .rfind(|line| Line::is_engine_start(line))
+        .and_then(|line| line.at);
+    written <= in_log.max(by_systemd).max(engine.booted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Condition;
+    use super::super::sample::{Change, SERVICE, assert_doubts, seen};
+    use super::*;
+    use swarm_facts::SignedDuration;
+    use swarm_facts::inventory::{PlainContainer, TaskContainer};
+
+    #[test]
+    fn a_process_has_to_get_what_it_got_before() {
+        let engine = |units: &[&str]| Restart::Engine {
+            bound_units: Some(units.iter().map(ToString::to_string).collect()),
+        };
+        let stopped = |has_failed| Restart::StoppedEngine {
+            has_failed,
+            started_after_boot: None,
+        };
+        let tasks = |service: &str| Restart::Tasks(service.into());
+        let edit_unit: Change = |sample| {
+            let host = &mut sample.snapshot.hosts[0];
+            seen(&mut host.engine).unit_written = Some(host.taken + SignedDuration::from_secs(1));
+        };
+        let edit_file_of_container: Change = |sample| {
+            seen(&mut sample.snapshot.hosts[0].inventory)
+                .plain
+                .push(PlainContainer {
+                    newer_file: Some("/srv/kv.conf".into()),
+                    ..PlainContainer::default()
+                });
+        };
+        let edit_file_of_task: Change = |sample| {
+            seen(&mut sample.snapshot.hosts[0].inventory)
+                .tasks
+                .push(TaskContainer {
+                    service: SERVICE.into(),
+                    newer_file: Some("/srv/db.conf".into()),
+                    ..TaskContainer::default()
+                });
+        };
+
+        let cases: [(Restart, Change, Option<&str>); 11] = [
+            (engine(&[]), |_| (), None),
+            (
+                engine(&["tickets.service"]),
+                |_| (),
+                Some("tickets.service"),
+            ),
+            (
+                Restart::Engine { bound_units: None },
+                |_| (),
+                Some("did not say"),
+            ),
+            (engine(&[]), edit_file_of_container, Some("/srv/kv.conf")),
+            (engine(&[]), edit_file_of_task, Some("/srv/db.conf")),
+            (stopped(false), |_| (), None),
+            (stopped(false), edit_unit, Some("may not have finished")),
+            (stopped(true), edit_unit, None),
+            (tasks(SERVICE), |_| (), None),
+            (tasks(SERVICE), edit_file_of_task, Some("/srv/db.conf")),
+            (tasks("other"), edit_file_of_task, None),
+        ];
+        assert_doubts(cases, Condition::Restart);
+    }
+}

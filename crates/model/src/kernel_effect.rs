@@ -1,0 +1,32 @@
+//! What a kernel parameter or module of a remedy does to the other programs of the host.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KernelEffect {
+    /// It adds a feature or raises a limit. For forwarding, the forecast evaluates the packets.
+    Enables,
+    /// The packets of every bridge pass the firewall, also those of virtual machines.
+    FiltersBridges,
+    /// It may change what works today.
+    Other,
+}
+
+impl KernelEffect {
+    pub fn of_sysctl(key: &str) -> Self {
+        match key {
+            "net.ipv4.ip_forward" | "vm.max_map_count" | "net.ipv4.ip_local_reserved_ports" => {
+                Self::Enables
+            }
+            _ if key.starts_with("net.ipv4.neigh.default.gc_thresh") => Self::Enables,
+            _ if key.starts_with("net.bridge.bridge-nf-call-") => Self::FiltersBridges,
+            _ => Self::Other,
+        }
+    }
+
+    pub fn of_module(name: &str) -> Self {
+        match name {
+            // Loading it switches the filter on.
+            "br_netfilter" => Self::FiltersBridges,
+            _ => Self::Enables,
+        }
+    }
+}
