@@ -64,6 +64,11 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
         .map(ExitReason::Failed)
 }
 
+/// Whether the log shows that dockerd has ended, and not because somebody has stopped it.
+pub fn log_shows_failed_engine(log: &Log) -> bool {
+    exit_reason(log).is_some_and(|reason| !matches!(reason, ExitReason::Stopped(_)))
+}
+
 fn engine_lines_newest_first(log: &Log) -> impl Iterator<Item = &Line> {
     log.lines
         .iter()

@@ -32,6 +32,7 @@ mod version_skew;
 use swarm_model::BuiltIn;
 
 pub use directives::is_daemon_option;
+pub use exit_reason::log_shows_failed_engine;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{name_in_effects, regressions_behind};
 

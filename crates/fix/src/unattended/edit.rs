@@ -10,6 +10,7 @@ use std::net::IpAddr;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeId, SignedDuration, TaskState};
+use swarm_model::paths::has_address;
 use swarm_model::tasks::task_slots::task_lifetime;
 use swarm_model::{CheckContext, ServiceChange};
 
@@ -86,7 +87,8 @@ impl ServiceEdit {
         let Some(service) = situation.ctx.service_named(name) else {
             return Some(format!("the specification of {name} could not be read"));
         };
-        if !situation.is_broken {
+        let has_never_worked = |change| mends_false_name(change, service, situation.ctx);
+        if !situation.is_broken && !self.changes.iter().all(has_never_worked) {
             return Some(format!(
                 "{name} works with its present settings, which may be intended"
             ));
@@ -169,6 +171,19 @@ impl ServiceEdit {
             || WEB_PORTS.contains(&to);
         (!is_meant && !has_had_time)
             .then(|| format!("the fix assumes that port {to} of {name} is meant for its clients"))
+    }
+}
+
+/// A false line in /etc/hosts is false from the first task on, although no request has been seen to fail.
+fn mends_false_name(change: &ServiceChange, service: &Service, ctx: &CheckContext<'_>) -> bool {
+    match change {
+        // Stored data may be filed under the hostname.
+        ServiceChange::Hostname(_) => service.mounts.iter().all(|mount| mount.read_only),
+        ServiceChange::HostEntryGone { addr, .. } => addr.parse().is_ok_and(|addr: IpAddr| {
+            let mut services = ctx.known_services().iter();
+            !addr.is_loopback() && !services.any(|other| has_address(other, addr, ctx))
+        }),
+        _ => false,
     }
 }
 
@@ -358,7 +373,10 @@ mod tests {
                 addr: addr.into(),
             })
         };
-        let cases: [(Edit, Change, Option<&str>); 9] = [
+        let work: Change = |sample| sample.is_broken = false;
+        let cases: [(Edit, Change, Option<&str>); 11] = [
+            (entry("10.0.1.77"), work, None),
+            (entry("127.0.0.1"), work, Some("may be intended")),
             (url(), |_| (), None),
             (
                 url(),
@@ -442,7 +460,14 @@ mod tests {
             new.id = "new".into();
             nodes.push(new);
         };
-        let cases: [(Edit, Change, Option<&str>); 9] = [
+        let rename = || edit(ServiceChange::Hostname("{{.Task.Name}}".into()));
+        let work_with_data: Change = |sample| {
+            sample.is_broken = false;
+            sample.service().mounts.push(Default::default());
+        };
+        let cases: [(Edit, Change, Option<&str>); 11] = [
+            (rename(), |sample| sample.is_broken = false, None),
+            (rename(), work_with_data, Some("may be intended")),
             (Edit::FirewallBackend, |_| (), None),
             (
                 Edit::FirewallBackend,

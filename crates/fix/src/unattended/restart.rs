@@ -4,6 +4,7 @@
 
 use super::{Doubt, Situation};
 use serde::{Deserialize, Serialize};
+use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::log::Line;
 use swarm_facts::{Host, Timestamp};
 use swarm_model::phrase::join_names;
@@ -17,7 +18,7 @@ pub(crate) enum Restart {
     },
     /// A dockerd that does not run is started.
     StoppedEngine {
-        /// Whether its last start has failed, or it has crashed. Otherwise somebody has stopped it.
+        /// Whether systemd says that its last start has failed, or that it has crashed.
         has_failed: bool,
         /// When systemd last started it, in seconds since the boot.
         started_after_boot: Option<i64>,
@@ -50,13 +51,14 @@ impl Restart {
             Self::StoppedEngine {
                 started_after_boot, ..
             } => {
-                let is_unchanged = situation
-                    .host()
-                    .is_some_and(|host| has_started_with_its_settings(host, *started_after_boot));
+                let is_settled = situation.host().is_some_and(|host| {
+                    host.log.peek().is_some_and(log_shows_failed_engine)
+                        || has_started_with_its_settings(host, *started_after_boot)
+                });
                 let summary = format!(
                     "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
                 );
-                (!is_unchanged).then(|| Doubt::new(node, summary))
+                (!is_settled).then(|| Doubt::new(node, summary))
             }
             Self::Tasks(service) => {
                 let mut hosts = situation.ctx.snapshot.hosts.iter();
@@ -117,6 +119,7 @@ mod tests {
     use super::*;
     use swarm_facts::SignedDuration;
     use swarm_facts::inventory::{PlainContainer, TaskContainer};
+    use swarm_facts::log::{Level, Program};
 
     #[test]
     fn a_process_has_to_get_what_it_got_before() {
@@ -131,6 +134,14 @@ mod tests {
         let edit_unit: Change = |sample| {
             let host = &mut sample.snapshot.hosts[0];
             seen(&mut host.engine).unit_written = Some(host.taken + SignedDuration::from_secs(1));
+        };
+        let fail_after_edit: Change = |sample| {
+            let host = &mut sample.snapshot.hosts[0];
+            seen(&mut host.engine).unit_written = Some(host.taken + SignedDuration::from_secs(1));
+            let lines = &mut seen(&mut host.log).lines;
+            let mut exit = lines[0].clone();
+            (exit.program, exit.level) = (Program::Engine, Level::Fatal);
+            lines.push(exit);
         };
         let edit_file_of_container: Change = |sample| {
             seen(&mut sample.snapshot.hosts[0].inventory)
@@ -150,7 +161,7 @@ mod tests {
                 });
         };
 
-        let cases: [(Restart, Change, Option<&str>); 11] = [
+        let cases: [(Restart, Change, Option<&str>); 12] = [
             (engine(&[]), |_| (), None),
             (
                 engine(&["tickets.service"]),
@@ -167,6 +178,7 @@ mod tests {
             (stopped(false), |_| (), None),
             (stopped(false), edit_unit, Some("may not have finished")),
             (stopped(true), edit_unit, None),
+            (stopped(false), fail_after_edit, None),
             (tasks(SERVICE), |_| (), None),
             (tasks(SERVICE), edit_file_of_task, Some("/srv/db.conf")),
             (tasks("other"), edit_file_of_task, None),

@@ -24,5 +24,5 @@ pub use readdress::readdress;
 pub use remedy::is_internal;
 pub use route::{Platform, place_of, workload_of};
 pub use stray::StrayAddress;
-pub use target::{Instance, Server, usual_port};
+pub use target::{Instance, Server, has_address, usual_port};
 pub use trace::{PathFailure, Trace, guess_listener_mismatch};

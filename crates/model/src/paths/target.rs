@@ -247,7 +247,7 @@ fn without_tasks_prefix(host: &str) -> &str {
     host.strip_prefix("tasks.").unwrap_or(host)
 }
 
-fn has_address(service: &Service, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
+pub fn has_address(service: &Service, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
     service.vips.iter().any(|(_, vip)| *vip == addr)
         || ctx
             .tasks_of(service)
