@@ -16,6 +16,7 @@ impl KernelEffect {
             "net.ipv4.ip_forward" | "vm.max_map_count" | "net.ipv4.ip_local_reserved_ports" => {
                 Self::Enables
             }
+            _ if key.starts_with("net.ipv4.conf.") && key.ends_with(".forwarding") => Self::Enables,
             _ if key.starts_with("net.ipv4.neigh.default.gc_thresh") => Self::Enables,
             _ if key.starts_with("net.bridge.bridge-nf-call-") => Self::FiltersBridges,
             _ => Self::Other,

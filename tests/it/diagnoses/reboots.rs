@@ -76,7 +76,7 @@ fn the_unit_that_has_to_start_is_the_only_cause() {
         ),
         (
             "start-limit",
-            "engine/live-restore: systemctl reset-failed docker; systemctl start docker",
+            "engine/live-restore: grep -n live-restore /etc/docker/daemon.json; systemctl reset-failed docker; systemctl start docker",
         ),
         (
             "live-restore-stale",
