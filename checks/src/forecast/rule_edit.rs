@@ -92,7 +92,10 @@ impl RuleEdit {
                 Position::Handle(*handle),
             )),
             FirewallChange::UfwAllowFrom { packets, first } => {
-                insert_in_ufw("input", Position::start_or_end(*first), &packets.join(" "))
+                let packets = packets.join(" ");
+                let hook = ufw_hook(packets.starts_with("out "));
+                let rule = packets.replace("out to ", "daddr ");
+                insert_in_ufw(hook, Position::start_or_end(*first), &rule)
             }
             FirewallChange::UfwAllow { port, out, first } => insert_in_ufw(
                 ufw_hook(*out),
@@ -270,6 +273,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
     while let Some(word) = words.next() {
         let ask = match word {
             "-s" | "saddr" | "from" | "address" => Xt::Source(parse_network(words.next()?)?),
+            "-d" | "daddr" => Xt::Destination(parse_network(words.next()?)?),
             "-i" | "iifname" => Xt::InInterface(words.next()?.to_owned()),
             "-o" | "oifname" => Xt::OutInterface(words.next()?.to_owned()),
             "--dport" | "dport" | "port" => {

@@ -63,7 +63,8 @@ pub(crate) async fn plain_containers<'o>(
 pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<String> {
     // A request would start a stopped engine through its socket.
     if context.system.engine_pid().is_none() {
-        return orphaned_containers(context).unwrap_or_default();
+        let orphans = orphaned_containers(context).unwrap_or_default();
+        return orphans.into_iter().map(|orphan| orphan.id).collect();
     }
 
     let listed = context.get("/containers/json").await.unwrap_or_default();
@@ -78,8 +79,25 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
     ids
 }
 
-/// The plain containers that have outlived dockerd, after a crash or with live restore. Its next start stops them.
-fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<String>> {
+/// A plain container that has outlived dockerd, after a crash or with live restore. The next start of dockerd stops it.
+struct Orphan {
+    id: String,
+    name: String,
+    created: String,
+    is_auto_removed: bool,
+}
+
+/// The names of the containers that still run without dockerd, and that its start deletes because of `--rm`.
+pub(crate) fn deleted_by_start(context: &FixContext<'_>) -> Vec<String> {
+    let orphans = orphaned_containers(context).unwrap_or_default().into_iter();
+    orphans
+        .filter(|orphan| orphan.is_auto_removed)
+        .map(|orphan| orphan.name)
+        .collect()
+}
+
+/// The oldest comes first.
+fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
     let read_json = |path: &Path| {
         let content = context.system.read(path).ok().flatten().unwrap_or_default();
         serde_json::from_slice::<Value>(&content).unwrap_or_default()
@@ -100,11 +118,17 @@ fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<String>> {
         let is_alive =
             String::from_utf8_lossy(&cgroups.ok().flatten().unwrap_or_default()).contains(&id);
         if is_plain && state["Running"] == true && is_alive {
-            running.push((text(&container["Created"]).to_owned(), id));
+            let host_config = read_json(&folder.join(&id).join("hostconfig.json"));
+            running.push(Orphan {
+                id,
+                name: text(&container["Name"]).trim_start_matches('/').to_owned(),
+                created: text(&container["Created"]).to_owned(),
+                is_auto_removed: host_config["AutoRemove"] == true,
+            });
         }
     }
-    running.sort();
-    Ok(running.into_iter().map(|(_, id)| id).collect())
+    running.sort_by(|one, other| one.created.cmp(&other.created));
+    Ok(running)
 }
 
 /// Unlocks the manager and starts the containers. Failures are only printed, because the comparison after the fix finds them.

@@ -189,6 +189,12 @@ impl Comparison {
                     old.name
                 ));
             };
+            if new_container.is_crashing && !old_container.is_crashing {
+                return Some(format!(
+                    "the container {name} on {} keeps crashing",
+                    old.name
+                ));
+            }
             let kept_volumes = &new_container.anonymous_volumes;
             let mut old_volumes = old_container.anonymous_volumes.iter();
             if let Some(volume) = old_volumes.find(|volume| !kept_volumes.contains(volume)) {

@@ -30,9 +30,9 @@ pub enum FirewallChange {
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
     },
-    /// Allow packets from a source in ufw.
+    /// Allow packets from or to an address in ufw.
     UfwAllowFrom {
-        /// The arguments that select the packets, beginning with `from`.
+        /// The arguments that select the packets, beginning with `from` or `out`.
         packets: Vec<String>,
         /// Insert it before all other rules.
         first: bool,

@@ -4,9 +4,7 @@
 pub enum KernelEffect {
     /// It adds a feature or raises a limit. For forwarding, the forecast evaluates the packets.
     Enables,
-    /// The packets of every bridge pass the firewall, also those of virtual machines.
-    FiltersBridges,
-    /// It may change what works today.
+    /// It may change what works today, as when the packets of every bridge begin to pass the firewall.
     Other,
 }
 
@@ -18,7 +16,6 @@ impl KernelEffect {
             }
             _ if key.starts_with("net.ipv4.conf.") && key.ends_with(".forwarding") => Self::Enables,
             _ if key.starts_with("net.ipv4.neigh.default.gc_thresh") => Self::Enables,
-            _ if key.starts_with("net.bridge.bridge-nf-call-") => Self::FiltersBridges,
             _ => Self::Other,
         }
     }
@@ -26,7 +23,7 @@ impl KernelEffect {
     pub fn of_module(name: &str) -> Self {
         match name {
             // Loading it switches the filter on.
-            "br_netfilter" => Self::FiltersBridges,
+            "br_netfilter" => Self::Other,
             _ => Self::Enables,
         }
     }

@@ -68,6 +68,7 @@ impl<'a> Blocked<'a> {
 
         let location = hit.location;
         let inbound = sender.map(|sender| (flow.port, sender));
+        let outbound = (flow.kind == FlowKind::OutboundRequest).then_some((flow.port, flow.sender));
         let known = self.rules.iter_mut().find(|known| {
             known.location.chain == location.chain && known.location.rule == location.rule
         });
@@ -76,12 +77,14 @@ impl<'a> Blocked<'a> {
                 blocking.flows.insert((flow.kind, flow.port));
                 blocking.peers.insert(flow.peer.addr);
                 blocking.inbound.extend(inbound);
+                blocking.outbound.extend(outbound);
             }
             None => self.rules.push(BlockingRule {
                 location,
                 flows: BTreeSet::from([(flow.kind, flow.port)]),
                 peers: BTreeSet::from([flow.peer.addr]),
                 inbound: inbound.into_iter().collect(),
+                outbound: outbound.into_iter().collect(),
             }),
         }
     }

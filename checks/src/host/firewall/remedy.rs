@@ -22,6 +22,8 @@ pub(in crate::host) struct BlockingRule<'a> {
     pub(in crate::host) peers: BTreeSet<IpAddr>,
     /// The blocked local ports, each with the sender that must reach it.
     pub(in crate::host) inbound: BTreeSet<(Port, Sender)>,
+    /// The blocked ports of other nodes, each with their addresses.
+    pub(in crate::host) outbound: BTreeSet<(Port, Sender)>,
 }
 
 /// The changes to the firewall, with the explanation of the step.
@@ -126,7 +128,7 @@ pub(in crate::host) fn firewall_remedy(
     let admits_single_nodes = blocking
         .iter()
         .filter(|blocker| !shuts_nodes_out(blocker))
-        .flat_map(|blocker| &blocker.inbound)
+        .flat_map(|blocker| blocker.inbound.iter().chain(&blocker.outbound))
         .any(|(_, sender)| !sender.is_subnet());
     if admits_single_nodes {
         remedy
@@ -267,31 +269,21 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
         ));
     }
 
-    for (_, port) in blocker
-        .flows
-        .iter()
-        .filter(|(kind, _)| *kind == FlowKind::OutboundRequest)
-    {
-        if !has_port_number(port) {
-            changes.push(Change::Manual(
-                "ufw allow out proto esp from any to any".to_owned(),
-            ));
-            continue;
-        }
-        if has_deny_rule {
-            changes.push(Change::Automatic(FirewallChange::UfwDelete {
-                verb,
-                port: port.to_string(),
-                out: true,
-            }));
-        }
-        changes.push(Change::Automatic(FirewallChange::UfwAllow {
-            port: port.to_string(),
-            out: true,
-            first: has_deny_rule,
-        }));
+    for &(port, nodes) in &blocker.outbound {
+        changes.push(Change::accepting(
+            nodes,
+            FirewallChange::UfwAllowFrom {
+                packets: split_arguments(&nodes.ufw_outgoing_match(port.flow())),
+                first: has_deny_rule,
+            },
+        ));
     }
     changes
+}
+
+fn blocks_replies(blocker: &BlockingRule<'_>) -> bool {
+    let mut kinds = blocker.flows.iter().map(|(kind, _)| kind);
+    kinds.any(|kind| matches!(kind, FlowKind::InboundReply | FlowKind::OutboundReply))
 }
 
 fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
@@ -317,15 +309,16 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
                 insert(&format!("-s {sender} {}", iptables_accept(port.flow()))),
             ));
         }
-        for (kind, port) in &blocker.flows {
-            changes.push(Change::Automatic(match kind {
-                // Inbound requests were accepted above, for each sender.
-                FlowKind::InboundRequest => continue,
-                FlowKind::OutboundRequest => insert(&iptables_accept(port.flow())),
-                FlowKind::InboundReply | FlowKind::OutboundReply => {
-                    insert("-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT")
-                }
-            }));
+        for &(port, nodes) in &blocker.outbound {
+            changes.push(Change::accepting(
+                nodes,
+                insert(&format!("-d {nodes} {}", iptables_accept(port.flow()))),
+            ));
+        }
+        if blocks_replies(blocker) {
+            changes.push(Change::Automatic(insert(
+                "-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
+            )));
         }
     }
 
@@ -421,22 +414,19 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
         }
 
         let insert = |rule: &str| nft_insert(&blocker.location, rule);
-        for (port, sender) in &blocker.inbound {
-            let family = if sender.is_ipv6() { "ip6" } else { "ip" };
-            changes.push(Change::accepting(
-                *sender,
-                insert(&format!("{family} saddr {sender} {}", nft_accept(port))),
-            ));
+        for (field, ends) in [("saddr", &blocker.inbound), ("daddr", &blocker.outbound)] {
+            for (port, nodes) in ends {
+                let family = if nodes.is_ipv6() { "ip6" } else { "ip" };
+                changes.push(Change::accepting(
+                    *nodes,
+                    insert(&format!("{family} {field} {nodes} {}", nft_accept(port))),
+                ));
+            }
         }
-        for (kind, port) in &blocker.flows {
-            changes.push(Change::Automatic(match kind {
-                // Inbound requests were accepted above, for each sender.
-                FlowKind::InboundRequest => continue,
-                FlowKind::OutboundRequest => insert(&nft_accept(port)),
-                FlowKind::InboundReply | FlowKind::OutboundReply => {
-                    insert("ct state established,related accept")
-                }
-            }));
+        if blocks_replies(blocker) {
+            changes.push(Change::Automatic(insert(
+                "ct state established,related accept",
+            )));
         }
     }
 

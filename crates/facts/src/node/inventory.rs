@@ -69,6 +69,9 @@ pub struct PlainContainer {
     pub anonymous_volumes: Vec<DataMount>,
     /// Whether `docker pause` has frozen it.
     pub is_paused: bool,
+    /// Whether it has just ended, and runs only because of its restart policy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_crashing: bool,
     /// Whether the container has [`NO_AUTO_FIX_LABEL`].
     pub forbids_auto_fix: bool,
 }

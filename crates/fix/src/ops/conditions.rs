@@ -6,10 +6,12 @@ use super::engine::Action;
 use super::file::FileEdit;
 use super::{Operation, module, service, sysctl, unit};
 use crate::context::FixContext;
-use crate::engine_unit;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
 use crate::unattended::{Condition, Edit, Proof, Restart, ServiceEdit};
+use crate::{comeback, engine_unit};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
 use swarm_model::{FirewallPurpose, KernelEffect, ServiceChange};
 
 impl Operation {
@@ -17,22 +19,14 @@ impl Operation {
     pub(crate) async fn conditions(&self, context: &FixContext<'_>) -> Result<Vec<Condition>> {
         let proven = Condition::Proven(Proof::Given);
         let condition = match self {
-            Self::File(edit) => of_file(edit),
+            Self::File(edit) => of_file(edit, context),
             Self::Sysctl(edit) => {
                 let file = sysctl::file_with_other_value(&edit.key, &edit.after, context)?;
-                return Ok(of_kernel(
-                    &edit.key,
-                    KernelEffect::of_sysctl(&edit.key),
-                    file,
-                ));
+                of_kernel(&edit.key, KernelEffect::of_sysctl(&edit.key), file)
             }
             Self::Module(load) => {
                 let file = module::file_that_forbids(&load.name, context)?;
-                return Ok(of_kernel(
-                    &load.name,
-                    KernelEffect::of_module(&load.name),
-                    file,
-                ));
+                of_kernel(&load.name, KernelEffect::of_module(&load.name), file)
             }
             Self::Firewall(edit) => match edit.purpose {
                 Some(FirewallPurpose::SwarmPort) => proven,
@@ -65,6 +59,8 @@ impl Operation {
             Self::Config(_) => decision("the config is wrong, and not the server that it names"),
             Self::Container(_) => decision("nobody has stopped the container on purpose"),
             Self::Attachment(_) => decision("the container is meant to be on that network"),
+            // Such a folder is for a file of the same plan.
+            Self::Folder(folder) if !folder.is_mounted => Condition::Proven(Proof::Given),
             Self::Folder(_) => decision("the folder is new, and not on a disk that is missing"),
             Self::NodeLabel(_) => decision("the node is what the label says"),
             Self::Availability(_) => decision("the node is ready for tasks"),
@@ -87,7 +83,7 @@ fn decision(intent: &str) -> Condition {
     Condition::Decision(intent.to_owned())
 }
 
-fn of_file(edit: &FileEdit) -> Condition {
+fn of_file(edit: &FileEdit, context: &FixContext<'_>) -> Condition {
     let Some(daemon_json) = &edit.validation else {
         // The other files only keep another operation across a boot or a deploy.
         return match edit.is_mounted {
@@ -95,6 +91,12 @@ fn of_file(edit: &FileEdit) -> Condition {
             false => Condition::Proven(Proof::Given),
         };
     };
+
+    if let Some(root) = unused_data_root(edit, context) {
+        return decision(&format!(
+            "dockerd is meant to use the new data root {root}, which has no containers and no state of the swarm"
+        ));
+    }
 
     // Live restore is never valid in a swarm, and a repair of the syntax changes no value.
     let mut keys = daemon_json.changed_keys.iter().map(String::as_str);
@@ -108,23 +110,21 @@ fn of_file(edit: &FileEdit) -> Condition {
     }
 }
 
-fn of_kernel(
-    name: &str,
-    effect: KernelEffect,
-    set_otherwise_in: Option<std::path::PathBuf>,
-) -> Vec<Condition> {
-    let is_not_set = Condition::Proven(Proof::KernelSetting {
-        name: name.to_owned(),
-        set_otherwise_in,
-    });
+/// With any edit that makes dockerd accept the file, all its other options take effect too.
+fn unused_data_root(edit: &FileEdit, context: &FixContext<'_>) -> Option<String> {
+    let options: Value = serde_json::from_slice(edit.after.planned()?).ok()?;
+    let root = options["data-root"].as_str()?;
+    let entries = context.system.list(Path::new(root)).unwrap_or_default();
+    entries.is_empty().then(|| root.to_owned())
+}
+
+fn of_kernel(name: &str, effect: KernelEffect, set_otherwise_in: Option<PathBuf>) -> Condition {
     match effect {
-        KernelEffect::Enables => vec![is_not_set],
-        KernelEffect::FiltersBridges => {
-            vec![is_not_set, Condition::Proven(Proof::OnlyDockerBridges)]
-        }
-        KernelEffect::Other => vec![decision(&format!(
-            "nothing relies on the present value of {name}"
-        ))],
+        KernelEffect::Enables => Condition::Proven(Proof::KernelSetting {
+            name: name.to_owned(),
+            set_otherwise_in,
+        }),
+        KernelEffect::Other => decision(&format!("nothing relies on the present state of {name}")),
     }
 }
 
@@ -134,6 +134,7 @@ fn of_engine_start(context: &FixContext<'_>) -> Condition {
             bound_units: engine_unit::bound_units(context),
         },
         None => Restart::StoppedEngine {
+            deleted_containers: comeback::deleted_by_start(context),
             has_failed: engine_unit::has_failed(context),
             started_after_boot: engine_unit::started_after_boot(context),
         },
@@ -166,6 +167,11 @@ async fn of_service(
             earlier_targets: previous
                 .iter()
                 .flat_map(ServiceSpec::target_ports)
+                .collect(),
+            earlier_networks: previous
+                .iter()
+                .flat_map(ServiceSpec::networks)
+                .map(str::to_owned)
                 .collect(),
             exposed: exposed_ports(present.image(), context).await,
         })));

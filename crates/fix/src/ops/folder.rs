@@ -17,10 +17,17 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FolderCreate {
     path: PathBuf,
+    /// Whether a service mounts it. Only a plan needs to know.
+    #[serde(skip)]
+    pub(super) is_mounted: bool,
 }
 
 /// Plans the folder and its parents, as far as they are missing.
 pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+    add_missing(planned, path, false, context);
+}
+
+fn add_missing(planned: &mut Planned, path: &Path, is_mounted: bool, context: &FixContext<'_>) {
     let missing: Vec<&Path> = path
         .ancestors()
         .take_while(|folder| !context.system.is_directory(folder))
@@ -28,6 +35,7 @@ pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_
     for folder in missing.into_iter().rev() {
         let operation = Operation::Folder(FolderCreate {
             path: folder.to_owned(),
+            is_mounted,
         });
         // Another folder of this plan may have the same missing parent.
         if !planned.operations.contains(&operation) {
@@ -38,7 +46,7 @@ pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_
 
 /// Plans a folder that a service mounts, and warns if a reboot would remove it.
 pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
-    create(planned, path, context);
+    add_missing(planned, path, true, context);
     planned.notes.push(format!(
         "{} will be empty. If it should have data, mount or copy that instead.",
         path.display()

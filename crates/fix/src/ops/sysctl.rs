@@ -70,7 +70,8 @@ pub(super) fn file_with_other_value(
 ) -> Result<Option<PathBuf>> {
     let mut files = file::conf_files_in("/etc/sysctl.d", context)?;
     files.retain(|path| path != Path::new(SYSCTL_FILE));
-    files.push(LAST_FILE.into());
+    // ufw applies its own file at each of its starts and reloads.
+    files.extend([LAST_FILE.into(), "/etc/ufw/sysctl.conf".into()]);
     // Both names stand for the same switch.
     let alias = key.replace("net.ipv4.ip_forward", "net.ipv4.conf.all.forwarding");
     let differs = |line: &str| {

@@ -46,10 +46,16 @@ impl Session<'_> {
     /// The remedy's own command would do what has just been refused.
     fn step_after_refusal(&self, swarm: &Swarm) -> Step {
         let here = &swarm.diagnosis.header.host;
-        let text = if self.permission.yes {
-            "decide at a terminal, where the fix says what is at stake and asks"
+        let (text, flag) = if self.permission.yes {
+            (
+                "decide at a terminal, where the fix says what is at stake and asks",
+                " --fix",
+            )
         } else {
-            "remove the obstacle that the refusal names, and try again"
+            (
+                "remove the obstacle that the refusal names, and look again",
+                "",
+            )
         };
         let scope = if self.run_options.fleet.all_nodes {
             " --all-nodes"
@@ -60,7 +66,7 @@ impl Session<'_> {
             here,
             Effect::Varies,
             text,
-            [format!("sudo swarm-doctor run{scope} --fix")],
+            [format!("sudo swarm-doctor run{scope}{flag}")],
         )
     }
 

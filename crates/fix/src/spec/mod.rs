@@ -76,8 +76,13 @@ impl ServiceSpec {
             .any(|mode| self.0["Mode"][mode].is_object())
     }
 
+    /// The IDs of its networks.
+    pub(crate) fn networks(&self) -> impl Iterator<Item = &str> {
+        items(&self.0["TaskTemplate"]["Networks"]).filter_map(|network| network["Target"].as_str())
+    }
+
     pub(crate) fn is_on_network(&self, id: &str) -> bool {
-        items(&self.0["TaskTemplate"]["Networks"]).any(|network| network["Target"] == id)
+        self.networks().any(|own| own == id)
     }
 
     pub(crate) fn has_config(&self, name: &str) -> bool {

@@ -18,10 +18,8 @@ use swarm_model::{CheckContext, ServiceChange};
 const LASTING: SignedDuration = SignedDuration::from_mins(1);
 /// Swarm keeps only the last few tasks, so for an older specification they do not show how it began.
 const RECENT_DEPLOY: SignedDuration = SignedDuration::from_hours(1);
-/// Even a slow program has opened all its ports by then.
-const SLOWEST_START: SignedDuration = SignedDuration::from_mins(10);
 /// The ports that are meant for visitors.
-const WEB_PORTS: [u16; 4] = [80, 443, 8080, 8443];
+const WEB_PORTS: [u16; 2] = [80, 443];
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Edit {
@@ -44,6 +42,8 @@ pub(crate) struct ServiceEdit {
     pub(crate) changes: Vec<ServiceChange>,
     /// The target ports of its previous specification.
     pub(crate) earlier_targets: Vec<u16>,
+    /// The networks of its previous specification.
+    pub(crate) earlier_networks: Vec<String>,
     /// The ports that its image exposes, if the planning node has that image.
     pub(crate) exposed: Vec<u16>,
 }
@@ -116,8 +116,8 @@ impl ServiceEdit {
             ServiceChange::Environment { name: variable, value } => {
                 doubt_about_variable(variable, value, service, ctx)
             }
-            ServiceChange::Network(network) => doubt_about_network(network, service, ctx),
-            ServiceChange::Port { from, to, .. } => self.doubt_about_target(*from, *to, service, ctx),
+            ServiceChange::Network(network) => self.doubt_about_network(network, service, ctx),
+            ServiceChange::Port { published, from, to, .. } => self.doubt_about_target(*published, *from, *to, service),
             ServiceChange::HostEntryGone { name: host, addr } => (!is_inside_swarm(addr, ctx)).then(|| {
                 format!("somebody has pointed {host} in {name} at {addr}, outside the swarm, which may be down only for a while")
             }),
@@ -147,18 +147,15 @@ impl ServiceEdit {
         }
     }
 
-    /// An open socket alone is not enough, because a program may open its debugger long before its web port.
+    /// An open socket alone is not enough. A program may open its debugger long before its web port, or lose only the latter.
     fn doubt_about_target(
         &self,
+        published: u16,
         from: u16,
         to: u16,
         service: &Service,
-        ctx: &CheckContext<'_>,
     ) -> Option<String> {
         let name = &service.name;
-        let has_had_time = ctx
-            .tasks_of(service)
-            .any(|task| task.state == TaskState::Running && ctx.age_of(task.since) > SLOWEST_START);
         let may_open_old_target = self.exposed.contains(&from) || mentions_port(service, from);
         if may_open_old_target && !self.earlier_targets.contains(&to) {
             return Some(format!(
@@ -168,9 +165,37 @@ impl ServiceEdit {
 
         let is_meant = self.earlier_targets.contains(&to)
             || self.exposed.contains(&to)
-            || WEB_PORTS.contains(&to);
-        (!is_meant && !has_had_time)
+            || WEB_PORTS.contains(&to)
+            || to == published;
+        (!is_meant)
             .then(|| format!("the fix assumes that port {to} of {name} is meant for its clients"))
+    }
+
+    fn doubt_about_network(
+        &self,
+        name: &str,
+        service: &Service,
+        ctx: &CheckContext<'_>,
+    ) -> Option<String> {
+        let client = &service.name;
+        let hosts = ctx.snapshot.hosts.iter();
+        let mut networks = hosts.flat_map(|host| host.networks.items());
+        let Some(network) = networks.find(|own| own.name == name || own.id.as_str() == name) else {
+            return Some(format!("the network {name} could not be read"));
+        };
+
+        let is_it = |id: &String| id == network.id.as_str();
+        let is_way_back = self.earlier_networks.iter().any(is_it);
+        let is_foreign = |other: &&Service| match is_way_back {
+            true => other.stack() != service.stack(),
+            false => !are_in_one_stack(service, other),
+        };
+        let services = ctx.known_services().iter();
+        let mut members = services.filter(|other| other.networks.iter().any(is_it));
+        Some(format!(
+            "over the network {name}, {client} would reach {}, which is not in a stack with it",
+            members.find(is_foreign)?.name
+        ))
     }
 }
 
@@ -214,10 +239,10 @@ fn doubt_about_variable(
 
     if let Some(foreign) = servers
         .iter()
-        .find(|server| server.stack() != service.stack())
+        .find(|server| !are_in_one_stack(service, server))
     {
         return Some(format!(
-            "{name} would use {}, which belongs to another stack",
+            "{name} would use {}, which is not in a stack with it",
             foreign.name
         ));
     }
@@ -226,6 +251,11 @@ fn doubt_about_variable(
     (!has_never_worked).then(|| {
         format!("the present {variable} of {name} may have worked, so {server} may not be the server that is meant")
     })
+}
+
+/// Without stacks, nothing tells a test service from one in production.
+fn are_in_one_stack(service: &Service, other: &Service) -> bool {
+    service.stack().is_some() && service.stack() == other.stack()
 }
 
 fn hosts_in(value: &str) -> BTreeSet<&str> {
@@ -277,26 +307,6 @@ fn has_never_run(service: &Service, ctx: &CheckContext<'_>) -> bool {
     !has_lasted && (has_first_task || deployed_ago < RECENT_DEPLOY)
 }
 
-fn doubt_about_network(name: &str, service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    let client = &service.name;
-    let mut networks = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .flat_map(|host| host.networks.items());
-    let Some(network) = networks.find(|own| own.name == name || own.id.as_str() == name) else {
-        return Some(format!("the network {name} could not be read"));
-    };
-
-    let is_member = |other: &&Service| other.networks.iter().any(|id| id == network.id.as_str());
-    let mut members = ctx.known_services().iter().filter(is_member);
-    let foreign = members.find(|other| other.stack() != service.stack())?;
-    Some(format!(
-        "over the network {name}, {client} would reach {}, which belongs to another stack",
-        foreign.name
-    ))
-}
-
 /// Whether the address is that of a VIP, of a task, or of the container itself.
 fn is_inside_swarm(addr: &str, ctx: &CheckContext<'_>) -> bool {
     let Ok(addr) = addr.parse::<IpAddr>() else {
@@ -336,6 +346,7 @@ mod tests {
             service: SERVICE.into(),
             changes: vec![change],
             earlier_targets: vec![3000],
+            earlier_networks: Vec::new(),
             exposed: vec![9000],
         })
     }
@@ -374,7 +385,13 @@ mod tests {
             })
         };
         let work: Change = |sample| sample.is_broken = false;
-        let cases: [(Edit, Change, Option<&str>); 11] = [
+        let without_stacks: Change = |sample| {
+            sample.service().labels.clear();
+            add_server(sample, false);
+        };
+        let cases: [(Edit, Change, Option<&str>); 13] = [
+            (url(), without_stacks, Some("not in a stack with it")),
+            (network(), without_stacks, Some("not in a stack with it")),
             (entry("10.0.1.77"), work, None),
             (entry("127.0.0.1"), work, Some("may be intended")),
             (url(), |_| (), None),
@@ -386,7 +403,7 @@ mod tests {
             (
                 url(),
                 |sample| add_server(sample, false),
-                Some("another stack"),
+                Some("not in a stack with it"),
             ),
             (
                 url(),
@@ -408,7 +425,7 @@ mod tests {
             (
                 network(),
                 |sample| add_server(sample, false),
-                Some("another stack"),
+                Some("not in a stack with it"),
             ),
             (entry("10.0.1.77"), |_| (), None),
             (entry("203.0.113.9"), |_| (), Some("outside the swarm")),
@@ -440,7 +457,7 @@ mod tests {
             (port(81, 3000), |_| (), None),
             (port(81, 9000), |_| (), None),
             (port(81, 5005), |_| (), Some("meant for its clients")),
-            (port(81, 5005), run_for_days, None),
+            (port(81, 8080), run_for_days, Some("meant for its clients")),
             (port(9000, 80), |_| (), Some("may still open it")),
             (port(81, 80), name_old_port, Some("may still open it")),
             (label("traefik.docker.network"), add_route, None),

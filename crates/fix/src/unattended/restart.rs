@@ -18,6 +18,8 @@ pub(crate) enum Restart {
     },
     /// A dockerd that does not run is started.
     StoppedEngine {
+        /// The containers that have outlived it, and that its start deletes.
+        deleted_containers: Vec<String>,
         /// Whether systemd says that its last start has failed, or that it has crashed.
         has_failed: bool,
         /// When systemd last started it, in seconds since the boot.
@@ -45,6 +47,15 @@ impl Restart {
                 ),
             )),
             Self::Engine { .. } => newer_file(situation.host()?, |_| true),
+            Self::StoppedEngine {
+                deleted_containers, ..
+            } if !deleted_containers.is_empty() => {
+                let names = join_names(deleted_containers);
+                let summary = format!(
+                    "the start of dockerd on {node} stops {names}, and `--rm` then deletes what has run without it"
+                );
+                Some(Doubt::new(node, summary))
+            }
             Self::StoppedEngine {
                 has_failed: true, ..
             } => None,
@@ -127,7 +138,13 @@ mod tests {
             bound_units: Some(units.iter().map(ToString::to_string).collect()),
         };
         let stopped = |has_failed| Restart::StoppedEngine {
+            deleted_containers: Vec::new(),
             has_failed,
+            started_after_boot: None,
+        };
+        let with_orphan = Restart::StoppedEngine {
+            deleted_containers: vec!["scratch".into()],
+            has_failed: true,
             started_after_boot: None,
         };
         let tasks = |service: &str| Restart::Tasks(service.into());
@@ -161,7 +178,8 @@ mod tests {
                 });
         };
 
-        let cases: [(Restart, Change, Option<&str>); 12] = [
+        let cases: [(Restart, Change, Option<&str>); 13] = [
+            (with_orphan, |_| (), Some("stops scratch")),
             (engine(&[]), |_| (), None),
             (
                 engine(&["tickets.service"]),

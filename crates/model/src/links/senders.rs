@@ -120,6 +120,14 @@ impl Sender {
             protocol => format!("from {self} to any port {} proto {protocol}", flow.port),
         }
     }
+
+    /// The match of ufw for the packets that this host sends to it.
+    pub fn ufw_outgoing_match(self, flow: Flow) -> String {
+        match flow.protocol {
+            Protocol::Esp => format!("out to {self} proto esp"),
+            protocol => format!("out to {self} port {} proto {protocol}", flow.port),
+        }
+    }
 }
 
 fn peer_addresses(host: &Host) -> Vec<IpAddr> {

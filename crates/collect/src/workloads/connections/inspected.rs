@@ -12,6 +12,8 @@ use swarm_facts::{ContainerId, FactGroup, GapReason, Timestamp, artifact};
 pub(super) struct Inspected {
     pub(super) args: Option<Vec<String>>,
     pub(super) state: State,
+    /// How often its restart policy has started it again.
+    pub(super) restart_count: u32,
     pub(super) config: Config,
     pub(super) host_config: HostConfig,
     pub(super) mounts: Option<Vec<Mount>>,

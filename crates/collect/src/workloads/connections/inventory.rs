@@ -10,9 +10,12 @@ use std::path::Path;
 use swarm_facts::inventory::{
     DataMount, ImageState, Inventory, MountKind, PlainContainer, TaskContainer, forbids_auto_fix,
 };
-use swarm_facts::{GapReason, artifact};
+use swarm_facts::{GapReason, SignedDuration, Timestamp, artifact};
 
 const PARALLEL_REQUESTS: usize = 8;
+
+/// dockerd counts a container that has run for this long as started successfully.
+const STEADY_AFTER: SignedDuration = SignedDuration::from_secs(10);
 
 /// The name of an anonymous volume consists of this many hexadecimal digits.
 const ANONYMOUS_NAME_LENGTH: usize = 64;
@@ -65,6 +68,7 @@ async fn read_plain(
         state,
         config,
         host_config,
+        restart_count,
         ..
     } = session.engine().await?.read(&path).await?;
 
@@ -82,6 +86,10 @@ async fn read_plain(
     let has_chosen_port = bindings.any(|binding| matches!(binding.host_port.as_str(), "" | "0"))
         || (host_config.publish_all_ports && !container.public_ports().is_empty());
 
+    let is_young = state
+        .started_at
+        .is_some_and(|started| Timestamp::now().duration_since(started) < STEADY_AFTER);
+
     let mut anonymous_volumes = data_mounts(session, container).await;
     anonymous_volumes.retain(|mount| mount.kind == MountKind::Anonymous);
 
@@ -96,6 +104,7 @@ async fn read_plain(
         has_chosen_port,
         anonymous_volumes,
         is_paused: state.paused,
+        is_crashing: state.restarting || (restart_count > 0 && is_young),
         missing_sources: missing_sources(session, container).await,
         newer_file: find_newer_file(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),

@@ -14,20 +14,28 @@ use swarm_facts::{SignedDuration, Timestamp};
 const MAX_ENTRIES: usize = 500;
 /// A start script may write to a writable mount.
 const START_TIME: SignedDuration = SignedDuration::from_secs(10);
-/// In a folder, a file with another ending counts as data or content.
-const ENDINGS_OF_SETTINGS: [&str; 12] = [
+/// In a folder that the container may write, a file with another ending counts as its data.
+const ENDINGS_OF_SETTINGS: [&str; 16] = [
     "cfg",
     "cnf",
     "conf",
     "env",
     "hcl",
     "ini",
+    "js",
+    "json",
     "properties",
+    "py",
     "sh",
     "template",
     "toml",
+    "xml",
     "yaml",
     "yml",
+];
+/// In a read-only folder, the container may read any other file at its start.
+const ENDINGS_OF_CONTENT: [&str; 10] = [
+    "css", "gif", "html", "ico", "jpg", "log", "pdf", "png", "svg", "webp",
 ];
 /// The system changes these all the time, and programs mount them to watch it.
 const SYSTEM_FOLDERS: [&str; 7] = [
@@ -67,7 +75,7 @@ pub(super) async fn find_newer_file(
             } else {
                 SignedDuration::ZERO
             };
-            find_in(source, started + grace)
+            find_in(source, *is_writable, started + grace)
         }))
     };
     Some(spawn_detached(search).await.ok()??.display().to_string())
@@ -82,7 +90,7 @@ fn is_of_user(mount: &Mount) -> bool {
             .any(|folder| source.starts_with(folder))
 }
 
-fn find_in(source: &Path, since: Timestamp) -> Option<PathBuf> {
+fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf> {
     // A copy may keep the time of its content, but not that of its inode.
     let is_newer = |file: &Metadata| {
         let changed = Timestamp::new(file.ctime(), file.ctime_nsec().try_into().unwrap_or(0));
@@ -102,11 +110,13 @@ fn find_in(source: &Path, since: Timestamp) -> Option<PathBuf> {
                 .extension()
                 .and_then(|ending| ending.to_str())
                 .unwrap_or_default();
+            let may_be_settings = match is_writable {
+                true => ENDINGS_OF_SETTINGS.contains(&ending),
+                false => !ENDINGS_OF_CONTENT.contains(&ending),
+            };
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 folders.push_back(path);
-            } else if ENDINGS_OF_SETTINGS.contains(&ending)
-                && path.metadata().is_ok_and(|file| is_newer(&file))
-            {
+            } else if may_be_settings && path.metadata().is_ok_and(|file| is_newer(&file)) {
                 return Some(path);
             }
         }
@@ -126,15 +136,21 @@ mod tests {
         let after = Timestamp::now() + SignedDuration::from_mins(1);
 
         std::fs::write(path("rows.db"), "").unwrap();
-        assert_eq!(find_in(folder.path(), before), None);
-        assert_eq!(find_in(&path("rows.db"), before), Some(path("rows.db")));
+        assert_eq!(find_in(folder.path(), true, before), None);
+        assert_eq!(
+            find_in(&path("rows.db"), true, before),
+            Some(path("rows.db"))
+        );
+
+        // The container cannot have written to a read-only folder.
+        assert_eq!(find_in(folder.path(), false, before), Some(path("rows.db")));
 
         std::fs::create_dir(path("sites")).unwrap();
         std::fs::write(path("sites/shop.conf"), "").unwrap();
         assert_eq!(
-            find_in(folder.path(), before),
+            find_in(folder.path(), true, before),
             Some(path("sites/shop.conf"))
         );
-        assert_eq!(find_in(folder.path(), after), None);
+        assert_eq!(find_in(folder.path(), true, after), None);
     }
 }
