@@ -34,16 +34,15 @@ pub(crate) fn has_failed(context: &FixContext<'_>) -> bool {
     matches!(state.as_deref(), Some("failed" | "activating"))
 }
 
-/// When dockerd was last started, in seconds since the boot.
-pub(crate) fn started_after_boot(context: &FixContext<'_>) -> Option<i64> {
+/// For how many seconds dockerd has run, before it ended.
+pub(crate) fn last_lifetime(context: &FixContext<'_>) -> Option<i64> {
     const MICROSECONDS_PER_SECOND: i64 = 1_000_000;
 
-    let started = property(
-        &unit_name(context)?,
-        "ExecMainStartTimestampMonotonic",
-        context,
-    )?;
-    Some(started.parse::<i64>().ok()? / MICROSECONDS_PER_SECOND)
+    let unit = unit_name(context)?;
+    let time = |name| property(&unit, name, context)?.parse::<i64>().ok();
+    let lifetime =
+        time("ExecMainExitTimestampMonotonic")? - time("ExecMainStartTimestampMonotonic")?;
+    (lifetime > 0).then_some(lifetime / MICROSECONDS_PER_SECOND)
 }
 
 fn unit_name(context: &FixContext<'_>) -> Option<String> {

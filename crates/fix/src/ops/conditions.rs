@@ -115,7 +115,8 @@ fn unused_data_root(edit: &FileEdit, context: &FixContext<'_>) -> Option<String>
     let options: Value = serde_json::from_slice(edit.after.planned()?).ok()?;
     let root = options["data-root"].as_str()?;
     let entries = context.system.list(Path::new(root)).unwrap_or_default();
-    entries.is_empty().then(|| root.to_owned())
+    let is_used = entries.iter().any(|entry| entry == "containers");
+    (!is_used).then(|| root.to_owned())
 }
 
 fn of_kernel(name: &str, effect: KernelEffect, set_otherwise_in: Option<PathBuf>) -> Condition {
@@ -136,7 +137,7 @@ fn of_engine_start(context: &FixContext<'_>) -> Condition {
         None => Restart::StoppedEngine {
             deleted_containers: comeback::deleted_by_start(context),
             has_failed: engine_unit::has_failed(context),
-            started_after_boot: engine_unit::started_after_boot(context),
+            lifetime: engine_unit::last_lifetime(context),
         },
     })
 }
@@ -167,6 +168,10 @@ async fn of_service(
             earlier_targets: previous
                 .iter()
                 .flat_map(ServiceSpec::target_ports)
+                .collect(),
+            kept_variables: previous
+                .iter()
+                .flat_map(|previous| present.variables_shared_with(previous))
                 .collect(),
             earlier_networks: previous
                 .iter()

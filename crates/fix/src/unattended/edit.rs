@@ -18,8 +18,9 @@ use swarm_model::{CheckContext, ServiceChange};
 const LASTING: SignedDuration = SignedDuration::from_mins(1);
 /// Swarm keeps only the last few tasks, so for an older specification they do not show how it began.
 const RECENT_DEPLOY: SignedDuration = SignedDuration::from_hours(1);
+const HTTPS_PORT: u16 = 443;
 /// The ports that are meant for visitors.
-const WEB_PORTS: [u16; 2] = [80, 443];
+const WEB_PORTS: [u16; 2] = [80, HTTPS_PORT];
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Edit {
@@ -42,6 +43,8 @@ pub(crate) struct ServiceEdit {
     pub(crate) changes: Vec<ServiceChange>,
     /// The target ports of its previous specification.
     pub(crate) earlier_targets: Vec<u16>,
+    /// The variables that have the same value in its previous specification.
+    pub(crate) kept_variables: Vec<String>,
     /// The networks of its previous specification.
     pub(crate) earlier_networks: Vec<String>,
     /// The ports that its image exposes, if the planning node has that image.
@@ -114,7 +117,8 @@ impl ServiceEdit {
             | ServiceChange::RestartAny
             | ServiceChange::AttemptsUnlimited => None,
             ServiceChange::Environment { name: variable, value } => {
-                doubt_about_variable(variable, value, service, ctx)
+                let is_new = !self.kept_variables.contains(variable);
+ doubt_about_variable(variable, value, is_new, service, ctx)
             }
             ServiceChange::Network(network) => self.doubt_about_network(network, service, ctx),
             ServiceChange::Port { published, from, to, .. } => self.doubt_about_target(*published, *from, *to, service),
@@ -126,7 +130,7 @@ impl ServiceEdit {
             }
             ServiceChange::ConstraintGone(_)
             | ServiceChange::MemoryLimit(_)
-            | ServiceChange::HealthCommand(_) => (!has_never_run(service, ctx)).then(|| {
+            | ServiceChange::HealthCommand(_) => (!has_never_run(service, false, ctx)).then(|| {
                 format!("{name} may have worked with its present settings, so the cause may lie elsewhere")
             }),
             ServiceChange::HostEntry(..)
@@ -156,7 +160,9 @@ impl ServiceEdit {
         service: &Service,
     ) -> Option<String> {
         let name = &service.name;
-        let may_open_old_target = self.exposed.contains(&from) || mentions_port(service, from);
+        // A server opens 443 only once it has a certificate, and its other ports are not encrypted.
+        let may_open_old_target =
+            from == HTTPS_PORT || self.exposed.contains(&from) || mentions_port(service, from);
         if may_open_old_target && !self.earlier_targets.contains(&to) {
             return Some(format!(
                 "{name} is set up for port {from}, and may still open it"
@@ -226,6 +232,7 @@ fn mentions_port(service: &Service, port: u16) -> bool {
 fn doubt_about_variable(
     variable: &str,
     value: &str,
+    is_new: bool,
     service: &Service,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
@@ -247,7 +254,8 @@ fn doubt_about_variable(
         ));
     }
     let server = &servers.first()?.name;
-    let has_never_worked = has_never_run(service, ctx) || fails_since_start(&old, service, ctx);
+    let has_never_worked =
+        is_new && has_never_run(service, fails_since_start(&old, service, ctx), ctx);
     (!has_never_worked).then(|| {
         format!("the present {variable} of {name} may have worked, so {server} may not be the server that is meant")
     })
@@ -288,15 +296,15 @@ fn fails_since_start(hosts: &BTreeSet<&str>, service: &Service, ctx: &CheckConte
         .any(|server| server.fails_since_start && hosts.contains(server.host.as_str()))
 }
 
-/// Whether no task has lasted since the specification was deployed.
-fn has_never_run(service: &Service, ctx: &CheckContext<'_>) -> bool {
+/// Whether no task has lasted since the specification was deployed. A running task that has failed from its start does not count.
+fn has_never_run(service: &Service, fails_since_start: bool, ctx: &CheckContext<'_>) -> bool {
     let tasks = ctx.tasks_of(service);
     let tasks = Vec::from_iter(tasks.filter(|task| task.template == service.template));
     let has_lasted = tasks
         .iter()
         .filter(|task| task.container.is_some())
         .any(|task| match task.state {
-            TaskState::Running => ctx.age_of(task.since) > LASTING,
+            TaskState::Running => !fails_since_start && ctx.age_of(task.since) > LASTING,
             _ => task_lifetime(task, ctx) > LASTING,
         });
 
@@ -346,6 +354,7 @@ mod tests {
             service: SERVICE.into(),
             changes: vec![change],
             earlier_targets: vec![3000],
+            kept_variables: vec!["KEPT".into()],
             earlier_networks: Vec::new(),
             exposed: vec![9000],
         })
@@ -389,7 +398,15 @@ mod tests {
             sample.service().labels.clear();
             add_server(sample, false);
         };
-        let cases: [(Edit, Change, Option<&str>); 13] = [
+        let cases: [(Edit, Change, Option<&str>); 14] = [
+            (
+                edit(ServiceChange::variable("KEPT", "redis://cache:6379")),
+                |sample| {
+                    add_server(sample, true);
+                    never_run(sample)
+                },
+                Some("may have worked"),
+            ),
             (url(), without_stacks, Some("not in a stack with it")),
             (network(), without_stacks, Some("not in a stack with it")),
             (entry("10.0.1.77"), work, None),
@@ -452,7 +469,8 @@ mod tests {
                 .insert("traefik.enable".into(), "true".into());
         };
         let name_old_port: Change = |sample| sample.service().args = vec!["--port=81".into()];
-        let cases: [(Edit, Change, Option<&str>); 10] = [
+        let cases: [(Edit, Change, Option<&str>); 11] = [
+            (port(443, 80), |_| (), Some("may still open it")),
             (port(81, 80), |_| (), None),
             (port(81, 3000), |_| (), None),
             (port(81, 9000), |_| (), None),

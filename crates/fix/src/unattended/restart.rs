@@ -6,7 +6,7 @@ use super::{Doubt, Situation};
 use serde::{Deserialize, Serialize};
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::log::Line;
-use swarm_facts::{Host, Timestamp};
+use swarm_facts::{Host, SignedDuration};
 use swarm_model::phrase::join_names;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,8 +22,8 @@ pub(crate) enum Restart {
         deleted_containers: Vec<String>,
         /// Whether systemd says that its last start has failed, or that it has crashed.
         has_failed: bool,
-        /// When systemd last started it, in seconds since the boot.
-        started_after_boot: Option<i64>,
+        /// For how many seconds it has run under systemd.
+        lifetime: Option<i64>,
     },
     /// The tasks of this service are replaced.
     Tasks(String),
@@ -59,12 +59,10 @@ impl Restart {
             Self::StoppedEngine {
                 has_failed: true, ..
             } => None,
-            Self::StoppedEngine {
-                started_after_boot, ..
-            } => {
+            Self::StoppedEngine { lifetime, .. } => {
                 let is_settled = situation.host().is_some_and(|host| {
                     host.log.peek().is_some_and(log_shows_failed_engine)
-                        || has_started_with_its_settings(host, *started_after_boot)
+                        || has_started_with_its_settings(host, *lifetime)
                 });
                 let summary = format!(
                     "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
@@ -100,7 +98,7 @@ fn newer_file(host: &Host, is_restarted: impl Fn(&str) -> bool) -> Option<Doubt>
     Some(Doubt::new(name, summary))
 }
 
-fn has_started_with_its_settings(host: &Host, started_after_boot: Option<i64>) -> bool {
+fn has_started_with_its_settings(host: &Host, lifetime: Option<i64>) -> bool {
     let (Some(engine), Some(file)) = (host.engine.peek(), host.daemon_json.peek()) else {
         return false;
     };
@@ -109,18 +107,15 @@ fn has_started_with_its_settings(host: &Host, started_after_boot: Option<i64>) -
         .and_then(|file| file.written)
         .max(engine.unit_written);
 
-    let by_systemd = engine
-        .booted
-        .zip(started_after_boot)
-        .and_then(|(booted, seconds)| {
-            // Both times are cut to whole seconds.
-            Timestamp::from_second(booted.as_second() + seconds + 2).ok()
-        });
-    let mut lines = host.log.peek().into_iter().flat_map(|log| &log.lines);
-    let in_log = lines
-        .rfind(|line| Line::is_engine_start(line))
-        .and_then(|line| line.at);
-    written <= in_log.max(by_systemd).max(engine.booted)
+    let last_logged = |is_wanted: fn(&Line) -> bool| {
+        let mut lines = host.log.peek().into_iter().flat_map(|log| &log.lines);
+        lines.rfind(|line| is_wanted(line))?.at
+    };
+    // The line about a start of long ago is no longer in the log.
+    let started = last_logged(Line::is_engine_start).or_else(|| {
+        Some(last_logged(Line::is_stop_signal)? - SignedDuration::from_secs(lifetime?))
+    });
+    written <= started.max(engine.booted)
 }
 
 #[cfg(test)]
@@ -128,7 +123,6 @@ mod tests {
     use super::super::Condition;
     use super::super::sample::{Change, SERVICE, assert_doubts, seen};
     use super::*;
-    use swarm_facts::SignedDuration;
     use swarm_facts::inventory::{PlainContainer, TaskContainer};
     use swarm_facts::log::{Level, Program};
 
@@ -140,12 +134,12 @@ mod tests {
         let stopped = |has_failed| Restart::StoppedEngine {
             deleted_containers: Vec::new(),
             has_failed,
-            started_after_boot: None,
+            lifetime: None,
         };
         let with_orphan = Restart::StoppedEngine {
             deleted_containers: vec!["scratch".into()],
             has_failed: true,
-            started_after_boot: None,
+            lifetime: None,
         };
         let tasks = |service: &str| Restart::Tasks(service.into());
         let edit_unit: Change = |sample| {
