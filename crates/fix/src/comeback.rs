@@ -6,10 +6,11 @@ use crate::error::{FixError, Result};
 use crate::ops::Operation;
 use crate::raft::node_key;
 use hyper::Method;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
-use swarm_collect::Secret;
+use swarm_collect::{Secret, newer_settings};
 use swarm_terminal::{Console, MessageKind};
 
 /// A container on an overlay network starts only once the node is back in its swarm.
@@ -80,24 +81,25 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
 }
 
 /// A plain container that has outlived dockerd, after a crash or with live restore. The next start of dockerd stops it.
-struct Orphan {
-    id: String,
-    name: String,
-    created: String,
-    is_auto_removed: bool,
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Orphan {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) is_auto_removed: bool,
+    /// A mounted file of settings that has changed since it started.
+    pub(crate) newer_file: Option<PathBuf>,
 }
 
-/// The names of the containers that still run without dockerd, and that its start deletes because of `--rm`.
-pub(crate) fn deleted_by_start(context: &FixContext<'_>) -> Vec<String> {
-    let orphans = orphaned_containers(context).unwrap_or_default().into_iter();
-    orphans
-        .filter(|orphan| orphan.is_auto_removed)
-        .map(|orphan| orphan.name)
-        .collect()
+fn newer_file(container: &Value) -> Option<PathBuf> {
+    let mounts = container["MountPoints"].as_object()?.values();
+    let binds = mounts.filter(|mount| mount["Type"] == "bind");
+    let binds = binds.map(|mount| (text(&mount["Source"]).into(), mount["RW"] == true));
+    let started = text(&container["State"]["StartedAt"]).parse().ok()?;
+    newer_settings(&Vec::from_iter(binds), started)
 }
 
 /// The oldest comes first.
-fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
+pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
     let read_json = |path: &Path| {
         let content = context.system.read(path).ok().flatten().unwrap_or_default();
         serde_json::from_slice::<Value>(&content).unwrap_or_default()
@@ -119,16 +121,17 @@ fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
             String::from_utf8_lossy(&cgroups.ok().flatten().unwrap_or_default()).contains(&id);
         if is_plain && state["Running"] == true && is_alive {
             let host_config = read_json(&folder.join(&id).join("hostconfig.json"));
-            running.push(Orphan {
+            let orphan = Orphan {
                 id,
                 name: text(&container["Name"]).trim_start_matches('/').to_owned(),
-                created: text(&container["Created"]).to_owned(),
                 is_auto_removed: host_config["AutoRemove"] == true,
-            });
+                newer_file: newer_file(&container),
+            };
+            running.push((text(&container["Created"]).to_owned(), orphan));
         }
     }
-    running.sort_by(|one, other| one.created.cmp(&other.created));
-    Ok(running)
+    running.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(running.into_iter().map(|(_, orphan)| orphan).collect())
 }
 
 /// Unlocks the manager and starts the containers. Failures are only printed, because the comparison after the fix finds them.

@@ -135,7 +135,7 @@ fn of_engine_start(context: &FixContext<'_>) -> Condition {
             bound_units: engine_unit::bound_units(context),
         },
         None => Restart::StoppedEngine {
-            deleted_containers: comeback::deleted_by_start(context),
+            orphans: comeback::orphaned_containers(context).unwrap_or_default(),
             has_failed: engine_unit::has_failed(context),
             lifetime: engine_unit::last_lifetime(context),
         },

@@ -3,10 +3,11 @@
 //! The forecast compares daemon.json and the unit with the running dockerd, option by option.
 
 use super::{Doubt, Situation};
+use crate::comeback::Orphan;
 use serde::{Deserialize, Serialize};
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::log::Line;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::{Host, NodeName, SignedDuration};
 use swarm_model::phrase::join_names;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -18,8 +19,7 @@ pub(crate) enum Restart {
     },
     /// A dockerd that does not run is started.
     StoppedEngine {
-        /// The containers that have outlived it, and that its start deletes.
-        deleted_containers: Vec<String>,
+        orphans: Vec<Orphan>,
         /// Whether systemd says that its last start has failed, or that it has crashed.
         has_failed: bool,
         /// For how many seconds it has run under systemd.
@@ -48,26 +48,24 @@ impl Restart {
             )),
             Self::Engine { .. } => newer_file(situation.host()?, |_| true),
             Self::StoppedEngine {
-                deleted_containers, ..
-            } if !deleted_containers.is_empty() => {
-                let names = join_names(deleted_containers);
-                let summary = format!(
-                    "the start of dockerd on {node} stops {names}, and `--rm` then deletes what has run without it"
-                );
-                Some(Doubt::new(node, summary))
-            }
-            Self::StoppedEngine {
-                has_failed: true, ..
-            } => None,
-            Self::StoppedEngine { lifetime, .. } => {
-                let is_settled = situation.host().is_some_and(|host| {
-                    host.log.peek().is_some_and(log_shows_failed_engine)
-                        || has_started_with_its_settings(host, *lifetime)
-                });
-                let summary = format!(
-                    "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
-                );
-                (!is_settled).then(|| Doubt::new(node, summary))
+                orphans,
+                has_failed,
+                lifetime,
+            } => {
+                let is_settled = *has_failed
+                    || situation.host().is_some_and(|host| {
+                        host.log.peek().is_some_and(log_shows_failed_engine)
+                            || has_started_with_its_settings(host, *lifetime)
+                    });
+                if !is_settled {
+                    let summary = format!(
+                        "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
+                    );
+                    return Some(Doubt::new(node, summary));
+                }
+                orphans
+                    .iter()
+                    .find_map(|orphan| doubt_about_orphan(orphan, node))
             }
             Self::Tasks(service) => {
                 let mut hosts = situation.ctx.snapshot.hosts.iter();
@@ -75,6 +73,27 @@ impl Restart {
             }
         }
     }
+}
+
+fn doubt_about_orphan(orphan: &Orphan, node: &NodeName) -> Option<Doubt> {
+    let name = &orphan.name;
+    if orphan.is_auto_removed {
+        let summary =
+            format!("the start of dockerd on {node} stops {name}, and `--rm` then deletes it");
+        return Some(Doubt::new(name, summary));
+    }
+    Some(changed_since_start(
+        &orphan.newer_file.as_ref()?.to_string_lossy(),
+        name,
+        node,
+    ))
+}
+
+fn changed_since_start(path: &str, name: &str, node: &NodeName) -> Doubt {
+    let summary = format!(
+        "{path} on {node} has changed since {name} started, so {name} may not start as it did"
+    );
+    Doubt::new(name, summary)
 }
 
 /// The forecast reports a host whose containers are unknown.
@@ -91,11 +110,7 @@ fn newer_file(host: &Host, is_restarted: impl Fn(&str) -> bool) -> Option<Doubt>
 
     let mut restarted = tasks.chain(plain).filter(|(name, _)| is_restarted(name));
     let (name, path) = restarted.find_map(|(name, path)| Some((name, path.as_ref()?)))?;
-    let summary = format!(
-        "{path} on {} has changed since {name} started, so {name} may not start as it did",
-        host.name
-    );
-    Some(Doubt::new(name, summary))
+    Some(changed_since_start(path, name, &host.name))
 }
 
 fn has_started_with_its_settings(host: &Host, lifetime: Option<i64>) -> bool {
@@ -132,12 +147,17 @@ mod tests {
             bound_units: Some(units.iter().map(ToString::to_string).collect()),
         };
         let stopped = |has_failed| Restart::StoppedEngine {
-            deleted_containers: Vec::new(),
+            orphans: Vec::new(),
             has_failed,
             lifetime: None,
         };
-        let with_orphan = Restart::StoppedEngine {
-            deleted_containers: vec!["scratch".into()],
+        let with_orphan = |is_auto_removed, newer_file: Option<&str>| Restart::StoppedEngine {
+            orphans: vec![Orphan {
+                name: "scratch".into(),
+                is_auto_removed,
+                newer_file: newer_file.map(Into::into),
+                ..Orphan::default()
+            }],
             has_failed: true,
             lifetime: None,
         };
@@ -172,8 +192,14 @@ mod tests {
                 });
         };
 
-        let cases: [(Restart, Change, Option<&str>); 13] = [
-            (with_orphan, |_| (), Some("stops scratch")),
+        let cases: [(Restart, Change, Option<&str>); 15] = [
+            (with_orphan(false, None), |_| (), None),
+            (with_orphan(true, None), |_| (), Some("stops scratch")),
+            (
+                with_orphan(false, Some("/srv/a.json")),
+                |_| (),
+                Some("/srv/a.json"),
+            ),
             (engine(&[]), |_| (), None),
             (
                 engine(&["tickets.service"]),

@@ -9,7 +9,7 @@ mod inside;
 mod inspected;
 pub(crate) mod inventory;
 mod listed;
-mod newer_file;
+pub(crate) mod newer_file;
 mod output;
 mod proxy;
 pub(crate) mod published;

@@ -1,6 +1,6 @@
 //! Finds a mounted file of settings that has changed since its container started. The next start would be the first to read it.
 
-use super::inspected::{Mount, inspect_container};
+use super::inspected::inspect_container;
 use super::listed::RunningContainer;
 use crate::Session;
 use crate::concurrency::spawn_detached;
@@ -56,7 +56,7 @@ pub(super) async fn find_newer_file(
         .mounts
         .iter()
         .flatten()
-        .filter(|mount| is_of_user(mount));
+        .filter(|mount| mount.r#type == "bind");
     let mounts =
         Vec::from_iter(mounts.map(|mount| (PathBuf::from(&mount.source), mount.is_writable)));
     if mounts.is_empty() || session.off_node_gap().is_some() {
@@ -68,23 +68,26 @@ pub(super) async fn find_newer_file(
         .ok()?
         .state
         .started_at?;
-    let search = move || {
-        Ok(mounts.iter().find_map(|(source, is_writable)| {
-            let grace = if *is_writable && source.is_dir() {
-                START_TIME
-            } else {
-                SignedDuration::ZERO
-            };
-            find_in(source, *is_writable, started + grace)
-        }))
-    };
+    let search = move || Ok(newer_settings(&mounts, started));
     Some(spawn_detached(search).await.ok()??.display().to_string())
 }
 
-fn is_of_user(mount: &Mount) -> bool {
-    let source = Path::new(&mount.source);
-    mount.r#type == "bind"
-        && source != Path::new("/")
+/// Takes the source of each bind mount of a container, and whether the container may write there.
+#[doc(hidden)]
+pub fn newer_settings(mounts: &[(PathBuf, bool)], started: Timestamp) -> Option<PathBuf> {
+    let mut mounts = mounts.iter().filter(|(source, _)| is_of_user(source));
+    mounts.find_map(|(source, is_writable)| {
+        let grace = if *is_writable && source.is_dir() {
+            START_TIME
+        } else {
+            SignedDuration::ZERO
+        };
+        find_in(source, *is_writable, started + grace)
+    })
+}
+
+fn is_of_user(source: &Path) -> bool {
+    source != Path::new("/")
         && !SYSTEM_FOLDERS
             .iter()
             .any(|folder| source.starts_with(folder))
@@ -106,10 +109,9 @@ fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf
         for entry in folder.read_dir().into_iter().flatten().flatten() {
             remaining = remaining.checked_sub(1)?;
             let path = entry.path();
-            let ending = path
-                .extension()
-                .and_then(|ending| ending.to_str())
-                .unwrap_or_default();
+            // `Path::extension` finds none in `.env`.
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
             let may_be_settings = match is_writable {
                 true => ENDINGS_OF_SETTINGS.contains(&ending),
                 false => !ENDINGS_OF_CONTENT.contains(&ending),
@@ -152,5 +154,8 @@ mod tests {
             Some(path("sites/shop.conf"))
         );
         assert_eq!(find_in(folder.path(), true, after), None);
+
+        std::fs::write(path(".env"), "").unwrap();
+        assert_eq!(find_in(folder.path(), true, before), Some(path(".env")));
     }
 }
