@@ -271,10 +271,11 @@ pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
         .and_then(|engine| engine.settings_changed)
         .max(file_written);
 
-    // syslog truncates timestamps to whole seconds, so require a full second.
-    let is_changed_since = last_change
-        .zip(refusal.at)
-        .is_some_and(|(changed, at)| changed.duration_since(at).as_secs() >= 1);
+    // syslog truncates timestamps to whole seconds, so there require a full second.
+    let is_changed_since = last_change.zip(refusal.at).is_some_and(|(changed, at)| {
+        let is_exact = at.subsec_nanosecond() != 0;
+        (is_exact && changed > at) || changed.duration_since(at).as_secs() >= 1
+    });
     is_changed_since
         && shows_any(
             &[Kind::ConfigRefused, Kind::SettingsRefused],
