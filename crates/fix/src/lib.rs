@@ -33,6 +33,7 @@ mod lock;
 mod moved_tags;
 mod ops;
 mod order;
+mod orphans;
 mod plan;
 mod preview;
 mod problem;

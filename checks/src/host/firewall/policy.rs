@@ -133,7 +133,22 @@ pub(crate) fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Ad
     };
     let named = hosts_named(ruleset, &Field::Source, subnet);
     let admits_stranger = stranger_in(subnet, &named).is_some_and(passes_from);
-    !admits_stranger && named.into_iter().any(passes_from)
+    !admits_stranger
+        && (named.into_iter().any(passes_from) || lists_single_hosts(ruleset, packet, subnet))
+}
+
+/// An earlier rule that drops the port for everybody hides such a list from the evaluation.
+fn lists_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
+    let is_single_host = |addr: &IpAddr| subnet.covers(*addr) && *addr != subnet.network();
+    all_rules(ruleset).any(|(table, rule)| {
+        let ports = values_in_rule::<u16>(table, rule, &Field::DestinationPort);
+        let sources = values_in_rule(table, rule, &Field::Source);
+        packet
+            .destination_port
+            .is_some_and(|port| ports.contains(&port))
+            && sources.iter().any(is_single_host)
+            && !super::remedy::drops_or_rejects(table, rule)
+    })
 }
 
 /// Whether the rules that block the connections of containers to the outside were written to do so.

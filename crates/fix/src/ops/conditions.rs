@@ -9,7 +9,7 @@ use crate::context::FixContext;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
 use crate::unattended::{Condition, Edit, Proof, Restart, ServiceEdit};
-use crate::{comeback, engine_unit};
+use crate::{engine_unit, orphans};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use swarm_model::{FirewallPurpose, KernelEffect, ServiceChange};
@@ -135,7 +135,7 @@ fn of_engine_start(context: &FixContext<'_>) -> Condition {
             bound_units: engine_unit::bound_units(context),
         },
         None => Restart::StoppedEngine {
-            orphans: comeback::orphaned_containers(context).unwrap_or_default(),
+            orphans: orphans::orphaned_containers(context).unwrap_or_default(),
             has_failed: engine_unit::has_failed(context),
             lifetime: engine_unit::last_lifetime(context),
         },

@@ -3,7 +3,7 @@
 //! The forecast compares daemon.json and the unit with the running dockerd, option by option.
 
 use super::{Doubt, Situation};
-use crate::comeback::Orphan;
+use crate::orphans::Orphan;
 use serde::{Deserialize, Serialize};
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::log::Line;

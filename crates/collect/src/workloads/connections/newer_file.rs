@@ -97,9 +97,14 @@ fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf
     // A copy may keep the time of its content, but not that of its inode.
     let is_newer = |file: &Metadata| {
         let changed = Timestamp::new(file.ctime(), file.ctime_nsec().try_into().unwrap_or(0));
-        file.is_file() && changed.is_ok_and(|changed| changed > since)
+        (file.is_file() || file.is_symlink()) && changed.is_ok_and(|changed| changed > since)
     };
-    if is_newer(&source.metadata().ok()?) {
+    // A link may have been made or switched, and so may the file behind it.
+    let has_changed = |path: &Path| {
+        let mut both = path.symlink_metadata().into_iter().chain(path.metadata());
+        both.any(|file| is_newer(&file))
+    };
+    if has_changed(source) {
         return Some(source.to_owned());
     }
 
@@ -118,7 +123,7 @@ fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf
             };
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 folders.push_back(path);
-            } else if may_be_settings && path.metadata().is_ok_and(|file| is_newer(&file)) {
+            } else if may_be_settings && has_changed(&path) {
                 return Some(path);
             }
         }
@@ -129,6 +134,17 @@ fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_link_to_an_old_folder_counts() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("current");
+        std::fs::create_dir(folder.path().join("2")).unwrap();
+        std::os::unix::fs::symlink("2", &link).unwrap();
+
+        let before = Timestamp::now() - SignedDuration::from_mins(1);
+        assert_eq!(find_in(&link, true, before), Some(link));
+    }
 
     #[test]
     fn in_a_folder_only_settings_count() {
