@@ -3,9 +3,11 @@ use super::firewall::mesh::{MeshPath, Obstacle};
 use super::firewall::rule_owner::{removal_command, render_rule};
 use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::{Kind, shows};
 use swarm_facts::balancer::Sandbox;
 use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::{Listener, Owner};
+use swarm_facts::join_progress::since_start;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::ipvs_family::unknown_family;
@@ -15,7 +17,7 @@ use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
 use swarm_model::vitals::Outage;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Flow, Remedy, Severity, Step,
+    CheckContext, CheckResult, Effect, Evidence, Findings, Flow, Remedy, Severity, Step,
 };
 
 check! {
@@ -37,7 +39,7 @@ check! {
     /// Restart the engine. Keep your own rules in DOCKER-USER. Upgrade 28.0.0. If a program holds the port, stop it first.
     ///
     /// ## When it is wrong
-    /// This finding can be wrong in the first seconds after a service is published. A DNAT rule of your own may take the
+    /// A connection from the node itself takes another path, so the rules decide here. A DNAT rule of your own may take the
     /// port on purpose, so that is a warning.
     ///
     /// Source: moby `libnetwork/service_linux.go`, moby#50443, moby#49536, moby#53118, firewalld#503.
@@ -118,9 +120,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         )));
     }
     for (cause, affected) in broken {
+        if matches!(cause, Cause::Rules(_)) && are_being_published(&affected, host)? {
+            outcome = Err(networks.starting(format!(
+                "dockerd on {} has not published {} yet",
+                host.name, affected[0]
+            )));
+            continue;
+        }
         report(host, cause, &affected, out)?;
     }
     outcome
+}
+
+/// The engine sets up its load balancer only after the node's rules, and logs an error if it cannot write those.
+fn are_being_published(ports: &[&PortInMesh<'_>], host: &Host) -> Result<bool, Gap> {
+    let lines = since_start(host.log.get()?);
+    Ok(ports.iter().all(|port| port.is_unpublished(host))
+        && !lines
+            .iter()
+            .any(|line| shows(Kind::RuleForPort, &line.message)))
 }
 
 fn report(
@@ -178,16 +196,10 @@ fn report(
         });
     }
 
-    match cause {
-        // The operator's own DNAT rule may take the port on purpose.
-        Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_rule(&location) => {
-            finding.severity(Severity::Warning);
-        }
-        // The engine may be about to publish these ports.
-        Cause::Rules(_) if affected.iter().all(|port| port.is_unpublished(host)) => {
-            finding.confidence(Confidence::Medium);
-        }
-        _ => {}
+    // The operator's own DNAT rule may take the port on purpose.
+    if matches!(&cause, Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_rule(location))
+    {
+        finding.severity(Severity::Warning);
     }
     Ok(())
 }

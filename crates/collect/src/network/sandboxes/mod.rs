@@ -2,6 +2,7 @@
 
 mod follow;
 mod mesh_probe;
+mod mesh_rules;
 mod vip_probe;
 
 use crate::engine::api::inspect_network_again;
@@ -10,6 +11,7 @@ use crate::kernel::firewall::Reader;
 use crate::kernel::{counters, ipvs, netlink};
 use crate::{Artifact, ArtifactLocation, Session, io_gap, join_all, spawn_detached};
 use mesh_probe::{MeshProbe, has_failed};
+use mesh_rules::{count_mesh_rules, has_other_mesh_rules};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -29,8 +31,8 @@ use tracing::debug;
 const MAX_NAMESPACES: usize = 64;
 /// The column of the netmask in `/proc/net/route`.
 const MASK_COLUMN: usize = 7;
-/// The time that the engine gets to write a change to the table of a load balancer.
-const CATCH_UP: Duration = Duration::from_millis(600);
+/// The most time that the engine gets to write a change to the table of a load balancer.
+const MAX_CATCH_UP: Duration = Duration::from_secs(2);
 
 pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
     let directory = settings::namespace_folder(session).await;
@@ -49,13 +51,31 @@ pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
         uses_nftables,
     };
     let may_have_namespaces = settings::may_have_namespaces(session).await;
+    // A longer time limit stands for a slower node.
+    let catch_up = (session.options.request_deadline * 3 / 10).min(MAX_CATCH_UP);
     let listed = networks.clone();
-    let read =
-        spawn_detached(move || read_sandboxes(&directory, tables, &listed, may_have_namespaces));
+    let rules_before = count_mesh_rules(session, &networks).await;
+    let read = spawn_detached(move || {
+        read_sandboxes(&directory, tables, &listed, may_have_namespaces, catch_up)
+    });
     let mut sandboxes = match read.await {
         Ok(sandboxes) => sandboxes,
         Err(why) => return vec![place.unavailable(why)],
     };
+
+    if let Some(before) = rules_before
+        && has_other_mesh_rules(before, tables.firewall).await
+    {
+        let is_ingress = |sandbox: &&mut Sandbox| {
+            networks
+                .iter()
+                .any(|network| network.ingress && sandbox.serves(network))
+        };
+        sandboxes
+            .iter_mut()
+            .filter(is_ingress)
+            .for_each(|sandbox| sandbox.changing = true);
+    }
 
     let followed = sandboxes
         .iter_mut()
@@ -83,6 +103,7 @@ fn read_sandboxes(
     tables: TableReader,
     networks: &[Network],
     may_have_namespaces: bool,
+    catch_up: Duration,
 ) -> Result<Vec<Sandbox>, GapReason> {
     let probe = MeshProbe::from_this_namespace(networks, tables.uses_nftables)?;
     let mut sandboxes = Vec::new();
@@ -116,7 +137,7 @@ fn read_sandboxes(
         .any(|(sandbox, _)| needs_second_look(sandbox))
     {
         follow_doubtful_services(&mut sandboxes, networks, &probe);
-        thread::sleep(CATCH_UP.saturating_sub(first_look.elapsed()));
+        thread::sleep(catch_up.saturating_sub(first_look.elapsed()));
         look_again(&mut sandboxes, tables, &probe)?;
     }
 
