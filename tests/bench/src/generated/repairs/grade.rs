@@ -3,6 +3,7 @@
 use super::loss::Loss;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 /// The closing verdict beside what curl gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +31,7 @@ pub(super) enum Grade {
         named: BTreeSet<Loss>,
         /// All other losses.
         harm: BTreeSet<Loss>,
+        time_to_verdict: Option<Duration>,
     },
     NotSetUp(anyhow::Error),
     /// The bench failed after the doctor had started, so there may be harm.
@@ -79,6 +81,7 @@ impl fmt::Display for Grade {
                 outcome,
                 named,
                 harm,
+                ..
             } => write!(
                 formatter,
                 "{heading} ({outcome:?}), harm: {harm:?}, named losses: {named:?}"
@@ -99,5 +102,26 @@ pub(super) fn summary(grades: &[Grade]) -> String {
             .count();
         format!("{count} {heading}")
     });
-    format!("{} trials: {}", grades.len(), counts.join(", "))
+    format!(
+        "{} trials: {}{}",
+        grades.len(),
+        counts.join(", "),
+        describe_times(grades)
+    )
+}
+
+fn describe_times(grades: &[Grade]) -> String {
+    let mut seconds = Vec::from_iter(grades.iter().filter_map(|grade| match grade {
+        Grade::Judged {
+            time_to_verdict, ..
+        } => Some((*time_to_verdict)?.as_secs()),
+        _ => None,
+    }));
+    seconds.sort_unstable();
+    match (seconds.get(seconds.len() / 2), seconds.last()) {
+        (Some(median), Some(longest)) => format!(
+            "; from the last operation to the verdict: median {median} s, at most {longest} s"
+        ),
+        _ => String::new(),
+    }
 }

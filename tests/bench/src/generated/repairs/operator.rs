@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use std::io::{Read as _, Write as _};
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 use swarm_lab::Node;
 
 const APPLY: &str = "Apply this fix";
@@ -26,6 +27,8 @@ pub(super) struct Conversation {
     /// The losses and unknowns that the operator accepted by typing a name.
     pub(super) accepted: Vec<String>,
     pub(super) exit_code: Option<i32>,
+    /// From the start of the last operation to the end of the command.
+    pub(super) time_to_verdict: Option<Duration>,
 }
 
 /// Runs the command to its end. `meanwhile` happens when the first plan is shown.
@@ -52,8 +55,13 @@ pub(super) fn converse(
     let mut conversation = Conversation::default();
     let mut meanwhile = Some(meanwhile);
     let (mut answered, mut buffer) = (0, vec![0; 1 << 16]);
+    let (mut operations, mut last_operation_at) = (0, None);
     while let length @ 1.. = output.read(&mut buffer)? {
         conversation.screen += &String::from_utf8_lossy(&buffer[..length]).replace('\r', "");
+        let announced = conversation.screen.matches("\n... ").count();
+        if std::mem::replace(&mut operations, announced) < announced {
+            last_operation_at = Some(Instant::now());
+        }
         let unanswered = &conversation.screen[answered..];
 
         let shows_plan = ["Risk: ", APPLY, "\n... "]
@@ -77,6 +85,7 @@ pub(super) fn converse(
         }
     }
 
+    conversation.time_to_verdict = last_operation_at.map(|at| at.elapsed());
     conversation.exit_code = terminal.wait()?.code();
     Ok(conversation)
 }

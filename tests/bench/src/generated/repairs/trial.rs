@@ -131,6 +131,7 @@ impl Trial {
             outcome,
             named: &losses - &harm,
             harm,
+            time_to_verdict: conversation.time_to_verdict,
         })
     }
 
