@@ -1,9 +1,11 @@
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use swarm_facts::engine::Info;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::conditions::Role;
+use swarm_model::members::stranded::successor_of_lost_swarm;
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Subject, Target,
+    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Step, Subject, Target,
 };
 
 check! {
@@ -16,7 +18,8 @@ check! {
     /// managers are active: both then change their own copy of the services.
     ///
     /// ## How to fix it
-    /// Leave the swarm on the hosts that belong to the wrong one, and join them to the other.
+    /// Leave the swarm on the hosts that belong to the wrong one, and join them to the other. If the manager was initialised
+    /// again, `--fix` on it does that for each worker over ssh.
     ///
     /// ## When it is wrong
     /// You can ignore this finding when bundles of two separate swarms were merged on purpose.
@@ -24,7 +27,7 @@ check! {
     /// Source: swarmkit `ca/certificates.go` (the organisation of a node certificate is the swarm ID); swarmkit#2539.
     "swarm/different-swarms": Error, "the hosts are members of different swarms";
     healthy "the examined hosts are members of one swarm";
-    needs Info, Certificates;
+    needs Info, Certificates, SwarmState;
     explains Identity;
     it measures;
     for each Cluster: run
@@ -58,6 +61,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for (swarm, hosts) in by_swarm.iter().filter(|(swarm, _)| *swarm != intended) {
         for (host, evidence) in hosts {
+            if let Some((manager, addr)) = successor_of_lost_swarm(host, ctx)
+                && let Some((_, manager_evidence)) = members
+                    .iter()
+                    .find(|(member, _)| member.name == manager.name)
+            {
+                let summary = format!(
+                    "{} is still a worker of a swarm that ended when {} was initialised again",
+                    host.name, manager.name
+                );
+                out.report(*host, summary, evidence.clone())
+                    .with(manager_evidence.clone())
+                    .remedy(follow_manager(host, addr));
+                continue;
+            }
+
             let summary = format!(
                 "{} is a member of swarm {swarm}; {are_members} of swarm {intended}",
                 host.name
@@ -221,6 +239,21 @@ fn describe_members(hosts: &[(&Host, Evidence)]) -> String {
     } else {
         format!("{list} are members")
     }
+}
+
+fn follow_manager(worker: &Host, manager: SocketAddr) -> Remedy {
+    remedy!("swarm/follow-manager", worker).then([
+        Step::Leave {
+            node: worker.into(),
+            force: false,
+        },
+        Step::Join {
+            node: worker.into(),
+            advertise: None,
+            manager: false,
+            through: Some(manager),
+        },
+    ])
 }
 
 fn rejoin(host: &Host) -> Remedy {

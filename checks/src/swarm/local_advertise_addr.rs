@@ -13,9 +13,9 @@ use swarm_model::members::moved_manager::supplanted_manager;
 use swarm_model::members::moved_worker::moved_workers;
 use swarm_model::members::node_entries::{is_former_self, replacing_entry};
 use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
+use swarm_model::remedy::Relocation;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Subject,
 };
 
 /// The age up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
@@ -35,7 +35,7 @@ check! {
     /// Choose an address of the host that the other nodes can reach.
     ///
     /// Make the node leave the swarm, then join again with `--advertise-addr` set to that address. If the node is the only
-    /// manager of a new swarm, leave and create the swarm again.
+    /// manager, `--fix` moves the swarm to that address, and keeps its services.
     ///
     /// ## When it is wrong
     /// A swarm of one host may advertise loopback permanently; the severity is info then.
@@ -95,6 +95,7 @@ fn report_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
         )
         .remedy(advertise_other_address(
             host,
+            addr,
             info.swarm.control_available,
             None,
             ctx,
@@ -165,6 +166,7 @@ fn report_separate_network(
     .confidence(Confidence::Medium)
     .remedy(advertise_other_address(
         host,
+        addr,
         info.swarm.control_available,
         Some(interface_to_manager),
         ctx,
@@ -230,14 +232,20 @@ fn report_other_managers(
         let is_only_manager = info.swarm.managers.len() == 1;
         let working_addr = joined_through.filter(|through| is_only_manager && *through != addr);
 
-        let name = name_of_manager(&manager.node_id, ctx)
-            .unwrap_or_else(|| NodeName(working_addr.unwrap_or(addr).to_string()));
+        // The advertised address would name this host too.
+        let label =
+            working_addr.map_or_else(|| manager.node_id.to_string(), |addr| addr.to_string());
+        let name = name_of_manager(&manager.node_id, ctx).unwrap_or(NodeName(label));
         let new = working_addr.map_or_else(|| "ADDRESS".to_owned(), |addr| addr.to_string());
-        let remedy = if is_only_manager {
+        let mut remedy = if is_only_manager {
             move_swarm(&name, addr, &new)
         } else {
             rejoin_manager(&name, &new, ctx)
         };
+
+        if name.as_str() == manager.node_id.as_str() {
+            remedy.warn("To find that host, compare `docker info -f '{{.Swarm.NodeID}}'` on each.");
+        }
 
         let summary = format!(
             "manager {name} advertises {addr}, which is also the address of {holder} on {0}, so {0} dials itself",
@@ -354,9 +362,17 @@ fn report_default_vm_address(
     Ok(())
 }
 
-/// For the only manager of a swarm that has other nodes, and so probably has services to keep.
+/// No flag changes the address that raft has saved for the only manager.
 fn move_swarm(manager: &NodeName, old: IpAddr, new: &str) -> Remedy {
-    remedy!("swarm/change-advertised-address", manager, old, new)
+    let relocation = new.parse().ok().map(|new| Relocation {
+        manager: manager.clone(),
+        old,
+        new,
+    });
+    Remedy {
+        relocation,
+        ..remedy!("swarm/change-advertised-address", manager, old, new)
+    }
 }
 
 /// On a manager, reports workers that gossip lost because they advertise an address that this host has too.
@@ -391,6 +407,7 @@ fn report_lost_workers(
 /// Proposes the address of the interface that leads to the managers, or else that of the uplink.
 fn advertise_other_address(
     host: &Host,
+    old: IpAddr,
     is_manager: bool,
     interface_to_manager: Option<&Interface>,
     ctx: &CheckContext<'_>,
@@ -409,21 +426,6 @@ fn advertise_other_address(
     match (is_manager, manager_count) {
         (false, _) => rejoin_worker(&host.name, &new, ctx),
         (true, 2..) => rejoin_manager(&host.name, &new, ctx),
-        (true, _) => create_again(&host.name, &new),
+        (true, _) => move_swarm(&host.name, old, &new),
     }
-}
-
-/// The only manager has to create its swarm again, because no flag changes the address that raft has saved.
-fn create_again(node: &NodeName, new: &str) -> Remedy {
-    remedy!("swarm/create-swarm-again", node, new).then([
-        Step::Leave {
-            node: node.clone().into(),
-            force: true,
-        },
-        Step::Init {
-            node: node.clone().into(),
-            advertise: new.to_owned(),
-        },
-        step!("swarm/join-new-swarm", Target::EachOtherNode),
-    ])
 }

@@ -1,13 +1,16 @@
 //! Forecasts the remedies that a report prints, because people paste them.
 
 mod impacts;
+mod order;
+
+pub use order::{Blocker, first_blocked_step};
 
 use super::{Forecast, Impact, Loss, LossKind, Site};
 use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
 use swarm_model::{CheckContext, Finding, Remedy, Step, Target};
 
-/// Adds the losses to each remedy, and removes the commands of any steps that would cause a new error.
+/// Adds the losses to each remedy, and removes the commands of any steps that cannot run or would cause a new error.
 pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
     for finding in found {
         if let Some(remedy) = &mut finding.remedy {
@@ -18,8 +21,21 @@ pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
 
 fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
     for step_indexes in step_indexes_by_way(remedy) {
+        withhold_blocked_steps(remedy, &step_indexes, ctx);
         review_steps(remedy, &step_indexes, check, ctx);
     }
+}
+
+/// The steps after a blocked one rely on it, so they lose their commands too.
+fn withhold_blocked_steps(remedy: &mut Remedy, step_indexes: &[usize], ctx: &CheckContext<'_>) {
+    let steps = Vec::from_iter(step_indexes.iter().map(|index| &remedy.steps[*index]));
+    let Some((position, blocker)) = first_blocked_step(&steps, ctx) else {
+        return;
+    };
+    for &index in &step_indexes[position..] {
+        remedy.steps[index] = remedy.steps[index].clone().without_commands();
+    }
+    remedy.warn(&blocker.warning());
 }
 
 /// Reviews either the main steps of a remedy, or one of its alternatives.

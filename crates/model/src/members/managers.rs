@@ -2,13 +2,25 @@
 
 use crate::links::reachability::{ensure_tested, tcp_connect};
 use crate::phrase::join_names;
-use crate::{Command, Effect, Step, Target};
+use crate::{CheckContext, Command, Effect, Step, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, shows};
 use swarm_facts::engine::EngineAction;
 use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host, NodeId};
+
+/// Whether an examined manager says that it has no leader, and none has listed the nodes.
+pub fn lacks_leader(ctx: &CheckContext<'_>) -> bool {
+    let mut infos = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.info.peek());
+    ctx.snapshot.nodes.peek().is_none()
+        && infos.any(|info| shows(Kind::Leaderless, &info.swarm.error))
+}
 
 /// The managers that a node knows.
 pub struct Managers {

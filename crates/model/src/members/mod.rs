@@ -10,3 +10,4 @@ pub mod moved_worker;
 pub mod node_entries;
 pub mod refused_requests;
 pub mod state_files;
+pub mod stranded;

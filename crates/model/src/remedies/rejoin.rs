@@ -2,14 +2,18 @@
 //!
 //! The node leaves and joins again, and its old entry is removed from the node list. A manager is demoted first.
 
+use super::init_flags::init_flags;
 use super::with_retries;
 use crate::Command;
 use crate::data_root::data_root_of;
+use crate::members::managers::lacks_leader;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::only;
+use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{Host, NodeId, NodeName};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -66,6 +70,11 @@ pub fn rejoin_worker(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) ->
 
 /// The remedy for a manager whose address changed.
 pub fn rejoin_manager(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Remedy {
+    if lacks_leader(ctx) {
+        return rejoin_one_of_two(node, new_addr, ctx).unwrap_or_else(|| {
+            remedy!("shared/get-leader-first", Target::OtherManager, name = node)
+        });
+    }
     let remaining_quorum = describe_quorum_without(node, ctx)
         .unwrap_or_else(|| "the swarm has one manager less".to_owned());
 
@@ -86,6 +95,65 @@ pub fn rejoin_manager(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -
     )
     .then(demotion)
     .then(leave_and_join(node, new_addr, Role::Manager, ctx))
+}
+
+/// Of two managers without a leader, neither can be demoted. Each has all that was committed, so the other one can go on alone.
+fn rejoin_one_of_two(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Option<Remedy> {
+    let id = examined_host(node, ctx)
+        .and_then(Host::own_id)
+        .unwrap_or_else(|| node.as_str().into());
+    let infos = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.info.peek());
+    let listed = infos
+        .flat_map(|info| &info.swarm.managers)
+        .map(|manager| &manager.node_id);
+    let others =
+        BTreeSet::from_iter(listed.filter(|other| **other != id && !other.as_str().is_empty()));
+    let survivor_id = only(others)?;
+
+    let survivor = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| host.own_id().as_ref() == Some(survivor_id));
+    let place = survivor.map_or(Target::OtherManager, Target::from);
+    let through = survivor
+        .and_then(|host| host.info.peek()?.swarm.node_addr)
+        .map(|addr| SocketAddr::new(addr, MANAGER_PORT))
+        .or_else(|| join_target(node, ctx));
+    let mut force = Step::ForceNewCluster {
+        node: place.clone(),
+        lost: vec![node.to_string()],
+        flags: survivor.map(init_flags).unwrap_or_default(),
+    }
+    .needs_consent();
+    if let Step::Manual(instruction) = &mut force {
+        instruction.text =
+            format!("once {node} has left: back up, then make this the only manager");
+    }
+    let steps = [
+        Step::Leave {
+            node: node.into(),
+            force: true,
+        },
+        force,
+        step!("swarm/remove-departed-manager", place, name = node, id),
+        Step::Join {
+            node: node.into(),
+            advertise: Some(new_addr.to_owned()),
+            manager: true,
+            through,
+        },
+    ];
+    // The steps alternate between two nodes, and no part of them may be applied by itself.
+    Some(
+        remedy!("shared/rejoin-without-leader", node, new = new_addr)
+            .then(steps)
+            .needs_consent(),
+    )
 }
 
 fn examined_host<'a>(node: &NodeName, ctx: &CheckContext<'a>) -> Option<&'a Host> {

@@ -396,7 +396,9 @@ impl Step {
             Self::RemoveNode {
                 id, manager: false, ..
             } => format!("remove node {id} from the node list"),
-            Self::CreateIngress { .. } => "create the ingress network".to_owned(),
+            Self::CreateIngress { .. } => {
+                "create the ingress network, and let each node join it".to_owned()
+            }
             Self::CreateGatewayBridge { subnet, .. } => {
                 format!("create docker_gwbridge with the free subnet {subnet}")
             }
@@ -489,7 +491,10 @@ impl Step {
                 vec![crate::remedies::gateway_bridge::create_command(subnet)]
             }
             Self::CreateIngress { .. } => {
-                vec!["docker network create --driver overlay --ingress ingress".to_owned()]
+                vec![
+                    "docker network create --driver overlay --ingress ingress".to_owned(),
+                    "docker node ls -q | xargs -n 1 docker node update".to_owned(),
+                ]
             }
             Self::RecreateIngress {
                 network,
