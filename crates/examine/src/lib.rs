@@ -92,13 +92,29 @@ pub fn is_live(run: &Run) -> bool {
 
 /// Collects the facts of all nodes.
 pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
+    gather_with_hosts(run, &[]).await
+}
+
+/// Collects the facts of all nodes, and of the hosts at these further addresses.
+#[doc(hidden)]
+pub async fn gather_with_hosts(
+    run: &Run,
+    further_hosts: &[std::net::IpAddr],
+) -> Result<fleet::Gathered, ExpectedError> {
     let progress = run.output.wants_progress();
     let wanted = fleet::Wanted {
         save: run.save.as_deref(),
         progress,
         ..fleet::Wanted::default()
     };
-    fleet::gather(&run.source, &run.fleet, ExtraFacts::with_clocks(), wanted).await
+    fleet::gather_with_hosts(
+        &run.source,
+        &run.fleet,
+        ExtraFacts::with_clocks(),
+        wanted,
+        further_hosts,
+    )
+    .await
 }
 
 /// Collects the facts of one host. With `save`, it also writes them as a bundle.

@@ -117,11 +117,16 @@ async fn advise_on_other_nodes(
     let holds_raft_address = raft_addr
         .parse::<SocketAddr>()
         .is_ok_and(|addr| context.system.holds(addr.ip()));
-    if !holds_raft_address {
-        paragraphs.push(Advice::from(format!(
-            "The other nodes connect to this manager at {raft_addr}. Unless that address leads to this host, add it before you \
-             start another node: without it, workers have no overlay network and a second manager breaks the quorum."
-        )));
+    if !holds_raft_address && matches!(address, LeaderAddress::Known) {
+        paragraphs.push(Advice {
+            text: format!(
+                "The other nodes connect to this manager at {raft_addr}. Unless that address leads to this host, start no other \
+                 node yet: workers would have no overlay network, and a second manager would break the quorum. Add that address, \
+                 or move the swarm:"
+            ),
+            commands: vec![format!("swarm-doctor run --fix --advertise-addr {advertised}")],
+        });
+        return Ok(paragraphs);
     }
 
     // The new cluster has only this manager in raft, so the former managers have lost their `ManagerStatus`.

@@ -10,7 +10,10 @@ use crate::goal::Goal;
 use crate::journal::Record;
 use crate::plan::Plan;
 use crate::problem::Problem;
-use crate::session::{LOST_QUORUM, Mode, SETTLE_TIMEOUT, Session, StackFile, Swarm, Tally};
+use crate::session::{
+    AgreedMove, Applied, LOST_QUORUM, Mode, Move, SETTLE_TIMEOUT, Session, StackFile, Swarm, Tally,
+};
+use crate::show;
 use crate::signals::Interrupts;
 use crate::system::real::{RealSystem, not_on_engine_host};
 use crate::system::replay::Replay;
@@ -18,6 +21,7 @@ use crate::unsettled::UnseenTasks;
 use futures_util::future::LocalBoxFuture;
 use std::cell::OnceCell;
 use std::io::IsTerminal as _;
+use std::ops::ControlFlow;
 use swarm_diagnosis::judge::Cause;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::{ExtraFacts, options};
@@ -52,6 +56,7 @@ pub fn fix<'a>(
 ) -> LocalBoxFuture<'a, Expected<Ended>> {
     Box::pin(async move {
         let interrupts = Interrupts::default();
+        interrupts.answer_on(console);
         let only_check = match scope {
             Scope::Everything => None,
             Scope::Check(check) => Some(check),
@@ -67,6 +72,7 @@ pub fn fix<'a>(
             let session = Session {
                 run_options: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only_check.is_none(),
+                further_hosts: Vec::new(),
                 state_lock: OnceCell::new(),
                 unlock_key: OnceCell::new(),
                 fix_options: fixing,
@@ -139,7 +145,7 @@ fn ensure_can_apply(run: &Run, fixing: &Fixing) -> Expected<()> {
 
 /// Runs `--fix` on a real swarm.
 ///
-/// A move of the manager to a new address and a dry run each replace the main loop. Otherwise, the work of interrupted runs is
+/// A move that the command line asks for and a dry run each replace the main loop. Otherwise, the work of interrupted runs is
 /// finished first, and then each root cause gets its turn.
 async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     let mut swarm = session.examine().await?;
@@ -151,13 +157,23 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
     let mut context = session.context(&system, here, &swarm).await;
 
-    if let Some((check, relocation)) = session.wanted_move(&swarm.diagnosis, &context).await {
-        let comparison = Box::pin(session.move_swarm(relocation, check, &swarm, &context)).await?;
-        if is_preview_only(session.fix_options) {
-            return Ok(Ended::without_changes(swarm.diagnosis));
+    let findings = || {
+        swarm
+            .diagnosis
+            .all_findings()
+            .filter(|finding| session.is_in_scope(finding))
+    };
+    let offer = match session.requested_move(findings(), &context) {
+        None if is_preview_only(session.fix_options) => {
+            session.needed_move(findings(), &context).await
         }
-        context.renew(&swarm.diagnosis).await;
-        return Box::pin(session.finish_move(check, comparison, &context)).await;
+        requested => requested,
+    };
+    if let Some(offer) = offer {
+        return match Box::pin(session.propose_move(offer, &swarm, &context)).await? {
+            Some(agreed) => Box::pin(session.move_swarm(agreed, &mut context)).await,
+            None => Ok(Ended::without_changes(swarm.diagnosis)),
+        };
     }
     if is_preview_only(session.fix_options) {
         session.show_plans(&swarm.diagnosis, &context).await?;
@@ -246,7 +262,16 @@ async fn fix_and_summarize(
 ) -> Expected<Ended> {
     let causes = swarm.diagnosis.findings.iter();
     tally.earlier_causes = causes.map(|cause| cause.finding.clone()).collect();
-    let unseen_tasks = fix_each_cause(session, &mut swarm, context, &mut tally).await?;
+    let unseen_tasks = match fix_each_cause(session, &mut swarm, context, &mut tally).await? {
+        ControlFlow::Continue(unseen_tasks) => unseen_tasks,
+        ControlFlow::Break(agreed) => {
+            let mut lines = tally.verdicts(&swarm.diagnosis);
+            let mut ended = Box::pin(session.move_swarm(agreed, context)).await?;
+            lines.push(ended.summary);
+            ended.summary = lines.join("\n");
+            return Ok(ended);
+        }
+    };
 
     // `agreed` is the digest of a plan that the user has confirmed on another node. If no fix was attempted, this node
     // no longer arrives at that plan.
@@ -265,15 +290,27 @@ async fn fix_and_summarize(
 }
 
 /// Holds a conversation about each root cause. Returns the tasks that the last examination could not see, because they are
-/// down or on other nodes.
+/// down or on other nodes. A move that the user has agreed to ends the conversations.
 async fn fix_each_cause(
     session: &mut Session<'_>,
     swarm: &mut Swarm,
     context: &mut FixContext<'_>,
     tally: &mut Tally,
-) -> Expected<UnseenTasks> {
+) -> Expected<ControlFlow<AgreedMove, UnseenTasks>> {
     context.renew(&swarm.diagnosis).await;
     while let Some(cause) = next_cause(session, swarm, tally) {
+        if let Some(offer) = session.needed_move(cause.findings(), context).await {
+            tally.tried.insert(Problem::of(&cause.finding));
+            show::problem(session.console, &cause.finding, tally.tried.len());
+            if let Some(agreed) = ask_for_move(session, offer, swarm, context).await? {
+                return Ok(ControlFlow::Break(agreed));
+            }
+            if session.permission.yes {
+                tally.refused.insert(Problem::of(&cause.finding));
+            }
+            continue;
+        }
+
         context.departed = swarm.departed();
         let plan = swarm.plan(&cause.finding, session.permission.limit());
         if may_apply_here(session, &plan, context) {
@@ -293,6 +330,9 @@ async fn fix_each_cause(
             ConversationEnd::ExamineOtherNodes => {
                 // The same problem gets another turn once the other nodes are examined.
                 tally.tried.remove(&Problem::of(&cause.finding));
+                session
+                    .further_hosts
+                    .extend(swarm.unlisted_hosts(&cause.finding));
                 session.extend_to_all_nodes(swarm).await;
             }
             ConversationEnd::Tried => {
@@ -303,12 +343,20 @@ async fn fix_each_cause(
                 }
                 context.renew(&swarm.diagnosis).await;
 
+                if tally.applied.last().is_some_and(Applied::is_forced_cluster)
+                    && let Some(offer) =
+                        session.move_after_forced_cluster(swarm.diagnosis.all_findings(), context)
+                    && let Some(agreed) = ask_for_move(session, offer, swarm, context).await?
+                {
+                    return Ok(ControlFlow::Break(agreed));
+                }
+
                 // A fix that has gone wrong on one node is not repeated on the next.
                 if swarm.uses_ssh() && has_gone_wrong(session, &lost_tasks, tally) {
                     session
                         .console
                         .say(MessageKind::Bad, "No further node is changed after that.");
-                    return Ok(lost_tasks);
+                    return Ok(ControlFlow::Continue(lost_tasks));
                 }
             }
         }
@@ -317,9 +365,28 @@ async fn fix_each_cause(
     // After a restart of dockerd, tasks may have moved to nodes that this run does not examine.
     let has_restarted_engine = tally.engine_restarted_at.is_some();
     if has_restarted_engine && !swarm.uses_ssh() {
-        Ok(UnseenTasks::now(context).await)
+        Ok(ControlFlow::Continue(UnseenTasks::now(context).await))
     } else {
-        Ok(UnseenTasks::default())
+        Ok(ControlFlow::Continue(UnseenTasks::default()))
+    }
+}
+
+/// A move that is declined or refused does not end the run.
+async fn ask_for_move(
+    session: &Session<'_>,
+    offer: Move,
+    swarm: &Swarm,
+    context: &FixContext<'_>,
+) -> Expected<Option<AgreedMove>> {
+    match Box::pin(session.propose_move(offer, swarm, context)).await {
+        Ok(agreed) => Ok(agreed),
+        Err(FixError::Interrupted(signal)) => Err(signal.into()),
+        Err(why) => {
+            session
+                .console
+                .say(MessageKind::Bad, &format!("Not applied: {why}"));
+            Ok(None)
+        }
     }
 }
 

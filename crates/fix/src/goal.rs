@@ -12,8 +12,9 @@ use std::time::Duration;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
 use swarm_facts::{NodeName, Snapshot};
 use swarm_model::conditions::State;
+use swarm_model::tasks::task_slots::not_replaced;
 use swarm_model::vitals::{Health, Part, Vital};
-use swarm_model::{Severity, Subject};
+use swarm_model::{CheckContext, Severity, Subject};
 
 /// How much longer a fix waits for a swarm that is still starting.
 pub(crate) const STARTING_GRACE: Duration = Duration::from_secs(100);
@@ -38,6 +39,16 @@ pub enum Verification {
 }
 
 impl Verification {
+    /// Why the problem does not count as fixed.
+    pub(crate) fn reason(&self) -> Option<&str> {
+        match self {
+            Self::Fixed => None,
+            Self::Failed(why) | Self::Harmed(why) | Self::NotEnough(why) | Self::Unknown(why) => {
+                Some(why)
+            }
+        }
+    }
+
     /// How the receipts are closed.
     ///
     /// # Errors
@@ -74,6 +85,22 @@ impl Judgement {
         Self {
             verification,
             grace: Some(grace),
+        }
+    }
+
+    /// Makes the verdict final if its subject is a service with a task that swarm does not replace.
+    fn unless_ended(self, subject: &Subject, facts: &Snapshot) -> Self {
+        let ctx = &CheckContext::new(facts);
+        let mut services = ctx.known_services().iter();
+        let has_ended = services.any(|service| {
+            Subject::workload(&service.name) == *subject
+                && !service.job
+                && !not_replaced(service, ctx).is_empty()
+        });
+        if has_ended {
+            Self::conclusive(self.verification)
+        } else {
+            self
         }
     }
 }
@@ -199,7 +226,8 @@ impl Goal {
             return Judgement::provisional(Verification::Unknown(why), Duration::ZERO);
         }
         if let Some(why) = self.find_remaining_problem(after) {
-            return Judgement::provisional(Verification::Failed(why), Duration::ZERO);
+            return Judgement::provisional(Verification::Failed(why), Duration::ZERO)
+                .unless_ended(&self.problem.subject, facts);
         }
 
         let relevant: Vec<&Vital> = after
@@ -207,7 +235,7 @@ impl Goal {
             .iter()
             .filter(|vital| self.is_relevant(vital, after, facts))
             .collect();
-        self.judge_broken(&relevant, after)
+        self.judge_broken(&relevant, after, facts)
             .or_else(|| self.judge_pending(&relevant, after))
             .or_else(|| self.judge_unproven(&relevant, after))
             .unwrap_or(Judgement::conclusive(Verification::Fixed))
@@ -221,7 +249,12 @@ impl Goal {
             || (vital.health == Health::Starting && self.is_peer_of_target(vital, after))
     }
 
-    fn judge_broken(&self, relevant: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+    fn judge_broken(
+        &self,
+        relevant: &[&Vital],
+        after: &Diagnosis,
+        facts: &Snapshot,
+    ) -> Option<Judgement> {
         let (with_other_cause, unexplained): (Vec<&Vital>, Vec<&Vital>) = relevant
             .iter()
             .copied()
@@ -233,13 +266,12 @@ impl Goal {
             .find(|vital| self.working_before.contains(&vital.part))
         {
             let why = format!("since the fix, {}", vital.part.failure());
-            return Some(Judgement::provisional(
-                Verification::Harmed(why),
-                RECOVERY_GRACE,
-            ));
+            let harmed = Judgement::provisional(Verification::Harmed(why), RECOVERY_GRACE);
+            return Some(harmed.unless_ended(&vital.part.subject(), facts));
         }
         if let Some(vital) = unexplained.first() {
-            return Some(Judgement::provisional(not_enough(vital), RECOVERY_GRACE));
+            let still_broken = Judgement::provisional(not_enough(vital), RECOVERY_GRACE);
+            return Some(still_broken.unless_ended(&vital.part.subject(), facts));
         }
 
         // Another root cause keeps these vitals broken, so waiting will not help.
@@ -442,6 +474,33 @@ mod tests {
                 .verification,
             Verification::NotEnough(_)
         ));
+    }
+
+    #[test]
+    fn a_task_that_has_ended_for_good_ends_the_wait() {
+        let is_final = |desired: &str| {
+            let lists = [
+                "[]".to_owned(),
+                r#"[{"ID": "s", "Spec": {"Name": "db", "Mode": {"Replicated": {"Replicas": 1}}}}]"#
+                    .to_owned(),
+                format!(
+                    r#"[{{"ID": "t", "ServiceID": "s", "Slot": 1, "DesiredState": "{desired}", "Status": {{"State": "complete"}}}}]"#
+                ),
+            ];
+            let facts = Snapshot::from_lists(
+                "own".into(),
+                Default::default(),
+                lists.map(String::into_bytes),
+            );
+            let judgement =
+                Judgement::provisional(Verification::Harmed(String::new()), RECOVERY_GRACE);
+            judgement
+                .unless_ended(&Subject::workload("db"), &facts)
+                .grace
+                .is_none()
+        };
+        assert!(is_final("shutdown"));
+        assert!(!is_final("running"));
     }
 
     #[test]

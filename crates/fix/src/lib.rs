@@ -54,6 +54,7 @@ mod temporary;
 mod unattended;
 mod undo;
 mod unsettled;
+mod waiting;
 mod work;
 mod workload;
 

@@ -42,6 +42,7 @@ pub async fn replay(
         console,
         interrupts: interrupts.clone(),
         may_offer_ssh: false,
+        further_hosts: Vec::new(),
         stack_file: None,
         state_lock: OnceCell::new(),
         unlock_key: OnceCell::new(),

@@ -9,6 +9,7 @@ use crate::error::{FixError, Result};
 use crate::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
 use crate::ops::{Operation, Planned, Reversal, settle_new_cluster, start_engine};
 use crate::system::Identity;
+use crate::waiting::SILENCE;
 use crate::workload;
 use std::path::Path;
 use swarm_options::Level;
@@ -32,7 +33,9 @@ pub(super) async fn apply_all(
         })?;
 
         announce(&operation, console);
-        if let Err(error) = operation.apply(&receipt.directory, context).await {
+        note_duty(&operation, context);
+        let applying = operation.apply(&receipt.directory, context);
+        if let Err(error) = explain_wait(applying, operation.awaited(), console).await {
             record_failure(receipt, index, &error);
             return Err(error);
         }
@@ -42,6 +45,36 @@ pub(super) async fn apply_all(
     comeback::unlock_and_start_containers(&receipt.record()?.begun.containers, context, console)
         .await;
     Ok(())
+}
+
+fn note_duty(operation: &Operation, context: &FixContext<'_>) {
+    let interrupts = &context.interrupts;
+    match operation.reversal() {
+        Reversal::Revert | Reversal::RevertLast => interrupts.add_duty(operation.describe_revert()),
+        Reversal::Unneeded => {}
+        // Nothing is rolled back after such an operation.
+        Reversal::Impossible(_) => {
+            interrupts.clear_duties();
+            interrupts.add_duty(format!("finish this step: {}", operation.describe()));
+        }
+    }
+}
+
+/// Says what `work` waits for, if it takes long.
+async fn explain_wait<T>(
+    work: impl Future<Output = T>,
+    awaited: Option<String>,
+    console: &Console,
+) -> T {
+    let Some(awaited) = awaited else {
+        return work.await;
+    };
+    let mut work = Box::pin(work);
+    if let Ok(result) = tokio::time::timeout(SILENCE, &mut work).await {
+        return result;
+    }
+    console.say(MessageKind::Plain, &format!("Waiting for {awaited}..."));
+    work.await
 }
 
 /// Errors of the journal are ignored here, so that they do not hide the operation's own error.
@@ -91,7 +124,8 @@ pub(super) async fn revert_all(
             }
             // An irreversible operation that has not taken effect may have left a part of its work, which is reverted too.
             Reversal::Revert | Reversal::RevertLast | Reversal::Impossible(_) => {
-                step.operation.revert(&receipt.directory, context).await
+                let reverting = step.operation.revert(&receipt.directory, context);
+                explain_wait(reverting, step.operation.awaited(), console).await
             }
         };
         engine_started |= reversal == Reversal::RevertLast;

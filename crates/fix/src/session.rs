@@ -5,6 +5,7 @@ mod closing;
 mod dry_run;
 mod forced;
 mod job;
+mod move_offer;
 mod moved;
 mod recheck;
 mod rejoin;
@@ -17,7 +18,7 @@ use crate::consent::{Consent, Permission};
 use crate::context::FixContext;
 use crate::error::{Expected, Result};
 use crate::lock::StateLock;
-use crate::ops::{Planned, is_held_by_other_host};
+use crate::ops::Planned;
 use crate::signals::Interrupts;
 use crate::stack_file::{self, Origin};
 use crate::system::System;
@@ -25,19 +26,21 @@ use crate::system::real::RealSystem;
 use crate::system::replay::Replay;
 use crate::work::{LocalExecutor, Work};
 use std::cell::OnceCell;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::NodeName;
 use swarm_model::Finding;
-use swarm_model::remedy::Relocation;
 use swarm_options::{Fixing, Level, Run, Via};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, MessageKind};
 
 pub(crate) use forced::LOST_QUORUM;
 pub(crate) use job::Job;
+pub(crate) use move_offer::Move;
+pub(crate) use moved::AgreedMove;
+pub(crate) use rejoin::rejoin_work;
 pub(crate) use swarm::{ReachableNode, Swarm};
 pub(crate) use tally::{Applied, Tally};
 
@@ -60,6 +63,8 @@ pub(super) struct Session<'a> {
     pub(super) interrupts: Interrupts,
     /// Whether the user can still be asked to go to other nodes.
     pub(super) may_offer_ssh: bool,
+    /// The hosts that the user has agreed to log in to, although the swarm may not list them.
+    pub(super) further_hosts: Vec<IpAddr>,
     pub(super) stack_file: Option<StackFile>,
     /// The lock on the receipts, taken on first use. A host that is not a node needs it only to edit a stack file.
     pub(super) state_lock: OnceCell<StateLock>,
@@ -135,6 +140,7 @@ impl Session<'_> {
 
     /// Switches the run to `--all-nodes` and replaces `swarm` with a new examination, provided that ssh reaches another host.
     pub(crate) async fn extend_to_all_nodes(&mut self, swarm: &mut Swarm) {
+        let had_all_nodes = self.run_options.fleet.all_nodes;
         self.may_offer_ssh = false;
         self.run_options.fleet.all_nodes = true;
         self.run_options.fleet.via = Via::Ssh;
@@ -153,7 +159,7 @@ impl Session<'_> {
             MessageKind::Bad,
             &format!("ssh reaches no other node: {why}."),
         );
-        self.run_options.fleet.all_nodes = false;
+        self.run_options.fleet.all_nodes = had_all_nodes;
     }
 
     pub(crate) fn consent(&self, level: Level, check: &str, context: &FixContext<'_>) -> Consent {
@@ -196,41 +202,6 @@ impl Session<'_> {
             console: self.console,
         };
         executor.plan(work).await
-    }
-
-    /// The move of the swarm that this run is for, with the check that offers it. Either `--advertise-addr` asks for it, or a
-    /// person is there to ask, and another host has taken the old address.
-    pub(crate) async fn wanted_move<'d>(
-        &self,
-        diagnosis: &'d Diagnosis,
-        context: &FixContext<'_>,
-    ) -> Option<(&'d str, &'d Relocation)> {
-        // A run with `--emit-script` only writes a script, so it starts no move.
-        if self.fix_options.emit_script.is_some() {
-            return None;
-        }
-
-        let (check, offer) = diagnosis.all_findings().find_map(|finding| {
-            let offer = finding.remedy.as_ref()?.relocation.as_ref()?;
-            (self.is_in_scope(finding) && offer.manager == context.here)
-                .then_some((&*finding.check, offer))
-        })?;
-        let is_wanted = match &self.fix_options.advertise_addr {
-            Some(addr) => addr.parse() == Ok(offer.new),
-            None if self.permission.yes || self.permission.limit() < Level::Destructive => false,
-            None => {
-                let is_taken = is_held_by_other_host(offer.old, context).await;
-                if is_taken {
-                    let reason = format!(
-                        "Another host has {} now, so this manager cannot get its old address back.",
-                        offer.old
-                    );
-                    self.console.say(MessageKind::Plain, &reason);
-                }
-                is_taken
-            }
-        };
-        is_wanted.then_some((check, offer))
     }
 
     pub(crate) fn is_in_scope(&self, finding: &Finding) -> bool {

@@ -4,7 +4,9 @@
 use std::cell::Cell;
 use std::fmt;
 use std::rc::Rc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 
@@ -45,9 +47,58 @@ impl fmt::Display for Signal {
 pub struct Interrupts {
     first: Rc<Cell<Option<Signal>>>,
     arrival: Rc<Notify>,
+    duties: Duties,
+}
+
+/// What has to be done between a signal and the exit, as imperatives. The last one comes first.
+#[derive(Clone, Default)]
+struct Duties(Arc<Mutex<Vec<String>>>);
+
+impl Duties {
+    fn list(&self) -> MutexGuard<'_, Vec<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn show_at_each_ctrl_c(&self, console: &Console) -> std::io::Result<()> {
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        while interrupt.recv().await.is_some() {
+            let duties = Vec::from_iter(self.list().iter().rev().cloned());
+            if !duties.is_empty() {
+                console.lines(&[String::new()]);
+                console.say(
+                    MessageKind::Bad,
+                    "Stopping. Before it exits, the doctor has to:",
+                );
+                console.lines(&duties);
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Interrupts {
+    /// Lets another thread answer Ctrl-C, because a command such as `systemctl restart` blocks this one.
+    pub(super) fn answer_on(&self, console: &Console) {
+        let (duties, console) = (self.duties.clone(), console.clone());
+        let answer = move || {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_io()
+                .build()?;
+            runtime.block_on(duties.show_at_each_ctrl_c(&console))
+        };
+        // Without the thread, Ctrl-C is only answered later.
+        let _ = std::thread::Builder::new().spawn(answer);
+    }
+
+    /// Notes something that a signal would leave to do.
+    pub(super) fn add_duty(&self, duty: String) {
+        self.duties.list().push(duty);
+    }
+
+    pub(super) fn clear_duties(&self) {
+        self.duties.list().clear();
+    }
+
     /// Catches signals while `work` runs. Otherwise a signal would end the process in the middle of an operation.
     ///
     /// # Errors

@@ -46,7 +46,7 @@ pub(crate) struct HostSteps {
     pub(crate) steps: Vec<Step>,
 }
 
-/// A worker leaves the swarm, and joins it again at the new address of its manager.
+/// A worker leaves its swarm, and joins that of the manager who sends the work.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Rejoin {
     /// The worker's old node ID.

@@ -6,6 +6,7 @@ use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use std::io::{self, BufRead as _, Write};
 
 /// Writes messages for a person.
+#[derive(Clone)]
 pub struct Console {
     terminal: Terminal,
     stream: Stream,

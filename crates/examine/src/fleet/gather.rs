@@ -11,6 +11,7 @@ use crate::request::ExtraFacts;
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::path::Path;
 use swarm_bundle::Writer;
 use swarm_diagnosis::judge::Member;
@@ -65,6 +66,17 @@ pub async fn gather(
     asked: ExtraFacts,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
+    gather_with_hosts(source, fleet, asked, wanted, &[]).await
+}
+
+/// Examines all nodes, and the hosts at these further addresses.
+pub(crate) async fn gather_with_hosts(
+    source: &Source,
+    fleet: &Fleet,
+    asked: ExtraFacts,
+    wanted: Wanted<'_>,
+    further_hosts: &[IpAddr],
+) -> Result<Gathered, ExpectedError> {
     // Keeps the watchdog from ending this process while something has to be cleaned up on other hosts.
     let _guard = swarm_os::watchdog::Guard::remote();
     let arguments = collect_arguments(source, &asked, wanted.log_lines);
@@ -78,7 +90,7 @@ pub async fn gather(
     let progress = Progress::start(wanted.progress && !logs_debug);
 
     let membership = first.membership_facts().await;
-    let (mut plan, local) = plan_targets(fleet, &first, &membership)?;
+    let (mut plan, local) = plan_targets(fleet, &first, &membership, further_hosts)?;
     progress.add_expected(plan.targets().len());
 
     let mut remote = plan.targets().to_vec();
@@ -193,6 +205,7 @@ fn plan_targets(
     fleet: &Fleet,
     first: &FirstHost,
     membership: &Snapshot,
+    further_hosts: &[IpAddr],
 ) -> Result<(Plan, Option<Target>), ExpectedError> {
     let mut plan = match &fleet.hosts {
         Some(path) => Plan::from_hosts_file(path, &fleet.nodes)?,
@@ -210,6 +223,8 @@ fn plan_targets(
     } else {
         plan.add_peers(&swarm_facts::peers_of(membership));
     }
+
+    plan.add_addresses(further_hosts);
 
     if plan.targets().is_empty() {
         return Err(ExpectedError::usage(explain_empty_plan(fleet, membership)));

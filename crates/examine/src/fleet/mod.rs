@@ -22,6 +22,7 @@ mod ssh;
 mod swarm;
 mod transport;
 
+pub(crate) use gather::gather_with_hosts;
 pub use gather::{Gathered, Reach, Wanted, gather};
 pub use login::{Login, collect};
 pub use missing::{Missing, report};

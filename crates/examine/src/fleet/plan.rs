@@ -166,6 +166,16 @@ impl Plan {
         }
     }
 
+    pub(super) fn add_addresses(&mut self, addresses: &[std::net::IpAddr]) {
+        for addr in addresses.iter().map(ToString::to_string) {
+            self.add(Target {
+                name: addr.as_str().into(),
+                id: None,
+                addr,
+            });
+        }
+    }
+
     /// Adds the examined host if it is a member of a swarm. With `--hosts`, only finds its entry.
     pub(super) fn add_local_host(&mut self, snapshot: &Snapshot) -> Option<Target> {
         let host = snapshot.hosts.first()?;

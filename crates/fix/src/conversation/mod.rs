@@ -100,6 +100,7 @@ impl Conversation<'_> {
             }
         };
 
+        self.session.interrupts.clear_duties();
         let Some(signal) = self.session.interrupts.caught() else {
             return Ok(end);
         };
@@ -190,7 +191,10 @@ impl Conversation<'_> {
             None => plan
                 .too_weak
                 .map(|reason| self.refuse_destructive_plan(reason.to_owned())),
-            Some((node, Reach::Ssh(_))) if plan.level() == Level::Destructive => {
+            Some((node, Reach::Ssh(_)))
+                if plan.level() == Level::Destructive
+                    && self.worker_to_bring_in(plan).is_none() =>
+            {
                 let why = format!("it is destructive, so run `swarm-doctor run --fix` on {node}");
                 Some(self.refuse_destructive_plan(why))
             }

@@ -6,12 +6,13 @@
 use super::{Conversation, Reply};
 use crate::lasting::Expiry;
 use crate::plan::Plan;
-use crate::session::{Job, ReachableNode};
+use crate::session::{Job, ReachableNode, rejoin_work};
 use crate::show;
 use crate::unattended::Condition;
 use crate::work::{HostSteps, Work};
 use swarm_checks::forecast::Forecast;
-use swarm_facts::Snapshot;
+use swarm_facts::{NodeId, Snapshot};
+use swarm_model::members::stranded::successor_of_lost_swarm;
 use swarm_model::remedies::trade_offs::trade_offs;
 use swarm_model::{CheckContext, Effect, Remedy, Risk, Step, Target};
 use swarm_options::Level;
@@ -109,11 +110,48 @@ impl Conversation<'_> {
             averted_expiries: Vec::new(),
             notes: Vec::new(),
         };
-        match self.node_for_host_steps(plan) {
-            Some(place) => self.add_host_steps(&mut proposal, plan, place),
-            None => self.add_repairs(&mut proposal, &plan.here).await?,
+        match (
+            self.node_for_host_steps(plan),
+            self.worker_to_bring_in(plan),
+        ) {
+            (Some(place), Some(id)) => {
+                proposal.level = plan.level();
+                proposal.add(place, rejoin_work(&id, "active", self.context).await?);
+            }
+            (Some(place), None) => self.add_host_steps(&mut proposal, plan, place),
+            (None, _) => self.add_repairs(&mut proposal, &plan.here).await?,
         }
         Ok(proposal)
+    }
+
+    /// The ID of a worker of another swarm that the plan lets join the one of this manager. That needs a user at the terminal,
+    /// because the worker is sent the token.
+    pub(super) fn worker_to_bring_in(&self, plan: &Plan) -> Option<NodeId> {
+        let [
+            Step::Leave { .. },
+            Step::Join {
+                node,
+                manager: false,
+                through: Some(through),
+                ..
+            },
+        ] = plan.here.as_slice()
+        else {
+            return None;
+        };
+        let snapshot = &self.swarm.snapshot;
+        let worker = swarm_facts::only(snapshot.hosts.iter().filter(|host| node.is(&host.name)))?;
+        let here = snapshot
+            .hosts
+            .iter()
+            .find(|host| Some(&host.name) == self.swarm.here())?;
+
+        let joins_this_swarm = successor_of_lost_swarm(worker, &CheckContext::new(snapshot))
+            .is_some_and(|(manager, addr)| {
+                addr == *through && manager.swarm_id() == here.swarm_id()
+            });
+        let is_possible = !self.session.permission.yes && here.is_manager() == Ok(true);
+        worker.own_id().filter(|_| joins_this_swarm && is_possible)
     }
 
     /// Plans the jobs, with their safeguards and the edits of the stack file. Returns the facts for the forecast.

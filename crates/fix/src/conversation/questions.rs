@@ -90,16 +90,23 @@ impl Conversation<'_> {
 
     /// Offers to go on with all nodes if the remedy begins on another node.
     pub(super) async fn wants_other_nodes(&self) -> Reply<bool> {
-        match self.swarm.unexamined_node(&self.cause.finding) {
-            Some(node) if self.session.may_offer_ssh => {
-                self.says_yes(
-                    &format!("The next step is on {node}. Go on with all nodes, over ssh?"),
-                    "Type y to log in there",
+        let mut unlisted = self.swarm.unlisted_hosts(&self.cause.finding);
+        unlisted.retain(|addr| !self.session.further_hosts.contains(addr));
+        let is_live = matches!(self.session.mode, Mode::Live);
+
+        let question = match self.swarm.unexamined_node(&self.cause.finding) {
+            Some(_) if is_live && !unlisted.is_empty() => {
+                format!(
+                    "The next step is on {}. Go on there and on all nodes, over ssh?",
+                    join_names(&unlisted)
                 )
-                .await
             }
-            _ => Ok(false),
-        }
+            Some(node) if self.session.may_offer_ssh => {
+                format!("The next step is on {node}. Go on with all nodes, over ssh?")
+            }
+            _ => return Ok(false),
+        };
+        self.says_yes(&question, "Type y to log in there").await
     }
 
     /// Lets the user choose between the main steps of the remedy and each alternative that `--fix` can apply.

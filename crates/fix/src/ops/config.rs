@@ -1,7 +1,8 @@
 //! Giving a service an edited copy of one of its configs. Swarm does not let a config change.
 
+use super::rollout::wait_for_rollout;
 use super::saved::Saved;
-use super::service::{self, wait_for_rollout};
+use super::service;
 use super::{Change, Operation, Planned, file};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
@@ -158,7 +159,8 @@ impl Change for ConfigSwap {
             .change(Method::POST, "/configs/create", &spec)
             .await?;
         replace_config(&service, &self.old, &self.new, context).await?;
-        wait_for_rollout(&self.service, context).await
+        let rollout = wait_for_rollout(&self.service, context);
+        context.interrupts.unless_interrupted(rollout).await?
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

@@ -1,6 +1,7 @@
 //! Removing and creating the ingress network. No service may publish through it while it is absent.
 
 use super::mesh_ports::MeshPorts;
+use super::nodes::update_node;
 use super::{Change, Operation, Planned};
 use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
@@ -215,9 +216,25 @@ pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<
             Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
                 context.system.sleep(Duration::from_millis(500)).await;
             }
-            created => return created,
+            created => {
+                created?;
+                return attach_nodes(context).await;
+            }
         }
     }
+}
+
+/// The managers give a node its address on a new ingress network only when its entry is written (swarmkit `doNodeAlloc`).
+async fn attach_nodes(context: &FixContext<'_>) -> Result<()> {
+    for listed in items(&context.get("/nodes").await?) {
+        let id = text(&listed["ID"]);
+        // The manager refuses if somebody else has just written the entry, which has the same effect.
+        match update_node(id, listed, context).await {
+            Err(error) if !error.refused_by_engine() => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 async fn find_ingress(context: &FixContext<'_>) -> Result<Option<Value>> {

@@ -2,8 +2,8 @@
 
 use super::leave::plan_leave;
 use super::membership::{
-    CERTIFICATE, SETTLE_TIMEOUT, address_if_held, ensure_advertisable, known_managers, local_state,
-    recorded_settings,
+    CERTIFICATE, SETTLE_TIMEOUT, address_if_held, address_of, ensure_advertisable, known_managers,
+    local_state, recorded_settings,
 };
 use super::{Change, Operation, Planned, Reversal};
 use crate::api::{swarm_state, text};
@@ -64,10 +64,11 @@ pub(super) async fn plan_join(
     let manager = find_manager_for_token(&root_ca, &info, context).await?;
     // The node keeps the addresses of its previous membership, if the host still has them.
     let old = recorded_settings(&info, context);
+    let listen = listen_address(&old["ListenAddr"], advertise, context);
     let advertise = advertise.or_else(|| address_if_held(&old["AdvertiseAddr"], context));
     let request = json!({
         "RemoteAddrs": [manager],
-        "ListenAddr": listen_address(&old["ListenAddr"], context),
+        "ListenAddr": listen,
         "AdvertiseAddr": advertise.unwrap_or_default(),
         "DataPathAddr": address_if_held(&old["DataPathAddr"], context).unwrap_or_default(),
         "Availability": availability,
@@ -108,18 +109,35 @@ impl Planned {
     }
 }
 
-/// The node goes on listening where it did, unless the host has lost that address.
-fn listen_address(old: &Value, context: &FixContext<'_>) -> String {
-    match old
-        .as_str()
-        .map(|text| (text, text.parse::<std::net::SocketAddr>()))
-    {
-        Some((_, Ok(addr))) if !addr.ip().is_unspecified() && !context.system.holds(addr.ip()) => {
-            format!("0.0.0.0:{}", addr.port())
-        }
-        Some((text, _)) => text.to_owned(),
-        None => DEFAULT_LISTEN_ADDR.to_owned(),
+/// The node goes on listening where it did, unless the host has lost that address or is to advertise another one.
+fn listen_address(old: &Value, new_advertise: Option<&str>, context: &FixContext<'_>) -> String {
+    let Some(old) = old.as_str() else {
+        return DEFAULT_LISTEN_ADDR.to_owned();
+    };
+    let is_outdated = |addr: &SocketAddr| {
+        let is_other_advertised =
+            new_advertise.is_some_and(|new| address_of(new) != Some(addr.ip()));
+        !addr.ip().is_unspecified() && (is_other_advertised || !context.system.holds(addr.ip()))
+    };
+    match old.parse().ok().filter(is_outdated) {
+        Some(addr) => format!("0.0.0.0:{}", addr.port()),
+        None => old.to_owned(),
     }
+}
+
+/// The addresses of a request to join or to create a swarm, as flags. Each has a leading space.
+fn address_flags(request: &Value) -> String {
+    let flags = [
+        ("advertise-addr", "AdvertiseAddr"),
+        ("listen-addr", "ListenAddr"),
+        ("data-path-addr", "DataPathAddr"),
+    ];
+    flags
+        .map(|(flag, key)| (flag, text(&request[key])))
+        .into_iter()
+        .filter(|(_, value)| !matches!(*value, "" | DEFAULT_LISTEN_ADDR))
+        .map(|(flag, value)| format!(" --{flag} {value}"))
+        .collect()
 }
 
 pub(super) async fn plan_init(
@@ -132,7 +150,7 @@ pub(super) async fn plan_init(
     let info = context.get("/info").await?;
     let old = recorded_settings(&info, context);
     let request = json!({
-        "ListenAddr": listen_address(&old["ListenAddr"], context),
+        "ListenAddr": listen_address(&old["ListenAddr"], Some(advertise), context),
         "AdvertiseAddr": advertise,
         "Spec": {},
     });
@@ -177,14 +195,9 @@ async fn find_manager_for_token(
 
 impl Change for Join {
     fn describe(&self) -> String {
-        let advertise = text(&self.request["AdvertiseAddr"]);
-        let flag = if advertise.is_empty() {
-            String::new()
-        } else {
-            format!(" --advertise-addr {advertise}")
-        };
         format!(
-            "docker swarm join{flag} {} (with the given token)",
+            "docker swarm join{} {} (with the given token)",
+            address_flags(&self.request),
             text(&self.request["RemoteAddrs"][0])
         )
     }
@@ -235,10 +248,7 @@ impl Change for Init {
         if self.request["ForceNewCluster"] == true {
             "docker swarm init --force-new-cluster (accepts the expired certificate)".into()
         } else {
-            format!(
-                "docker swarm init --advertise-addr {}",
-                text(&self.request["AdvertiseAddr"])
-            )
+            format!("docker swarm init{}", address_flags(&self.request))
         }
     }
 

@@ -3,7 +3,8 @@
 //! Only these ports are compared and written, so they can be given back even if a deploy has changed the service meanwhile.
 
 use super::Change;
-use super::service::{UpdatePurpose, find, side_effects, update, wait_for_rollout};
+use super::rollout::wait_for_rollout;
+use super::service::{UpdatePurpose, find, side_effects, update};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};

@@ -36,6 +36,7 @@ mod repairs;
 mod restore;
 mod restored_swarm;
 mod revival;
+mod rollout;
 mod rule_store;
 mod saved;
 mod service;
@@ -207,6 +208,24 @@ impl Operation {
     pub(super) fn may_stop_engine(&self) -> bool {
         // Leaving restarts dockerd if it hangs, and an operation from an old journal may restore the swarm state.
         self.cycles_engine() || matches!(self, Self::Leave(_) | Self::Unversioned(_))
+    }
+
+    /// What applying or reverting it may wait long for.
+    pub(super) fn awaited(&self) -> Option<String> {
+        Some(match self {
+            Self::Service(service::ServiceEdit { name, .. })
+            | Self::MeshPorts(mesh_ports::MeshPorts { name, .. }) => {
+                format!("the new tasks of {name}")
+            }
+            Self::IngressRemove(_) | Self::IngressCreate(_) => {
+                "the nodes to release the old network".into()
+            }
+            Self::NewCluster(_) | Self::Revive(_) => "a leader".into(),
+            Self::Leave(_) => "dockerd to leave the swarm".into(),
+            Self::Join(_) => "the manager to accept this node".into(),
+            Self::Engine(_) => "dockerd to answer".into(),
+            _ => return None,
+        })
     }
 
     /// Whether the operation has given the manager an address that its workers do not know.

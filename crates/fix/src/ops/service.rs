@@ -2,9 +2,10 @@
 //!
 //! A pin is a placement constraint that a fix adds, so that a restarted task stays on the node that has its data.
 
+use super::rollout::{Rollout, wait_for_rollout, wait_for_tasks, was_task_cancelled};
 use super::saved::Saved;
 use super::{Change, Operation, Planned};
-use crate::api::{items, path_segment, text};
+use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::spec::diff::ServiceDiff;
@@ -19,11 +20,6 @@ use swarm_facts::GapReason;
 use swarm_facts::service::Service;
 use swarm_model::ServiceChange;
 use swarm_options::Level;
-
-/// How long the new tasks may take to run. A longer update continues without swarm-doctor.
-const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long the managers may take to begin an update.
-const UPDATE_START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Replaces the specification of a service. Specifications can hold secrets, so the journal has only their digests, and
 /// only root can read the copies.
@@ -53,13 +49,6 @@ pub(crate) struct ServiceEdit {
     /// The changes that were asked for. `None` for a rollback, and in a receipt.
     #[serde(skip)]
     pub(super) changes: Option<Vec<ServiceChange>>,
-}
-
-/// The kind of rollout that an edit starts.
-#[derive(Clone, Copy)]
-enum Rollout {
-    Update,
-    Rollback,
 }
 
 pub(super) async fn plan(
@@ -258,19 +247,6 @@ impl ServiceEdit {
         ServiceSpec::from_bytes(&old.load(receipt_dir, context)?.unwrap_or_default())
     }
 
-    /// Whether the engine itself has cancelled the newest failed task, which says nothing about the change.
-    async fn was_task_cancelled(&self, context: &FixContext<'_>) -> bool {
-        let path = format!(
-            "/tasks?{}",
-            swarm_collect::filters(&[("service", &[&self.id])])
-        );
-        let tasks = context.get(&path).await.unwrap_or_default();
-        let failed = items(&tasks).filter(|task| task["Status"]["Err"].is_string());
-        failed
-            .max_by_key(|task| text(&task["CreatedAt"]))
-            .is_some_and(|task| text(&task["Status"]["Err"]).ends_with("context canceled"))
-    }
-
     /// Fails if the service has none of the specifications that this edit knows.
     pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
         let spec = ServiceSpec::current(&inspect(&self.id, context).await?).to_bytes();
@@ -396,42 +372,6 @@ pub(super) fn side_effects(name: &str, is_job: bool, purpose: UpdatePurpose) -> 
     )
 }
 
-/// Waits until the tasks of a service are replaced; an update that was paused has failed.
-pub(super) async fn wait_for_rollout(id: &str, context: &FixContext<'_>) -> Result<()> {
-    wait_for_tasks(id, Rollout::Update, context).await
-}
-
-async fn wait_for_tasks(id: &str, rollout: Rollout, context: &FixContext<'_>) -> Result<()> {
-    let began = context.system.uptime();
-    loop {
-        let Some(service) = find(id, context).await? else {
-            return Ok(());
-        };
-        let update = &service["UpdateStatus"];
-        let state = match rollout {
-            Rollout::Update => text(&update["State"]),
-            // A rollback that we asked for is not a sign of failure.
-            Rollout::Rollback => text(&update["State"]).trim_start_matches("rollback_"),
-        };
-
-        match state {
-            "completed" => return Ok(()),
-            "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
-                let name = ServiceSpec::current(&service).name().to_owned();
-                let why = text(&update["Message"]);
-                return Err(FixError::Failed(format!(
-                    "the new tasks of {name} fail: {why}"
-                )));
-            }
-            // The manager clears the status when it accepts an update, and sets no new one if no task is replaced.
-            "" if context.system.uptime() >= began + UPDATE_START_TIMEOUT => return Ok(()),
-            // A slow update has not failed. It continues without us.
-            _ if context.system.uptime() >= began + ROLLOUT_TIMEOUT => return Ok(()),
-            _ => context.system.sleep(Duration::from_millis(500)).await,
-        }
-    }
-}
-
 impl Change for ServiceEdit {
     fn describe(&self) -> String {
         format!("update the service {}", self.name)
@@ -476,16 +416,21 @@ impl Change for ServiceEdit {
         } else {
             Rollout::Update
         };
-        let rollout = wait_for_tasks(&self.id, kind, context).await;
+        let interrupts = &context.interrupts;
+        let rollout = interrupts
+            .unless_interrupted(wait_for_tasks(&self.id, kind, context))
+            .await?;
         // If the service still has the new specification, swarm has paused the update and has not rolled it back.
         let was_paused_by_cancelled_task = rollout.is_err()
             && self.is_applied(context).await?
-            && self.was_task_cancelled(context).await;
+            && was_task_cancelled(&self.id, context).await;
         if was_paused_by_cancelled_task {
             // Sending the specification again resumes the paused update.
             let service = inspect(&self.id, context).await?;
             update(&service, &self.new_spec()?, context).await?;
-            return wait_for_rollout(&self.id, context).await;
+            return interrupts
+                .unless_interrupted(wait_for_rollout(&self.id, context))
+                .await?;
         }
         rollout
     }

@@ -92,6 +92,8 @@ impl Job {
                     MessageKind::Plain,
                     &format!("... applying it on {}", self.node),
                 );
+                let duty = format!("roll the fix back on {}", self.node);
+                context.interrupts.add_duty(duty);
                 Order::Apply {
                     work: self.work.clone(),
                     digest: self.preview.digest.clone(),

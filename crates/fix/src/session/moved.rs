@@ -1,34 +1,36 @@
 //! Moves the only manager to another address, and lets its workers join again. A later run resumes an unfinished move.
 //!
-//! 1. `move_swarm` applies the safeguards, which pin services to the nodes with their data. It then backs the swarm up, and
+//! 1. `propose_move` gets the consent. `move_swarm` applies the safeguards, which pin services to the nodes with their data. It then backs the swarm up, and
 //!    restores it at the new address.
 //! 2. `finish_move` lets each worker leave and join again over ssh, and stops at the first failure.
 //! 3. `judge_move` checks that nothing was lost on the way.
 
-use super::{Job, Session, Swarm};
+use super::{Job, Move, Session, Swarm};
 use crate::api::{items, text};
 use crate::backup::{agree, relocate};
 use crate::comparison::Comparison;
 use crate::consent::ask_yes_or_no;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Terms};
+use crate::decision::{Assessment, Clearance, Terms};
 use crate::ended::Ended;
-use crate::error::{Expected, Result};
+use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome};
 use crate::show;
 use crate::work::Work;
 use serde_json::Value;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use swarm_checks::forecast::{Impact, LossKind};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::State;
 use swarm_examine::fleet::Reach;
 use swarm_facts::Timestamp;
 use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::CheckContext;
+use swarm_model::phrase::join_names;
 use swarm_model::remedy::Relocation;
+use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
-use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
 /// The check whose remedy is a move. `--confirm` also names it to resume a move.
@@ -44,15 +46,22 @@ struct Rejoined {
     has_failed: bool,
 }
 
+/// A move that the user has agreed to.
+pub(crate) struct AgreedMove {
+    offer: Move,
+    jobs: Vec<Job>,
+    clearance: Clearance,
+    backup: PathBuf,
+}
+
 impl Session<'_> {
-    /// Shows the move with its forecast, gets the consent, and moves the manager.
-    pub(crate) async fn move_swarm(
-        &mut self,
-        relocation: &Relocation,
-        check: &str,
+    /// Shows the move with its forecast, and gets the consent. `None` in a dry run.
+    pub(crate) async fn propose_move(
+        &self,
+        offer: Move,
         swarm: &Swarm,
         context: &FixContext<'_>,
-    ) -> Expected<Comparison> {
+    ) -> Result<Option<AgreedMove>> {
         // This job has no operations. It only makes the forecast include what `relocate` does below.
         let work = Work {
             further_impacts: vec![Impact::RestartEngine, Impact::Move],
@@ -70,24 +79,47 @@ impl Session<'_> {
             .receipts
             .state_dir
             .join(format!("before-move-{time}.tar.zst"));
-        self.show_move(relocation, &backup, &assessment);
+        self.show_move(&offer.relocation, &backup, &assessment);
         self.show_safeguards(&jobs);
         if self.fix_options.dry_run {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
-            return Ok(Comparison::default());
+            return Ok(None);
         }
 
         let losses = &assessment.forecast().losses;
         if losses.iter().any(|loss| loss.kind == LossKind::Locked) {
-            return Err(ExpectedError::refused(
+            return Err(FixError::Refused(
                 "the swarm was not moved: with autolock, only the unlock key opens its backup"
                     .into(),
             ));
         }
 
-        let terms = Terms::new(self.permission, Level::Destructive, check, context);
+        let terms = Terms::new(self.permission, Level::Destructive, &offer.check, context);
         let hint = "--yes with --confirm confirms it";
         let clearance = agree(assessment, &terms, hint, context, self.console).await?;
+        Ok(Some(AgreedMove {
+            offer,
+            jobs,
+            clearance,
+            backup,
+        }))
+    }
+
+    /// Moves the manager and its workers, and gives the verdict.
+    pub(crate) async fn move_swarm(
+        &mut self,
+        agreed: AgreedMove,
+        context: &mut FixContext<'_>,
+    ) -> Expected<Ended> {
+        let AgreedMove {
+            offer,
+            jobs,
+            clearance,
+            backup,
+        } = agreed;
+        let Move {
+            check, relocation, ..
+        } = &offer;
 
         // The swarm may have changed while the user was asked.
         let facts = self.survey(context).await?;
@@ -108,6 +140,8 @@ impl Session<'_> {
                 let cleared = clearance.admit(job.planned)?;
                 // The backup and the restore take the lock themselves.
                 drop(self.state_lock.take());
+                self.interrupts
+                    .add_duty("finish the move, or put the old state back".into());
                 Box::pin(relocate(
                     relocation,
                     &cleared,
@@ -118,9 +152,12 @@ impl Session<'_> {
                     self.console,
                 ))
                 .await?;
+                self.interrupts.clear_duties();
             }
         }
-        Ok(comparison)
+
+        context.identity = context.system.identity().await;
+        Box::pin(self.finish_move(check, comparison, context)).await
     }
 
     fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &Assessment) {
@@ -141,30 +178,38 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Result<Option<&'static str>> {
-        let is_node_of_swarm = swarm.here().is_some();
-        if !is_node_of_swarm || self.workers_left_behind(swarm, context).await?.is_empty() {
+        if swarm.here().is_none() {
             return Ok(None);
         }
-
-        let is_asked_for = self.fix_options.advertise_addr.is_some();
-        let addr = text(&context.get("/info").await?["Swarm"]["NodeAddr"]).to_owned();
-        self.console.say(
-            MessageKind::Bad,
-            "This manager has moved, and some workers know only its old address.",
-        );
-        if is_asked_for {
-            // Resuming a move needs the same level as starting one.
-            Terms::new(self.permission, Level::Destructive, STALE_ADDRESS, context)
-                .ensure_level()?;
-        } else {
-            self.console.say(
-                MessageKind::Plain,
-                &format!(
-                    "To let them join again, run: swarm-doctor run --fix --advertise-addr {addr}"
-                ),
-            );
+        let workers = self.workers_left_behind(swarm, context).await?;
+        if workers.is_empty() {
+            return Ok(None);
         }
-        Ok(is_asked_for.then_some(STALE_ADDRESS))
+        self.console
+            .say(MessageKind::Bad, &describe_unfinished_move(&workers, swarm));
+
+        // Resuming a move needs the same level as starting one.
+        let terms = Terms::new(self.permission, Level::Destructive, STALE_ADDRESS, context);
+        let is_wanted = if self.fix_options.advertise_addr.is_some() {
+            terms.ensure_level()?;
+            true
+        } else if self.permission.yes || terms.ensure_level().is_err() {
+            let addr = text(&context.get("/info").await?["Swarm"]["NodeAddr"]).to_owned();
+            let hint =
+                format!("To finish the move, run: swarm-doctor run --fix --advertise-addr {addr}");
+            self.console.say(MessageKind::Plain, &hint);
+            false
+        } else {
+            ask_yes_or_no(
+                self.console,
+                &self.interrupts,
+                "Finish the move",
+                &context.here,
+                None,
+            )
+            .await?
+        };
+        Ok(is_wanted.then_some(STALE_ADDRESS))
     }
 
     /// The entries of workers that are older than the last move of this manager, and have not connected since.
@@ -217,7 +262,8 @@ impl Session<'_> {
         swarm.snapshot = self.survey(context).await?;
         let workers = self.workers_left_behind(&swarm, context).await?;
 
-        let may_log_in = self.may_log_in(&workers, context).await?;
+        let needs_login = workers.iter().any(|worker| !has_rejoined(worker, &swarm));
+        let may_log_in = needs_login && self.may_log_in(context).await?;
         if may_log_in && !self.run_options.fleet.all_nodes {
             self.extend_to_all_nodes(&mut swarm).await;
         }
@@ -225,9 +271,9 @@ impl Session<'_> {
         let mut rejoined = Rejoined::default();
         for worker in &workers {
             context.ensure_not_interrupted().await?;
-            let is_reachable = swarm.find(&(&worker.name).into()).is_some();
+            let is_reachable = may_log_in && swarm.find(&(&worker.name).into()).is_some();
             // After one failure, no further worker is changed.
-            if may_log_in && is_reachable && !rejoined.has_failed {
+            if (is_reachable || has_rejoined(worker, &swarm)) && !rejoined.has_failed {
                 let result = Box::pin(self.rejoin(worker, check, &swarm, context)).await;
                 self.note_rejoin(worker, result, &mut rejoined);
             } else {
@@ -238,9 +284,9 @@ impl Session<'_> {
         self.judge_move(comparison, rejoined, &swarm, context).await
     }
 
-    /// Asks whether to log in to the workers. With `--yes`, or without any worker, `--all-nodes` decides instead.
-    async fn may_log_in(&self, workers: &[Node], context: &FixContext<'_>) -> Result<bool> {
-        if self.permission.yes || workers.is_empty() {
+    /// Asks whether to log in to the workers. With `--yes`, `--all-nodes` decides instead.
+    async fn may_log_in(&self, context: &FixContext<'_>) -> Result<bool> {
+        if self.permission.yes {
             return Ok(self.run_options.fleet.all_nodes);
         }
 
@@ -312,6 +358,19 @@ impl Session<'_> {
     }
 }
 
+fn has_rejoined(old: &Node, swarm: &Swarm) -> bool {
+    rejoined_entry(old, &CheckContext::new(&swarm.snapshot)).is_some()
+}
+
+fn describe_unfinished_move(workers: &[Node], swarm: &Swarm) -> String {
+    let absent = workers.iter().filter(|worker| !has_rejoined(worker, swarm));
+    match Vec::from_iter(absent.map(|worker| &worker.name)).as_slice() {
+        [] => "This manager has moved. Its workers have joined again, but their old entries are still listed.".into(),
+        [name] => format!("This manager has moved, and {name} knows only its old address."),
+        names => format!("This manager has moved, and {} know only its old address.", join_names(names)),
+    }
+}
+
 fn was_created_before(node: &Value, time: Timestamp) -> bool {
     text(&node["CreatedAt"])
         .parse()
@@ -338,7 +397,9 @@ fn verdict(unexpected_loss: Option<String>, rejoined: &Rejoined, diagnosis: &Dia
             .vitals
             .iter()
             .all(|vital| vital.state() != State::Broken);
-    if all_works {
+    if all_works && rejoined.comparisons.is_empty() {
+        "Fixed: the swarm has moved.".into()
+    } else if all_works {
         "Fixed: the swarm has moved, and each worker has joined it again.".into()
     } else {
         "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works.".into()

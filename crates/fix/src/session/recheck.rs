@@ -7,6 +7,7 @@ use crate::error::{Expected, FixError, Result};
 use crate::goal::{Goal, Judgement, STARTING_GRACE, Verification};
 use crate::problem::Problem;
 use crate::unsettled::findings_now_gone;
+use crate::waiting::Waiting;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
@@ -20,6 +21,7 @@ use swarm_terminal::MessageKind;
 const WARM_UP_TIME: Duration = Duration::from_secs(30);
 /// How long a task or a container may take to come back once the fix has had its effect.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(45);
+const RETURN_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause between two examinations.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
 /// The pause once a fix has taken longer than usual.
@@ -60,7 +62,7 @@ impl Session<'_> {
             source: swarm_examine::requesting(&self.run_options.source, policy),
             ..self.run_options.clone()
         };
-        let mut gathered = swarm_examine::gather(&run).await?;
+        let mut gathered = swarm_examine::gather_with_hosts(&run, &self.further_hosts).await?;
         let reachable_nodes = std::mem::take(&mut gathered.reach);
         let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
         Ok(Swarm {
@@ -75,6 +77,7 @@ impl Session<'_> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         // Only the final examination sends requests to the sites.
         let without_site_requests = self.policy.clone().with_sites(false);
+        let mut waiting = Waiting::begin(context, self.console);
         loop {
             let swarm = self
                 .interrupts
@@ -87,7 +90,10 @@ impl Session<'_> {
                     Ok(swarm)
                 };
             }
-            context.pause(POLL_INTERVAL).await?;
+            let mut vitals = swarm.diagnosis.vitals.iter();
+            let starting = vitals.find(|vital| vital.is_awaited());
+            let why = starting.map_or("the swarm is starting", |vital| &vital.evidence);
+            waiting.pause(POLL_INTERVAL, why).await?;
         }
     }
 
@@ -105,7 +111,7 @@ impl Session<'_> {
             .clone()
             .with_sites(policy.sites && goal.needs_requests());
         let deadline = context.system.uptime() + limit;
-        let mut pause = POLL_INTERVAL;
+        let mut waiting = Waiting::begin(context, self.console);
 
         loop {
             let after = self
@@ -121,21 +127,15 @@ impl Session<'_> {
             let now = context.system.uptime();
             // `grace` is the extra time that this verdict may take to improve. `None` means that waiting cannot help.
             let is_final = grace.is_none_or(|grace| now >= deadline + grace);
-            if is_final {
+            let Some(why) = verification.reason().filter(|_| !is_final) else {
                 return Ok(verification);
-            }
-
-            // When the usual time has passed, say once why we are waiting, and poll less often.
-            let has_said_why = pause == SLOW_POLL_INTERVAL;
-            if let Verification::Unknown(why) = verification
-                && !has_said_why
-                && now >= deadline
-            {
-                self.console
-                    .say(MessageKind::Plain, &format!("Still waiting: {why}."));
-                pause = SLOW_POLL_INTERVAL;
-            }
-            context.pause(pause).await?;
+            };
+            let pause = if now < deadline {
+                POLL_INTERVAL
+            } else {
+                SLOW_POLL_INTERVAL
+            };
+            waiting.pause(pause, why).await?;
         }
     }
 
@@ -147,10 +147,14 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Option<String>> {
         let deadline = context.system.uptime() + RETURN_TIMEOUT;
+        let mut waiting = Waiting::begin(context, self.console);
         loop {
-            let unexpected_loss = comparison.describe_unexpected_loss(&self.survey(context).await?);
-            if unexpected_loss.is_none() || context.system.uptime() >= deadline {
-                return Ok(unexpected_loss);
+            let facts = self.survey(context).await?;
+            let Some(loss) = comparison.describe_unexpected_loss(&facts) else {
+                return Ok(None);
+            };
+            if context.system.uptime() >= deadline {
+                return Ok(Some(loss));
             }
 
             // A container that came back and then finished its work has not vanished.
@@ -160,7 +164,7 @@ impl Session<'_> {
                     comparison.finished.extend(finished.unwrap_or_default());
                 }
             }
-            context.pause(SLOW_POLL_INTERVAL).await?;
+            waiting.pause(RETURN_POLL_INTERVAL, &loss).await?;
         }
     }
 
@@ -172,15 +176,19 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Expected<Swarm> {
         let deadline = context.system.uptime() + SETTLE_TIMEOUT;
+        let mut waiting = Waiting::begin(context, self.console);
         loop {
             let swarm = self.examine_after_start(context).await?;
             let now = context.system.uptime();
 
-            let may_new_problem_pass = now < deadline && has_new_cause(&swarm, before);
-            if !may_new_problem_pass && !may_problem_return(tally, &swarm, now) {
+            let why = if now < deadline && has_new_cause(&swarm, before) {
+                "a new problem may pass by itself"
+            } else if may_problem_return(tally, &swarm, now) {
+                "the new tasks may yet fail as the old ones did"
+            } else {
                 return Ok(swarm);
-            }
-            context.pause(POLL_INTERVAL).await?;
+            };
+            waiting.pause(POLL_INTERVAL, why).await?;
         }
     }
 }

@@ -19,6 +19,7 @@ use serde_json::Value;
 use std::time::Duration;
 use swarm_checks::forecast::Impact;
 use swarm_examine::fleet::Reach;
+use swarm_facts::NodeId;
 use swarm_facts::swarm::Node;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Step};
@@ -46,7 +47,11 @@ impl Session<'_> {
                 MessageKind::Plain,
                 &format!("... {} leaves and joins again", old.name),
             );
-            let job = Job::new(place.clone(), rejoin_work(old, context).await?);
+            let work = Work {
+                further_impacts: vec![Impact::HandOver],
+                ..rejoin_work(&old.id, &old.availability.to_string(), context).await?
+            };
+            let job = Job::new(place.clone(), work);
             comparison = self.carry_out(job, check, &title, swarm, context).await?;
         }
         wait_for_new_entry(old, context).await?;
@@ -134,9 +139,9 @@ impl Session<'_> {
         };
 
         job.apply(heading, clearance, self, context).await?;
-        job.close(Ok(Outcome::DoneHere), self, context)
-            .await
-            .map(drop)
+        job.close(Ok(Outcome::DoneHere), self, context).await?;
+        self.interrupts.clear_duties();
+        Ok(())
     }
 }
 
@@ -159,21 +164,24 @@ fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
     Job::new((context.here.clone(), Reach::Here), work)
 }
 
-async fn rejoin_work(old: &Node, context: &FixContext<'_>) -> Result<Work> {
+/// Lets the worker with this ID leave its swarm, and join the one that this host manages.
+pub(crate) async fn rejoin_work(
+    id: &NodeId,
+    availability: &str,
+    context: &FixContext<'_>,
+) -> Result<Work> {
     let nodes = context.get("/nodes").await?;
-    // A swarm that has moved has one manager, so only one node has a `ManagerStatus`.
+    let leader = items(&nodes).find(|node| node["ManagerStatus"]["Leader"] == true);
     let rejoin = Rejoin {
-        id: old.id.to_string(),
-        availability: old.availability.to_string(),
-        manager: items(&nodes)
-            .find_map(|node| node["ManagerStatus"]["Addr"].as_str())
-            .unwrap_or_default()
+        id: id.to_string(),
+        availability: availability.to_owned(),
+        manager: leader
+            .map_or("", |node| text(&node["ManagerStatus"]["Addr"]))
             .to_owned(),
         token: text(&context.get("/swarm").await?["JoinTokens"]["Worker"]).to_owned(),
     };
     Ok(Work {
         rejoin: Some(rejoin),
-        further_impacts: vec![Impact::HandOver],
         ..Work::default()
     })
 }

@@ -44,7 +44,10 @@ impl Session<'_> {
 
         let gathered = self
             .interrupts
-            .unless_interrupted(Box::pin(swarm_examine::gather(&self.run_options)))
+            .unless_interrupted(Box::pin(swarm_examine::gather_with_hosts(
+                &self.run_options,
+                &self.further_hosts,
+            )))
             .await?;
         let members = gathered
             .map_err(|error| FixError::Failed(error.to_string()))?

@@ -2,6 +2,7 @@
 
 use crate::plan::Plan;
 use crate::problem::Problem;
+use std::net::IpAddr;
 use swarm_diagnosis::judge::{Diagnosis, MapNode, Role};
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::NodeState;
@@ -111,6 +112,19 @@ impl Swarm {
             Target::Node(_) | Target::Peer(_) | Target::EachOtherNode
         );
         (is_elsewhere && self.find(first_target).is_none()).then_some(first_target)
+    }
+
+    /// The addresses that the remedy sends the user to, and that no known node has.
+    pub(crate) fn unlisted_hosts(&self, finding: &Finding) -> Vec<IpAddr> {
+        let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
+        let mut addresses = Vec::from_iter(steps.filter_map(|step| match step.target() {
+            Target::Peer(label) => label.parse().ok(),
+            _ => None,
+        }));
+        let peers = swarm_facts::peers_of(&self.snapshot);
+        addresses.retain(|addr| peers.iter().all(|peer| peer.addr != *addr));
+        addresses.dedup();
+        addresses
     }
 
     /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft.

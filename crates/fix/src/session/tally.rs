@@ -55,9 +55,7 @@ impl Tally {
     }
 
     pub(crate) fn has_forced_a_cluster(&self) -> bool {
-        self.applied
-            .iter()
-            .any(|fix| fix.plan.lost_managers().is_some())
+        self.applied.iter().any(Applied::is_forced_cluster)
     }
 
     /// Judges each fix by the last examination: a later fix may have completed it, or its problem may be back.
@@ -148,6 +146,10 @@ impl Tally {
 }
 
 impl Applied {
+    pub(crate) fn is_forced_cluster(&self) -> bool {
+        self.plan.lost_managers().is_some()
+    }
+
     fn has_failed(&self) -> bool {
         matches!(
             self.verification,
