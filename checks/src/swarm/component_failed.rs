@@ -49,10 +49,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let error = info.swarm.error.as_str();
-    // After a promotion that failed at first, the engine keeps the state "error" without an error, although its manager answers.
-    if error.is_empty() && ctx.snapshot.nodes.peek().is_some() {
-        return Ok(());
-    }
     if shows(Kind::CertificateDates, error) {
         return report_start_with_wrong_clock(host, info, ctx, out);
     }

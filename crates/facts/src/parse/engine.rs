@@ -74,6 +74,17 @@ struct SwarmAnswer {
     nodes: u64,
 }
 
+impl SwarmAnswer {
+    /// After a promotion that failed at first, the engine keeps the state "error" without an error, although its manager works.
+    fn state(&self) -> LocalState {
+        let has_read_swarm = self.control_available && !self.cluster.id.is_empty();
+        match LocalState::from(self.local_node_state.as_str()) {
+            LocalState::Error if self.error.is_empty() && has_read_swarm => LocalState::Active,
+            state => state,
+        }
+    }
+}
+
 #[derive(Default, Deserialize)]
 struct ClusterAnswer {
     #[serde(rename = "ID", default, deserialize_with = "or_default")]
@@ -137,7 +148,7 @@ pub(crate) fn parse_info(answer: InfoAnswer) -> Info {
         labels: answer.labels,
         ignores_memory_limits: answer.memory_limit == Some(false),
         swarm: Membership {
-            state: LocalState::from(swarm.local_node_state.as_str()),
+            state: swarm.state(),
             control_available: swarm.control_available,
             node_id: swarm.node_id,
             node_addr: swarm.node_addr.parse().ok(),
@@ -181,5 +192,22 @@ pub(crate) fn parse_version(answer: VersionAnswer) -> Version {
         api: answer.api,
         min_api: answer.min_api,
         program,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manager_that_works_is_active_whatever_its_engine_remembers() {
+        for (error, cluster, state) in [
+            ("", "abc", LocalState::Active),
+            ("", "", LocalState::Error),
+            ("failed", "abc", LocalState::Error),
+        ] {
+            let answer = serde_json::json!({"LocalNodeState": "error", "ControlAvailable": true, "Error": error, "Cluster": {"ID": cluster}});
+            assert_eq!(SwarmAnswer::deserialize(answer).unwrap().state(), state);
+        }
     }
 }
