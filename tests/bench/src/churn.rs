@@ -66,6 +66,8 @@ const fn on_manager(name: &'static str, script: &'static str) -> Change {
 /// Nothing listens on that port of the node, so each message stays in the file of its channel. The lab's kernel lacks IPVS.
 const WATCH: &str = "setsid swarm-doctor run '!host/ipvs-missing' --watch 10s --notify http://127.0.0.1:9/ --state-dir /notify \
     < /dev/null > /watch.log 2>&1 & echo $! > /watch.pid";
+/// The facts of the last run, which are kept if it raises an alarm.
+const BUNDLE: &str = "/run/churn.tar.zst";
 /// Pause between two changes.
 const PAUSE: Duration = Duration::from_secs(2);
 /// Pause between two runs of the doctor, which leaves the engines CPU time.
@@ -115,7 +117,8 @@ pub fn churn(
             }
             thread::sleep(BETWEEN_RUNS);
             let before = now.load(Ordering::Relaxed);
-            let report = Report::of(node, &[])?;
+            node.remove_file(BUNDLE)?;
+            let report = Report::of(node, &["run", "--save", BUNDLE].map(String::from))?;
             runs += 1;
             let during = &CHANGES[before..=now.load(Ordering::Relaxed).max(before)];
             let change = during[0].name;
@@ -127,7 +130,16 @@ pub fn churn(
                 {
                     continue;
                 }
-                let line = format!("{}, during {change}: {line}", node.name());
+                let kept = bench
+                    .failures
+                    .join(format!("churn-{}-{runs}.tar.zst", std::process::id()));
+                std::fs::create_dir_all(&bench.failures)?;
+                std::fs::write(&kept, node.read_file(BUNDLE)?)?;
+                let line = format!(
+                    "{}, during {change}: {line} ({})",
+                    node.name(),
+                    kept.display()
+                );
                 progress(&line);
                 reported.entry(key).or_insert(line);
             }
