@@ -80,3 +80,36 @@ fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
         "{said}"
     );
 }
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn each_node_joins_a_new_ingress_network_without_a_restart() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).workers(1).up().unwrap();
+    let manager = lab.node("node1");
+    install(manager);
+    let all_nodes_have_endpoint = |wanted: bool| {
+        let script = "docker network inspect ingress | grep ingress-endpoint";
+        let agree = || {
+            Ok(lab
+                .nodes()
+                .iter()
+                .all(|node| node.shell(script, &[]).is_ok() == wanted))
+        };
+        lab.wait("the endpoints", Duration::from_secs(60), agree)
+            .unwrap();
+    };
+    all_nodes_have_endpoint(true);
+    manager
+        .shell("echo y | docker network rm ingress", &[])
+        .unwrap();
+    all_nodes_have_endpoint(false);
+
+    manager
+        .shell(
+            "swarm-doctor run ingress '!host/ipvs-missing' --fix=safe --yes",
+            &[],
+        )
+        .unwrap();
+    all_nodes_have_endpoint(true);
+}

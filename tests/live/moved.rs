@@ -5,6 +5,7 @@
 use super::doctor::{install, run_as};
 use super::members::run_printed;
 use super::needs_a_lab;
+use super::terminal::Session;
 use serde_json::Value;
 use std::thread;
 use std::time::Duration;
@@ -346,4 +347,101 @@ fn one_of_two_managers_leaves() {
         }
         members
     });
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_swarm_on_loopback_moves_with_its_services() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(0).nodes(2).up().unwrap();
+    let manager = lab.node("node1");
+    install(manager);
+    manager
+        .shell(
+            "docker swarm init --advertise-addr 127.0.0.1 --listen-addr 127.0.0.1",
+            &[],
+        )
+        .unwrap();
+    manager.shell(DEPLOY, &[]).unwrap();
+
+    let fix = "swarm-doctor run --fix=destructive --yes --confirm swarm/local-advertise-addr=node1";
+    let said = run_script(manager, fix);
+    assert!(said.contains("Fixed: the swarm has moved"), "{said}");
+
+    let token = manager
+        .docker(&["swarm", "join-token", "-q", "worker"])
+        .unwrap();
+    lab.node("node2")
+        .docker(&["swarm", "join", "--token", &token, "192.0.2.1"])
+        .unwrap();
+    lab.wait("traffic", LIMIT, || Ok(carries_traffic(lab.nodes())))
+        .unwrap();
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_manager_that_was_initialised_again_brings_its_worker_in() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).workers(1).up().unwrap();
+    lab.nodes().iter().for_each(install);
+    lab.start_ssh().unwrap();
+    let manager = lab.node("node1");
+    manager
+        .shell(
+            "docker swarm leave --force; sleep 5; docker swarm init --advertise-addr eth0",
+            &[],
+        )
+        .unwrap();
+    manager.shell(DEPLOY, &[]).unwrap();
+    first_cause(&lab, "node1", THIS_NODE, "initialised again");
+
+    let mut fix = Session::running(manager, "swarm-doctor run --fix");
+    fix.sees("over ssh?");
+    fix.types("y\n");
+    fix.sees("Type node2 to confirm");
+    fix.types("node2\n");
+    fix.sees("Fixed 1");
+    lab.wait("traffic", LIMIT, || Ok(carries_traffic(lab.nodes())))
+        .unwrap();
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_second_manager_with_the_address_of_the_first_joins_again() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
+    let (first, second) = (lab.node("node1"), lab.node("node2"));
+    install(first);
+    first.shell(DEPLOY, &[]).unwrap();
+    let token = first
+        .docker(&["swarm", "join-token", "-q", "manager"])
+        .unwrap();
+    run_script(
+        second,
+        &format!("docker swarm join --advertise-addr 192.0.2.1 --token {token} 192.0.2.1"),
+    );
+    lab.wait("no leader", LIMIT, || {
+        Ok(first
+            .shell("docker node ls 2>&1 | grep 'does not have a leader'", &[])
+            .is_ok())
+    })
+    .unwrap();
+
+    let cause = first_cause(&lab, "node1", THIS_NODE, "dials itself");
+    for step in cause["remedy"]["steps"].as_array().unwrap() {
+        let node = if step["node"] == "node1" {
+            first
+        } else {
+            second
+        };
+        for command in step["commands"].as_array().unwrap() {
+            let command = command.as_str().unwrap().replace("ADDRESS", "192.0.2.2");
+            run_script(
+                node,
+                &format!("cd /root; {}", command.replace("TOKEN", &token)),
+            );
+        }
+    }
+    lab.wait("traffic", LIMIT, || Ok(carries_traffic(lab.nodes())))
+        .unwrap();
 }

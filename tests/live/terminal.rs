@@ -277,3 +277,52 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
             .is_empty()
     );
 }
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_hopeless_update_is_explained_and_ends_early() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let create =
+        "create='docker service create -d --no-resolve-image -p mode=host,published=80,target=80'
+        $create --name first $1 httpd -f -p 80
+        until docker ps -q | grep .; do sleep 1; done
+        $create --name second --constraint node.hostname==gone $1 httpd -f -p 80
+        until swarm-doctor run service/unschedulable | grep 'second cannot'; do sleep 1; done";
+    node.shell(create, &[swarm_lab::IMAGE]).unwrap();
+    let agree = || {
+        let mut fix = Session::of(node, "service/unschedulable");
+        fix.sees(QUESTION);
+        fix.types("y\n");
+        fix.sees("Waiting for the new tasks of second");
+        fix
+    };
+    let is_pinned = || {
+        node.shell(
+            "docker service inspect -f '{{json .Spec}}' second | grep gone",
+            &[],
+        )
+        .is_ok()
+    };
+
+    let mut fix = agree();
+    fix.types("\x03");
+    assert_eq!(
+        fix.sees_one_of(&["Rolling back: SIGINT", "no node takes"]),
+        "Rolling back: SIGINT"
+    );
+    assert_eq!(fix.exit_code(), Some(130));
+    assert!(is_pinned());
+
+    node.shell(
+        "until swarm-doctor run service/unschedulable | grep 'second cannot'; do sleep 1; done",
+        &[],
+    )
+    .unwrap();
+    let mut fix = agree();
+    fix.sees("no node takes the new task of second");
+    assert_eq!(fix.exit_code(), Some(5));
+    assert!(is_pinned());
+}
