@@ -16,7 +16,6 @@ pub mod apps;
 pub mod dns;
 pub mod engine;
 pub mod files;
-pub mod forecast;
 pub mod host;
 pub mod interrupted_fix;
 pub mod join;
@@ -29,6 +28,8 @@ pub mod swarm;
 pub mod temporary_fix;
 mod vital;
 pub mod what_if;
+
+use std::sync::LazyLock;
 
 pub use renamed::{RENAMED, renamed};
 
@@ -60,6 +61,9 @@ pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {
     .flatten()
     .copied()
 }
+
+/// The same checks, in the form that a forecast takes.
+pub static BUILT_IN: LazyLock<Vec<&BuiltIn>> = LazyLock::new(|| built_in().collect());
 
 /// The ids of the checks whose findings can directly cause a finding of `check`.
 pub fn possible_causes(check: &Meta) -> Vec<&str> {

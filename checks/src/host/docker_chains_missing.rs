@@ -1,5 +1,3 @@
-use super::firewall::engine_rules::{BRIDGE_TABLE, has_bridge_table, has_chain, jumps};
-use super::firewall::rule_owner::RuleOwner;
 use super::firewall::source_nat::subnet_without_nat;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
@@ -7,6 +5,8 @@ use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::LocalState;
 use swarm_model::engine::tested::predates;
+use swarm_model::firewall::engine_rules::{BRIDGE_TABLE, has_bridge_table, has_chain, jumps};
+use swarm_model::firewall::rule_owner::RuleOwner;
 use swarm_model::networks::backend::writes_no_rules;
 use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};

@@ -1,8 +1,5 @@
 use super::firewall::forward_remedy::{Obstacle, publish_again};
-use super::firewall::forwarding::{Forwarding, address_on_bridge};
-use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
-use super::firewall::rule_owner::{RuleOwner, removal_command, render_rule};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::Location;
@@ -10,6 +7,9 @@ use swarm_facts::firewall::{
     Direction, Flow, Outcome, Packet, Ruleset, evaluate, evaluate_on_bridge,
 };
 use swarm_facts::{Host, Sourced};
+use swarm_model::firewall::forwarding::{Forwarding, address_on_bridge};
+use swarm_model::firewall::policy::is_egress_policy;
+use swarm_model::firewall::rule_owner::{RuleOwner, removal_command, render_rule};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working_gateway_bridge};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::StatedLoss;

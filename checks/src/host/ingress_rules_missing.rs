@@ -1,6 +1,4 @@
-use super::firewall::engine_rules::is_engine_rule;
 use super::firewall::mesh::{MeshPath, Obstacle};
-use super::firewall::rule_owner::{removal_command, render_rule};
 use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::{Kind, shows};
@@ -11,6 +9,8 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::ipvs_family::unknown_family;
+use swarm_model::firewall::engine_rules::is_engine_rule;
+use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::networks::backend::{Balancing, writes_no_rules};
 use swarm_model::networks::mesh_ports::ingress_sandbox;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};

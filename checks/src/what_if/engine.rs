@@ -2,10 +2,10 @@
 
 use super::{Change, Hazard, Prediction, examined_host, meta};
 use crate::built_in;
-use crate::forecast::{Loss, LossKind, Votes};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
+use swarm_forecast::{Loss, LossKind, Votes};
 use swarm_model::engine::regressions::newest_known_release;
 use swarm_model::phrase::join_names;
 use swarm_model::{

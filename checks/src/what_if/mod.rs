@@ -1,4 +1,4 @@
-//! Presents the [forecast](crate::forecast) of a drain, a reboot or an upgrade as findings with remedies.
+//! Presents the [forecast](swarm_forecast) of a drain, a reboot or an upgrade as findings with remedies.
 //!
 //! Each [`Change`] has a list of hazards, the ways in which it can go wrong. A [`Prediction`] runs one hazard as a check.
 
@@ -6,11 +6,11 @@ mod engine;
 mod order;
 mod services;
 
-use crate::forecast::{Forecast, Impact, Loss, Site};
 use std::borrow::Cow;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeId};
+use swarm_forecast::{Forecast, Impact, Loss, Site};
 use swarm_model::{
     Check, CheckContext, CheckResult, Findings, Meta, Role, Severity, Step, Subject,
 };
@@ -96,7 +96,7 @@ impl Change {
     }
 
     fn losses(&self, node: &Node, ctx: &CheckContext<'_>) -> Vec<Loss> {
-        Forecast::new(&self.plan(node, ctx), ctx).losses
+        Forecast::new(&self.plan(node, ctx), ctx, &crate::BUILT_IN).losses
     }
 
     /// The nodes that the change takes out of service for a while.

@@ -4,8 +4,8 @@
 //! tasks of a service move, find no node (`stranded`) or run `elsewhere`, or from the inventory of a node's containers.
 
 use super::{Hazard, Prediction, examined_host, meta};
-use crate::forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
 use swarm_facts::swarm::Node;
+use swarm_forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
 use swarm_model::ServiceChange;
 use swarm_model::UpdateOption;
 use swarm_model::tasks::local_data::LocalData;

@@ -10,12 +10,12 @@
 
 use crate::preview::Preview;
 use std::collections::BTreeSet;
-use swarm_checks::forecast::{Forecast, Impact, LossKind, Pin};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::inventory::MountKind;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, NodeName, Snapshot, TaskState, Timestamp, UpdateState};
+use swarm_forecast::{Forecast, Impact, LossKind, Pin};
 use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 use swarm_model::tasks::state::Phase;

@@ -13,8 +13,8 @@ use crate::journal::Record;
 use crate::ops::Planned;
 use crate::unattended::Doubt;
 use serde::{Deserialize, Serialize};
-use swarm_checks::forecast::{Forecast, Loss, LossKind, Site};
 use swarm_facts::{NodeName, Snapshot};
+use swarm_forecast::{Forecast, Loss, LossKind, Site};
 use swarm_model::CheckContext;
 use swarm_options::Level;
 
@@ -113,7 +113,7 @@ impl Assessment {
             digests.push(preview.digest.clone());
         }
         Self {
-            forecast: Forecast::new(&plan, &ctx),
+            forecast: Forecast::new(&plan, &ctx, &swarm_checks::BUILT_IN),
             digests,
         }
     }

@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use swarm_checks::forecast::Impact;
 use swarm_facts::GapReason;
+use swarm_forecast::Impact;
 
 const CONCURRENT_LOOKUPS: usize = 50;
 const MAX_LOOKUPS: usize = 200;

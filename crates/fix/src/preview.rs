@@ -12,7 +12,7 @@ use crate::unattended::Condition;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::{Impact, SpecEdit};
+use swarm_forecast::{Impact, SpecEdit};
 use swarm_options::Level;
 
 const DIFF_CONTEXT_LINES: usize = 0;

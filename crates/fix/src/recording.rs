@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use swarm_checks::forecast::StrandedData;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::join::TlsHandshake;
+use swarm_forecast::StrandedData;
 
 /// A real repair of one node, as the tests in `tests/troubles` record it.
 pub struct Recording {

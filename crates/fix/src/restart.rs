@@ -8,8 +8,8 @@ use crate::ops::TASK_DATABASE;
 use crate::raft::{is_always_restarted, node_key};
 use serde_json::Value;
 use std::path::Path;
-use swarm_checks::forecast::Impact;
 use swarm_facts::Timestamp;
+use swarm_forecast::Impact;
 
 /// A worker's database of tasks can grow to gigabytes.
 const MAX_DATABASE_BYTES: u64 = 256 << 20;

@@ -245,7 +245,7 @@ pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
 }
 
 /// Writes what a change will cost.
-pub(crate) fn forecast(console: &Console, forecast: &swarm_checks::forecast::Forecast) {
+pub(crate) fn forecast(console: &Console, forecast: &swarm_forecast::Forecast) {
     console.write(|writer| {
         for loss in &forecast.losses {
             swarm_terminal::loss(writer, 2, &loss.to_string(), &loss.commands)?;

@@ -18,11 +18,11 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use swarm_checks::forecast::StrandedData;
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{Snapshot, Timestamp};
+use swarm_forecast::StrandedData;
 
 /// A boxed future, so that [`System`] can be a trait object.
 pub type Pending<'a, T> = LocalBoxFuture<'a, T>;

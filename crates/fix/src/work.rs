@@ -11,7 +11,7 @@ use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use swarm_checks::forecast::{Impact, Pin};
+use swarm_forecast::{Impact, Pin};
 use swarm_model::{Repair, Step};
 use swarm_terminal::Console;
 

@@ -13,7 +13,7 @@ use swarm_model::service_change::update_command;
 use swarm_model::tasks::task_slots::{never_started, not_replaced, wanted_slots};
 use swarm_model::{ServiceChange, shell_quote};
 
-pub(super) fn lost_with_task(
+pub(crate) fn lost_with_task(
     task: &Task,
     service: &Service,
     outlook: &Outlook<'_>,
@@ -35,7 +35,7 @@ pub(super) fn lost_with_task(
 
 /// The container of a task that has ended keeps its volumes until swarm removes it from the history, so an update can still
 /// leave files behind.
-pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+pub(crate) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     if !outlook.replaces_tasks_of(&service.name) {
         return None;
     }
@@ -104,7 +104,7 @@ fn gets_anonymous_volume(service: &Service, image_volumes: &[String]) -> bool {
     from_image || from_mount
 }
 
-pub(super) fn lost_with_container(
+pub(crate) fn lost_with_container(
     container: &TaskContainer,
     site: &Site<'_>,
     outlook: &Outlook<'_>,

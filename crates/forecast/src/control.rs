@@ -7,13 +7,13 @@ use swarm_facts::swarm::{LocalState, Node, NodeState};
 use swarm_facts::{Gap, GapReason, NodeId};
 
 /// How many managers a swarm has, and how many of them can vote.
-pub(crate) struct Votes {
-    pub(crate) all: usize,
-    pub(crate) reachable: usize,
+pub struct Votes {
+    pub all: usize,
+    pub reachable: usize,
 }
 
 impl Votes {
-    pub(crate) fn among<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Self {
+    pub fn among<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Self {
         let mut votes = Self {
             all: 0,
             reachable: 0,
@@ -26,7 +26,7 @@ impl Votes {
     }
 
     /// Whether the node is a manager that takes part in elections.
-    pub(crate) fn can_vote(node: &Node) -> bool {
+    pub fn can_vote(node: &Node) -> bool {
         node.manager
             .as_ref()
             .is_some_and(|manager| manager.leader || manager.reachable)
@@ -37,7 +37,7 @@ impl Votes {
     }
 }
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let mut losses = Vec::new();
     for site in outlook.restarted_sites() {
         losses.extend(quorum_lost_during_restart(site, outlook));

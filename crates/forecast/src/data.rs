@@ -19,7 +19,7 @@ use swarm_model::tasks::local_data::{LocalData, data_holders, holders_before_out
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         for task in &fate.stopped {
             forecast.add_all(anonymous_volumes::lost_with_task(
@@ -81,7 +81,7 @@ fn data_on_lost_manager(stranded: &StrandedData) -> Loss {
     Loss::new(LossKind::LocalData, service, summary)
 }
 
-pub(super) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]> {
+pub(crate) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]> {
     Some(&site.host?.inventory.peek()?.tasks)
 }
 
@@ -195,7 +195,7 @@ fn start_away_from_data(
 }
 
 /// Records that pinning the service to `node` prevents the loss.
-pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
+pub(crate) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
     let service = loss.object.clone();
     let constraint = pin_constraint(node, outlook);
     let command = update_command([ServiceChange::Constraint(constraint.clone())], &service).line();
@@ -229,7 +229,7 @@ fn is_unpinned(service: &Service, outlook: &Outlook<'_>) -> bool {
 }
 
 /// Whether the service has a running task and is not just recovering from a crash.
-pub(super) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
+pub(crate) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
     let state = outlook.ctx.state_of(service);
     !state.running.is_empty() && state.phase != Phase::AfterCrash
 }
@@ -330,7 +330,7 @@ fn note_on_data_since_outage(
 }
 
 /// A hostname outlasts a rejoin, but only the ID tells two nodes of one name apart.
-pub(super) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
+pub(crate) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
     let is_namesake = |node: &Node| {
         node.id != holder.id
             && node.state != NodeState::Down

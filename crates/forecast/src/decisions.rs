@@ -5,7 +5,7 @@ use swarm_facts::Availability;
 use swarm_facts::inventory::{NO_AUTO_FIX_LABEL, forbids_auto_fix};
 use swarm_facts::swarm::Node;
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     let nodes_before = outlook.ctx.snapshot.nodes.items();
     for (before, after) in nodes_before.iter().zip(outlook.nodes.iter()) {
         let ends_drain_or_pause = before.availability != Availability::Active

@@ -3,15 +3,15 @@
 //! Source: moby `daemon/libnetwork/drivers/bridge/internal/iptabler/iptabler.go`; Docker docs "Docker with iptables".
 
 use super::{Loss, LossKind, Site, Unread};
-use crate::host::firewall::engine_rules::has_bridge_table;
-use crate::host::firewall::policy::values_in_rule;
-use crate::host::firewall::remedy::drops_or_rejects;
-use crate::host::firewall::rule_owner::render_rule;
 use std::net::IpAddr;
 use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
+use swarm_model::firewall::engine_rules::has_bridge_table;
+use swarm_model::firewall::policy::values_in_rule;
+use swarm_model::firewall::rule_owner::drops_or_rejects;
+use swarm_model::firewall::rule_owner::render_rule;
 
 /// Finds the first "guard", a user's rule that blocks some container traffic, that a start of dockerd would disable.
-pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+pub(crate) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     let ruleset = site.facts()?.firewall.get()?;
     // The nftables backend leaves the chains of iptables alone.
     if has_bridge_table(ruleset) {

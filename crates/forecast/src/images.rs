@@ -6,10 +6,10 @@ use swarm_facts::service::Task;
 use swarm_model::tasks::task_slots::lacks_image;
 
 /// For each image and node, the newest task that got a container there or was rejected for its image.
-pub(super) struct Images<'a>(HashMap<(&'a str, &'a NodeId), &'a Task>);
+pub(crate) struct Images<'a>(HashMap<(&'a str, &'a NodeId), &'a Task>);
 
 impl<'a> Images<'a> {
-    pub(super) fn from_tasks(tasks: &'a [Task]) -> Self {
+    pub(crate) fn from_tasks(tasks: &'a [Task]) -> Self {
         let mut newest = HashMap::new();
         for task in tasks
             .iter()
@@ -25,7 +25,7 @@ impl<'a> Images<'a> {
     }
 
     /// Whether the node is known to have the image, or can pull it from a registry.
-    pub(super) fn is_available(&self, image: &str, node: &NodeId) -> bool {
+    pub(crate) fn is_available(&self, image: &str, node: &NodeId) -> bool {
         match self.0.get(&(image, node)) {
             Some(task) => task.container.is_some(),
             // A deployment adds a digest (`nginx@sha256:...`) only if it finds the image in a registry.

@@ -105,11 +105,11 @@ pub struct StrandedData {
 /// The machine on which an operation runs.
 #[derive(Clone)]
 pub struct Site<'a> {
-    pub(super) name: NodeName,
+    pub(crate) name: NodeName,
     /// Its own facts, if it was examined.
-    pub(super) host: Option<&'a Host>,
+    pub(crate) host: Option<&'a Host>,
     /// Its entry in the node list, if a manager was examined.
-    pub(super) node: Option<&'a Node>,
+    pub(crate) node: Option<&'a Node>,
 }
 
 impl<'a> Site<'a> {
@@ -128,7 +128,7 @@ impl<'a> Site<'a> {
         }
     }
 
-    pub(crate) fn of_node(node: &'a Node, ctx: &CheckContext<'a>) -> Self {
+    pub fn of_node(node: &'a Node, ctx: &CheckContext<'a>) -> Self {
         let host = ctx
             .snapshot
             .hosts
@@ -142,7 +142,7 @@ impl<'a> Site<'a> {
     }
 
     /// Whether dockerd was seen to be down, so that a restart stops nothing.
-    pub(super) fn is_engine_down(&self) -> bool {
+    pub(crate) fn is_engine_down(&self) -> bool {
         let Some(host) = self.host else { return false };
         host.info.peek().is_none()
             && host
@@ -151,7 +151,7 @@ impl<'a> Site<'a> {
                 .is_some_and(|engine| engine.running().is_none())
     }
 
-    pub(super) fn is_manager(&self) -> bool {
+    pub(crate) fn is_manager(&self) -> bool {
         match self.node {
             Some(node) => node.manager.is_some(),
             None => self.host.is_some_and(|host| host.is_manager() == Ok(true)),

@@ -35,17 +35,17 @@ mod soundness;
 mod unread;
 mod workloads;
 
-pub(crate) use control::Votes;
+pub use control::Votes;
 pub use impact::{Impact, Site, StrandedData};
 pub use loss::{Loss, LossKind, Pin, Prevention};
-pub(crate) use outlook::Outlook;
+pub use outlook::Outlook;
 pub use rule_edit::RuleEdit;
-pub(crate) use schedule::{Fate, Obstacle, fates};
+pub use schedule::{Fate, Obstacle, fates};
 pub use service_update::{ServiceUpdate, SpecEdit};
 use unread::Unread;
 pub use workloads::mount_shared_by_update;
 
-use swarm_model::CheckContext;
+use swarm_model::{BuiltIn, CheckContext};
 
 /// The cost of a plan. If there are no losses, each question was answered and nothing is lost.
 #[derive(Clone, Debug, Default)]
@@ -57,8 +57,8 @@ pub struct Forecast {
 }
 
 impl Forecast {
-    /// Forecasts a plan, each of whose impacts comes with the node that causes it.
-    pub fn new(plan: &[(Site<'_>, Impact)], ctx: &CheckContext<'_>) -> Self {
+    /// Forecasts a plan, each of whose impacts comes with the node that causes it. The `checks` judge the new settings.
+    pub fn new(plan: &[(Site<'_>, Impact)], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) -> Self {
         let outlook = Outlook::new(plan, ctx);
         let fates = fates(&outlook);
 
@@ -68,7 +68,7 @@ impl Forecast {
         control::add_losses(&outlook, &mut forecast);
         packets::add_losses(&outlook, &mut forecast);
         decisions::add_losses(&outlook, &fates, &mut forecast);
-        soundness::add_losses(&outlook, &mut forecast);
+        soundness::add_losses(&outlook, checks, &mut forecast);
         forecast
     }
 

@@ -101,21 +101,21 @@ impl Loss {
         }
     }
 
-    pub(super) fn unknown(kind: LossKind, object: impl ToString, summary: String) -> Self {
+    pub(crate) fn unknown(kind: LossKind, object: impl ToString, summary: String) -> Self {
         Self {
             is_unknown: true,
             ..Self::new(kind, object, summary)
         }
     }
 
-    pub(super) fn avoided_by(self, commands: impl Into<Vec<String>>) -> Self {
+    pub(crate) fn avoided_by(self, commands: impl Into<Vec<String>>) -> Self {
         Self {
             commands: commands.into(),
             ..self
         }
     }
 
-    pub(super) fn prevented_by(self, prevention: Prevention) -> Self {
+    pub(crate) fn prevented_by(self, prevention: Prevention) -> Self {
         Self {
             prevention: Some(prevention),
             ..self

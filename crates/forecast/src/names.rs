@@ -6,7 +6,7 @@ use swarm_model::networks::network_names::network_name;
 use swarm_model::phrase::join_names;
 
 /// Stacks often give their services the same short names, and Docker's DNS answers from whichever network comes first.
-pub(super) fn ambiguous_name(
+pub(crate) fn ambiguous_name(
     before: &Service,
     after: &Service,
     outlook: &Outlook<'_>,

@@ -23,7 +23,7 @@ const SYSTEM_PATHS: [&str; 9] = [
 ];
 
 /// Checks the services whose tasks stop (`fates`), and then each examined container that the plan replaces.
-pub(super) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         forecast.add_all(unfinished_update(fate, outlook));
         forecast.add_all(
@@ -134,7 +134,7 @@ fn bind_source_on_unexamined_node(
     Some(Loss::unknown(LossKind::Start, name, summary))
 }
 
-pub(super) fn is_system_path(path: &str) -> bool {
+pub(crate) fn is_system_path(path: &str) -> bool {
     let is_below = |folder| Path::new(path).starts_with(folder);
     path == "/" || SYSTEM_PATHS.iter().any(is_below)
 }

@@ -10,20 +10,20 @@ use swarm_model::CheckContext;
 use swarm_model::placement::{has_to_run, satisfies_constraints};
 
 /// A plan, with the facts before it and after it.
-pub(crate) struct Outlook<'a> {
+pub struct Outlook<'a> {
     /// The facts before the plan.
-    pub(super) ctx: &'a CheckContext<'a>,
+    pub(crate) ctx: &'a CheckContext<'a>,
     /// Each effect of the plan, with the machine that causes it.
-    pub(super) plan: &'a [(Site<'a>, Impact)],
+    pub(crate) plan: &'a [(Site<'a>, Impact)],
     /// The nodes after the plan. A node that leaves and joins keeps its ID here, because it keeps its disks.
-    pub(super) nodes: Cow<'a, [Node]>,
+    pub(crate) nodes: Cow<'a, [Node]>,
     /// The services that the plan updates, by name.
-    pub(super) updated: BTreeMap<&'a str, Service>,
+    pub(crate) updated: BTreeMap<&'a str, Service>,
 }
 
 /// Why a task stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum StopReason {
+pub(crate) enum StopReason {
     /// Its service is updated. The restart policy does not apply then.
     Update,
     /// Its node no longer takes it.
@@ -33,7 +33,7 @@ pub(super) enum StopReason {
 }
 
 impl<'a> Outlook<'a> {
-    pub(crate) fn new(plan: &'a [(Site<'a>, Impact)], ctx: &'a CheckContext<'a>) -> Self {
+    pub fn new(plan: &'a [(Site<'a>, Impact)], ctx: &'a CheckContext<'a>) -> Self {
         let mut outlook = Self {
             ctx,
             plan,
@@ -125,23 +125,23 @@ impl<'a> Outlook<'a> {
         }
     }
 
-    pub(super) fn has_impact(&self, is_wanted: impl Fn(&Impact) -> bool) -> bool {
+    pub(crate) fn has_impact(&self, is_wanted: impl Fn(&Impact) -> bool) -> bool {
         self.plan.iter().any(|(_, impact)| is_wanted(impact))
     }
 
-    pub(super) fn impacts_on(&self, site: &Site<'_>) -> impl Iterator<Item = &'a Impact> {
+    pub(crate) fn impacts_on(&self, site: &Site<'_>) -> impl Iterator<Item = &'a Impact> {
         self.plan
             .iter()
             .filter(|(other, _)| other.name == site.name)
             .map(|(_, impact)| impact)
     }
 
-    pub(super) fn has_impact_on(&self, site: &Site<'_>, wanted: &Impact) -> bool {
+    pub(crate) fn has_impact_on(&self, site: &Site<'_>, wanted: &Impact) -> bool {
         self.impacts_on(site).any(|impact| impact == wanted)
     }
 
     /// The machines with such an impact, each once.
-    pub(super) fn sites_with(&self, is_wanted: impl Fn(&Impact) -> bool) -> Vec<&'a Site<'a>> {
+    pub(crate) fn sites_with(&self, is_wanted: impl Fn(&Impact) -> bool) -> Vec<&'a Site<'a>> {
         let mut sites: Vec<&Site<'_>> = Vec::new();
         for (site, impact) in self.plan {
             if is_wanted(impact) && sites.iter().all(|known| known.name != site.name) {
@@ -152,14 +152,14 @@ impl<'a> Outlook<'a> {
     }
 
     /// The machines on which a running dockerd is restarted.
-    pub(super) fn restarted_sites(&self) -> Vec<&'a Site<'a>> {
+    pub(crate) fn restarted_sites(&self) -> Vec<&'a Site<'a>> {
         let mut sites = self.sites_with(|impact| *impact == Impact::RestartEngine);
         sites.retain(|site| !site.is_engine_down());
         sites
     }
 
     /// The machines on which all tasks stop.
-    pub(super) fn emptied_sites(&self) -> Vec<&'a Site<'a>> {
+    pub(crate) fn emptied_sites(&self) -> Vec<&'a Site<'a>> {
         let mut sites = self.sites_with(|impact| {
             matches!(
                 impact,
@@ -170,41 +170,41 @@ impl<'a> Outlook<'a> {
         sites
     }
 
-    pub(super) fn updates(&self) -> impl Iterator<Item = &'a ServiceUpdate> {
+    pub(crate) fn updates(&self) -> impl Iterator<Item = &'a ServiceUpdate> {
         self.plan.iter().filter_map(|(_, impact)| match impact {
             Impact::UpdateService(update) => Some(update),
             _ => None,
         })
     }
 
-    pub(super) fn replaces_tasks_of(&self, service: &str) -> bool {
+    pub(crate) fn replaces_tasks_of(&self, service: &str) -> bool {
         self.updates()
             .any(|update| update.service == service && update.replaces_tasks)
     }
 
     /// The service of this name, as it is before the plan.
-    pub(super) fn present_service(&self, name: &str) -> Option<&'a Service> {
+    pub(crate) fn present_service(&self, name: &str) -> Option<&'a Service> {
         self.ctx
             .known_services()
             .iter()
             .find(|service| service.name == name)
     }
 
-    pub(super) fn service_after<'s>(&'s self, service: &'s Service) -> &'s Service {
+    pub(crate) fn service_after<'s>(&'s self, service: &'s Service) -> &'s Service {
         self.updated.get(service.name.as_str()).unwrap_or(service)
     }
 
     /// The node of a task, as it is before the plan.
-    pub(super) fn node_of(&self, task: &Task) -> Option<&'a Node> {
+    pub(crate) fn node_of(&self, task: &Task) -> Option<&'a Node> {
         self.ctx.node(task.node.as_ref()?).ok()?
     }
 
-    pub(super) fn node_after(&self, id: &NodeId) -> Option<&Node> {
+    pub(crate) fn node_after(&self, id: &NodeId) -> Option<&Node> {
         self.nodes.iter().find(|node| node.id == *id)
     }
 
     /// The present services whose tasks the plan may stop or start.
-    pub(super) fn affected_services(&self) -> impl Iterator<Item = &'a Service> {
+    pub(crate) fn affected_services(&self) -> impl Iterator<Item = &'a Service> {
         // The node list is copied only when the plan edits it.
         let changes_nodes = matches!(self.nodes, Cow::Owned(_));
         self.ctx.known_services().iter().filter(move |service| {
@@ -213,7 +213,7 @@ impl<'a> Outlook<'a> {
     }
 
     /// The nodes that can get a task of the service afterwards.
-    pub(super) fn eligible_nodes(&self, service: &Service) -> Vec<&Node> {
+    pub(crate) fn eligible_nodes(&self, service: &Service) -> Vec<&Node> {
         self.nodes
             .iter()
             .filter(|node| has_to_run(self.service_after(service), node))
@@ -221,7 +221,7 @@ impl<'a> Outlook<'a> {
     }
 
     /// Why the plan stops a task, if it does.
-    pub(super) fn stop_reason(&self, task: &Task, service: &Service) -> Option<StopReason> {
+    pub(crate) fn stop_reason(&self, task: &Task, service: &Service) -> Option<StopReason> {
         let id = task.node.as_ref()?;
         let node_before = self.ctx.node(id).ok()??;
         let node_after = self.node_after(id)?;

@@ -8,12 +8,6 @@
 
 use super::displaced_rules::lost_guard;
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
-use crate::host::firewall::forwarding::Forwarding;
-use crate::host::firewall::policy::{
-    admits_single_hosts, all_rules, hosts_named, is_egress_policy, singles_out_traffic,
-    stranger_in, values_in_rule,
-};
-use crate::host::firewall::remedy::drops_or_rejects;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
@@ -23,6 +17,12 @@ use swarm_facts::firewall::{
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
 use swarm_facts::{Gap, Host};
+use swarm_model::firewall::forwarding::Forwarding;
+use swarm_model::firewall::policy::{
+    admits_single_hosts, all_rules, hosts_named, is_egress_policy, singles_out_traffic,
+    stranger_in, values_in_rule,
+};
+use swarm_model::firewall::rule_owner::drops_or_rejects;
 use swarm_model::links::local_addresses::{
     OUTSIDE, is_docker_bridge, is_public, is_routable, routable_address,
 };
@@ -41,7 +41,7 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
     0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1,
 ));
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     for site in outlook.restarted_sites() {
         // A boot loads the rules from their files, which `preflight --reboot` compares separately.
         if outlook.has_impact_on(site, &Impact::Boot) {

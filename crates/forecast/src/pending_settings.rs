@@ -1,10 +1,10 @@
 //! Finds settings that were written after dockerd started, and that a restart or a reload would activate as a side effect.
 
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
-use crate::engine::loopback_registry_unlisted::refused_registries;
 use serde_json::{Map, Value};
 use swarm_facts::engine::{Info, Process};
 use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
+use swarm_model::engine::local_registries::refused_registries;
 use swarm_model::phrase::join_names;
 
 /// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check,
@@ -35,7 +35,7 @@ const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-
 /// Options that a reload applies, and that can keep every container from starting.
 const RISKY_RELOAD_OPTIONS: [&str; 2] = ["authorization-plugins", "default-runtime"];
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
     for site in outlook.restarted_sites() {
         let name = &site.name;

@@ -8,7 +8,7 @@ use swarm_model::tasks::task_slots::Slot;
 /// Whether the slot of a task has no restart attempt left.
 ///
 /// The API does not show the count. The count follows from the older tasks of the slot, of which swarm keeps one for each attempt.
-pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) -> bool {
+pub(crate) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) -> bool {
     let has_unlimited_attempts = service.restart_attempts == 0;
     if has_unlimited_attempts {
         return false;

@@ -135,7 +135,7 @@ impl RuleEdit {
     }
 
     /// Makes the change in `after`, a copy of `before`. Returns the new or deleted rule, or `None` if its place was not found.
-    pub(super) fn apply<'a>(
+    pub(crate) fn apply<'a>(
         &'a self,
         before: &'a Ruleset,
         after: &mut Ruleset,

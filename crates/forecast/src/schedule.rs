@@ -19,7 +19,7 @@ use swarm_model::tasks::task_slots::{Slot, wanted_slots};
 
 /// Why a task gets no other node. If nodes fail for different reasons, the later variant counts, because that node came closer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Obstacle {
+pub enum Obstacle {
     NoOtherNode,
     Constraints,
     Platform,
@@ -37,25 +37,25 @@ pub(crate) enum Obstacle {
 }
 
 /// What becomes of the tasks of one service that a plan stops.
-pub(crate) struct Fate<'a> {
-    pub(crate) service: &'a Service,
+pub struct Fate<'a> {
+    pub service: &'a Service,
     /// The tasks that stop.
-    pub(crate) stopped: Vec<&'a Task>,
+    pub stopped: Vec<&'a Task>,
     /// The number of its tasks that keep running.
-    pub(crate) elsewhere: usize,
+    pub elsewhere: usize,
     /// The new node of each task that gets one.
-    pub(crate) moved: Vec<&'a Node>,
+    pub moved: Vec<&'a Node>,
     /// The reason for each task that gets no node.
-    pub(crate) stranded: Vec<Obstacle>,
+    pub stranded: Vec<Obstacle>,
     /// A new node that may be unable to get the image, unless a node that has the image would take over.
-    pub(crate) may_lack_image: Option<&'a Node>,
+    pub may_lack_image: Option<&'a Node>,
 }
 
 /// The nodes that accept tasks.
 type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service of which the plan stops a task.
-pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
+pub fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
     let mut unplaced: Vec<_> = outlook
         .affected_services()
         .filter_map(|service| stop_tasks(service, outlook))
@@ -178,7 +178,7 @@ fn restart_obstacle(
 }
 
 /// Whether an update starts its first new task before the old one stops, and no node has room for both.
-pub(super) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> bool {
+pub(crate) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> bool {
     let service = fate.service;
     if !service.update_config.start_first
         || !outlook.replaces_tasks_of(&service.name)
@@ -222,7 +222,7 @@ fn candidate_nodes<'a>(
 
 impl Obstacle {
     /// A clause that can follow "because".
-    pub(crate) fn reason(self, service: &Service) -> String {
+    pub fn reason(self, service: &Service) -> String {
         match self {
             Self::NoOtherNode => "no other node accepts tasks".into(),
             Self::Constraints => format!(
@@ -368,7 +368,7 @@ fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::forecast::{Impact, Site};
+    use crate::{Impact, Site};
     use serde_json::{Value, json};
     use swarm_facts::Snapshot;
     use swarm_model::CheckContext;

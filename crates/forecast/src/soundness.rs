@@ -1,7 +1,6 @@
 //! Predicts new errors. The checks of settings run again, on a copy of the facts with the change applied.
 
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
-use crate::built_in;
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
@@ -12,7 +11,7 @@ use swarm_model::Condition::{
 use swarm_model::phrase::join_names;
 use swarm_model::placement::satisfies_constraints;
 use swarm_model::{
-    Check, CheckContext, Condition, Finding, Findings, Meta, Role, Severity, Subject,
+    BuiltIn, Check, CheckContext, Condition, Finding, Findings, Meta, Role, Severity, Subject,
 };
 
 /// What dockerd needs in order to start.
@@ -31,18 +30,18 @@ const SETTINGS: [FactGroup; 6] = [
     FactGroup::Info,
 ];
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, checks: &[&BuiltIn], forecast: &mut Forecast) {
     for site in outlook
         .sites_with(|impact| matches!(impact, Impact::RestartEngine | Impact::WriteDaemonJson(_)))
     {
         if let Some(host) = site.host {
-            add_start_errors(host, site, outlook, forecast);
+            add_start_errors(host, site, outlook, checks, forecast);
         }
     }
 
     for (name, after) in &outlook.updated {
         if let Some(before) = outlook.present_service(name) {
-            add_service_errors(before, after, outlook, forecast);
+            add_service_errors(before, after, outlook, checks, forecast);
             if let Some(loss) = super::names::ambiguous_name(before, after, outlook) {
                 forecast.add(loss);
             }
@@ -51,7 +50,13 @@ pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
 }
 
 /// Runs the startup checks on the host as the plan leaves it, and adds a loss for each serious finding that the plan brings out.
-fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast: &mut Forecast) {
+fn add_start_errors(
+    host: &Host,
+    site: &Site<'_>,
+    outlook: &Outlook<'_>,
+    checks: &[&BuiltIn],
+    forecast: &mut Forecast,
+) {
     let name = &site.name;
     let boots = outlook.has_impact_on(site, &Impact::Boot);
     let stops_running_engine =
@@ -61,10 +66,10 @@ fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecas
     let existing_findings = if stops_running_engine {
         Vec::new()
     } else {
-        start_findings(host.clone(), outlook)
+        start_findings(host.clone(), outlook, checks)
     };
 
-    for finding in start_findings(at_next_start(host, site, outlook), outlook) {
+    for finding in start_findings(at_next_start(host, site, outlook), outlook, checks) {
         // A unit that is not enabled is only a warning until the host boots.
         let is_serious = finding.severity >= Severity::Error || boots;
         let is_new = existing_findings
@@ -136,7 +141,7 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
 }
 
 /// Runs the checks of everything that dockerd reads when it starts.
-fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
+fn start_findings(host: Host, outlook: &Outlook<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
     let subject = Subject::Node(host.name.clone());
     let snapshot = Snapshot {
         hosts: vec![host],
@@ -145,7 +150,7 @@ fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
     let is_read_at_start =
         |role: &Role| breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN);
 
-    let mut found = run_checks(&snapshot, |meta| is_read_at_start(&meta.role));
+    let mut found = run_checks(checks, &snapshot, |meta| is_read_at_start(&meta.role));
     // A single finding can have another role than its check, so the role is tested again.
     found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.role));
     found
@@ -159,6 +164,7 @@ fn add_service_errors(
     before: &Service,
     after: &Service,
     outlook: &Outlook<'_>,
+    checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
     let name = &before.name;
@@ -175,8 +181,8 @@ fn add_service_errors(
         forecast.add(Loss::new(LossKind::NewError, name, summary));
     }
 
-    for error in setting_errors(after, outlook) {
-        if setting_errors(before, outlook)
+    for error in setting_errors(after, outlook, checks) {
+        if setting_errors(before, outlook, checks)
             .iter()
             .all(|old| old.check != error.check)
         {
@@ -191,7 +197,7 @@ fn add_service_errors(
 }
 
 /// Runs the checks that read only settings, on a swarm that has only this service.
-fn setting_errors(service: &Service, outlook: &Outlook<'_>) -> Vec<Finding> {
+fn setting_errors(service: &Service, outlook: &Outlook<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
     let Ok(listed) = outlook.ctx.snapshot.services.get() else {
         return Vec::new();
     };
@@ -204,7 +210,7 @@ fn setting_errors(service: &Service, outlook: &Outlook<'_>) -> Vec<Finding> {
         ..swarm_settings(outlook)
     };
 
-    let mut found = run_checks(&snapshot, |meta| {
+    let mut found = run_checks(checks, &snapshot, |meta| {
         meta.severity == Severity::Error && meta.needs.iter().all(|need| SETTINGS.contains(need))
     });
     found.retain(|finding| finding.severity == Severity::Error);
@@ -220,11 +226,18 @@ fn swarm_settings(outlook: &Outlook<'_>) -> Snapshot {
     }
 }
 
-fn run_checks(snapshot: &Snapshot, is_wanted: impl Fn(&Meta) -> bool) -> Vec<Finding> {
+fn run_checks(
+    checks: &[&BuiltIn],
+    snapshot: &Snapshot,
+    is_wanted: impl Fn(&Meta) -> bool,
+) -> Vec<Finding> {
     let ctx = CheckContext::new(snapshot);
     let mut found = Vec::new();
     // A `remaining` check needs the findings of all the others, which this partial run does not have.
-    for check in built_in().filter(|check| !check.meta.remaining && is_wanted(&check.meta)) {
+    for check in checks
+        .iter()
+        .filter(|check| !check.meta.remaining && is_wanted(&check.meta))
+    {
         let mut findings = Findings::new(&check.meta);
         check.judge(&ctx, &mut findings);
         found.extend(findings.found);

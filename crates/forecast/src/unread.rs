@@ -4,7 +4,7 @@ use super::{Forecast, Loss, LossKind, Site};
 use swarm_facts::{Gap, Host};
 
 /// Why the facts for a question are missing.
-pub(super) enum Unread {
+pub(crate) enum Unread {
     NotExamined,
     Fact(Gap),
 }
@@ -17,14 +17,14 @@ impl From<Gap> for Unread {
 
 impl<'a> Site<'a> {
     /// The facts of this machine, for a question that has no answer without them.
-    pub(super) fn facts(&self) -> Result<&'a Host, Unread> {
+    pub(crate) fn facts(&self) -> Result<&'a Host, Unread> {
         self.host.ok_or(Unread::NotExamined)
     }
 }
 
 impl Forecast {
     /// Adds the losses in `answer`. If facts were missing, adds an unknown loss, with `summary_if_unknown` and the reason.
-    pub(super) fn add_or_doubt(
+    pub(crate) fn add_or_doubt(
         &mut self,
         answer: Result<impl IntoIterator<Item = Loss>, Unread>,
         kind: LossKind,

@@ -11,7 +11,7 @@ use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
 
-pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
         forecast.notes.extend(note_on_clean_exit(fate, outlook));

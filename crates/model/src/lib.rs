@@ -39,6 +39,7 @@ pub mod conditions;
 pub mod data_root;
 pub mod engine;
 pub mod engine_history;
+pub mod firewall;
 pub mod freshness;
 pub mod links;
 pub mod members;

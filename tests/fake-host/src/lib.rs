@@ -15,6 +15,7 @@ pub const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
 /// Runs a step of a [`Trial`] to its end.
 pub fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread()
+        .enable_time()
         .build()
         .unwrap()
         .block_on(work)

@@ -3,8 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::fixes::harm::seen;
-use swarm_checks::forecast::printed::{forecast_steps, review_remedies, step_indexes_by_way};
-use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
+use swarm_checks::BUILT_IN;
 use swarm_facts::TaskState;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::engine::DaemonJson;
@@ -12,6 +11,8 @@ use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
+use swarm_forecast::printed::{forecast_steps, review_remedies, step_indexes_by_way};
+use swarm_forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_model::{CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
 
@@ -56,7 +57,7 @@ fn losses(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<Loss> {
         .iter()
         .map(|impact| (site.clone(), impact.clone()))
         .collect();
-    Forecast::new(&plan, &ctx).losses
+    Forecast::new(&plan, &ctx, &BUILT_IN).losses
 }
 
 fn kinds(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<LossKind> {
@@ -298,7 +299,11 @@ fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagno
     let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, "update it", None)
         .running([Command::parse(command.to_owned())]);
     finding.remedy = Some(Remedy::new("Update it", "", vec![step]));
-    review_remedies(std::slice::from_mut(finding), &CheckContext::new(snapshot));
+    review_remedies(
+        std::slice::from_mut(finding),
+        &CheckContext::new(snapshot),
+        &BUILT_IN,
+    );
     diagnosis
 }
 
@@ -351,8 +356,12 @@ fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
             .flat_map(|finding| &finding.remedy)
         {
             for way in step_indexes_by_way(remedy) {
-                let losses =
-                    forecast_steps(way.iter().map(|index| &remedy.steps[*index]), &ctx).losses;
+                let losses = forecast_steps(
+                    way.iter().map(|index| &remedy.steps[*index]),
+                    &ctx,
+                    &BUILT_IN,
+                )
+                .losses;
                 let errors = losses
                     .into_iter()
                     .filter(|loss| loss.kind == LossKind::NewError);
@@ -394,11 +403,12 @@ fn each_firewall_remedy_can_be_evaluated() {
             assert!(
                 changes
                     .iter()
-                    .all(|change| swarm_checks::forecast::RuleEdit::new(change).is_some()),
+                    .all(|change| swarm_forecast::RuleEdit::new(change).is_some()),
                 "{changes:?}"
             );
 
-            let losses = forecast_steps([step], &CheckContext::new(scenario.snapshot())).losses;
+            let losses =
+                forecast_steps([step], &CheckContext::new(scenario.snapshot()), &BUILT_IN).losses;
             assert!(
                 losses.iter().all(|loss| !loss.is_unknown),
                 "{}: {losses:?}",
@@ -570,7 +580,7 @@ fn a_rule_for_the_original_port_concerns_the_published_port_alone() {
         chain: "DOCKER-USER".into(),
         rule: commands[0].split(' ').skip(3).map(str::to_owned).collect(),
     };
-    let edit = swarm_checks::forecast::RuleEdit::new(&change).unwrap();
+    let edit = swarm_forecast::RuleEdit::new(&change).unwrap();
 
     // The recording lacks the engine's own rule for the port, so the policy stands in for it.
     for table in &mut seen(&mut snapshot.hosts[0].firewall).tables {
@@ -583,7 +593,7 @@ fn a_rule_for_the_original_port_concerns_the_published_port_alone() {
         Site::named(&snapshot.hosts[0].name, &ctx),
         Impact::EditFirewall(edit),
     )];
-    let losses = Forecast::new(&plan, &ctx).losses;
+    let losses = Forecast::new(&plan, &ctx, &BUILT_IN).losses;
     assert!(
         matches!(&losses[..], [loss] if loss.kind == LossKind::Opening && !loss.is_unknown),
         "{losses:?}"
@@ -734,7 +744,7 @@ fn a_row_or_a_rule_is_read_into_changes_and_an_unknown_option_is_an_unknown() {
     let losses_of = |options: &str| {
         let command = Command::parse(format!("docker service update {options} {DATABASE}"));
         let step = Step::manual(Target::AnyManager, Effect::Varies, "", None).running([command]);
-        forecast_steps([&step], &CheckContext::new(&snapshot)).losses
+        forecast_steps([&step], &CheckContext::new(&snapshot), &BUILT_IN).losses
     };
 
     assert!(losses_of("-d --label-add a=b").is_empty());

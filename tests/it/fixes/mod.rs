@@ -5,3 +5,4 @@ pub(crate) mod harm;
 mod remedies;
 mod rollback;
 mod side_effects;
+mod step_order;

@@ -10,13 +10,13 @@
 )]
 
 use serde_json::Value;
-use swarm_checks::forecast::ServiceUpdate;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Manifest;
 use swarm_facts::host::{Address, ModuleState};
 use swarm_facts::service::Service;
 use swarm_facts::{Fact, FactGroup, Snapshot};
+use swarm_forecast::ServiceUpdate;
 use swarm_harness::sweep;
 use swarm_model::{Finding, ServiceChange, Severity, Step};
 use swarm_support::{Scenario, scenarios, swept_scenarios};

@@ -4,16 +4,16 @@
 //! is run through the rules. A rule that cannot be evaluated is blamed only if probes or overlay echoes (pings inside VXLAN)
 //! were really lost. Each owner of rules (ufw, firewalld ...) gets one finding for each [`Effect`].
 
-use super::policy::{admits_single_hosts, banned_hosts, has_conditions};
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
-use super::rule_owner::{RuleOwner, render_rule};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, evaluate};
 use swarm_facts::host::{Address, NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
+use swarm_model::firewall::policy::{admits_single_hosts, banned_hosts, has_conditions};
+use swarm_model::firewall::rule_owner::{RuleOwner, render_rule};
 use swarm_model::links::overlay_echo::echoes_by_node;
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::links::senders::Sender;

@@ -5,11 +5,11 @@
 
 use super::published::{Published, filters_by_client};
 use super::remedy::{iptables_delete, nft_chain, split_arguments};
-use super::rule_owner::{BanProgram, RuleOwner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::firewall::{Direction, Flow, Hook, Location, Ruleset};
+use swarm_model::firewall::rule_owner::{BanProgram, RuleOwner};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;

@@ -3,14 +3,14 @@
 //! Up to 29.7 the engine has a chain for these ports, and dockerd reserves them. Later engines publish them like the ports of a
 //! container on docker_gwbridge, with docker-proxy. Evaluating a packet works for both, so chain names only identify a rule's owner.
 
-use super::engine_rules::{is_engine_chain, is_left_to_engine};
-use super::forwarding::{Forwarding, address_on_bridge};
 use std::net::IpAddr;
 use swarm_facts::firewall::{
     Expr, Family, Field, Location, Outcome, Rule, Ruleset, Table, conditions, evaluate,
     evaluate_before_routing,
 };
 use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::firewall::engine_rules::{is_engine_chain, is_left_to_engine};
+use swarm_model::firewall::forwarding::{Forwarding, address_on_bridge};
 use swarm_model::networks::gateway_bridge::working_gateway_bridge;
 use swarm_model::networks::mesh_ports::{
     Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox,

@@ -1,13 +1,6 @@
 //! The path of a connection to a published port through the firewall of a node.
 
-use super::engine_rules::{
-    has_bridge_table, has_chain, is_engine_chain, is_engine_rule, is_engine_table,
-    is_left_to_engine,
-};
-use super::forwarding::{Forwarding, address_on_bridge};
 use super::mesh::balancer_address;
-use super::remedy::drops_or_rejects;
-use super::rule_owner::render_rule;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
@@ -17,6 +10,13 @@ use swarm_facts::firewall::{
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
+use swarm_model::firewall::engine_rules::{
+    has_bridge_table, has_chain, is_engine_chain, is_engine_rule, is_engine_table,
+    is_left_to_engine,
+};
+use swarm_model::firewall::forwarding::{Forwarding, address_on_bridge};
+use swarm_model::firewall::rule_owner::drops_or_rejects;
+use swarm_model::firewall::rule_owner::render_rule;
 use swarm_model::networks::gateway_bridge::{working_bridge, working_gateway_bridge};
 use swarm_model::networks::mesh_ports::mesh_ports;
 
@@ -99,8 +99,12 @@ impl Published<'_> {
         let mut accepting = own_rules.filter(|rule| !drops_or_rejects(table, rule));
         block.location.rule.is_none()
             && accepting.any(|rule| {
-                super::policy::values_in_rule::<u16>(table, rule, &Field::DestinationPort)
-                    .contains(&self.port)
+                swarm_model::firewall::policy::values_in_rule::<u16>(
+                    table,
+                    rule,
+                    &Field::DestinationPort,
+                )
+                .contains(&self.port)
             })
     }
 
@@ -270,8 +274,12 @@ fn has_dnat_rule(rules: &Ruleset, port: u16) -> bool {
         let mut engine_rules = engine_chains.flat_map(|chain| &chain.rules);
         engine_rules.any(|rule| {
             rule.new_destination().is_some()
-                && super::policy::values_in_rule::<u16>(table, rule, &Field::DestinationPort)
-                    .contains(&port)
+                && swarm_model::firewall::policy::values_in_rule::<u16>(
+                    table,
+                    rule,
+                    &Field::DestinationPort,
+                )
+                .contains(&port)
         })
     })
 }

@@ -4,12 +4,12 @@
 //! only a person lifts it.
 
 use super::required_flow::{FlowKind, Port};
-use super::rule_owner::{BanProgram, RuleOwner};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::NodeName;
-use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, Table, conditions};
+use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
 use swarm_facts::host::Protocol;
+use swarm_model::firewall::rule_owner::{BanProgram, RuleOwner};
 use swarm_model::links::senders::{Sender, iptables_accept};
 use swarm_model::remedy::shell_quote;
 use swarm_model::{Effect, FirewallChange, Step};
@@ -501,12 +501,4 @@ fn required_values<'a>(matches: &'a [Condition], fields: &[Field]) -> Vec<&'a St
         .filter(|condition| !condition.negated && fields.contains(&condition.field))
         .flat_map(|condition| &condition.values)
         .collect()
-}
-
-/// Whether a rule drops or rejects the packets that it matches.
-pub(crate) fn drops_or_rejects(table: &Table, rule: &Rule) -> bool {
-    let (_, actions) = conditions(table, rule);
-    actions
-        .iter()
-        .any(|action| action == "drop" || action.starts_with("reject"))
 }

@@ -1,9 +1,9 @@
 //! Whether the packets of containers leave the node with its own address.
 
-use super::engine_rules::{BRIDGE_TABLE, reachable_chains, tables};
 use swarm_facts::firewall::{Chain, Expr, Field, Hook, Rule, Ruleset, Table, conditions};
 use swarm_facts::host::Address;
 use swarm_facts::network::Network;
+use swarm_model::firewall::engine_rules::{BRIDGE_TABLE, reachable_chains, tables};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 
 /// Returns the IPv4 subnet of docker_gwbridge if it should be masqueraded but no rule does that.

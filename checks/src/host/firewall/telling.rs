@@ -1,8 +1,8 @@
 //! Selects the firewall rules that `show` prints, out of the hundreds that a node has.
 
-use super::engine_rules::is_engine_chain;
-use super::rule_owner::render_rule;
 use swarm_facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
+use swarm_model::firewall::engine_rules::is_engine_chain;
+use swarm_model::firewall::rule_owner::render_rule;
 
 /// Policies and rules for IPv4 that drop, reject or translate, and after them the operator's own rules that accept.
 pub fn notable_rules(rules: &Ruleset) -> Vec<String> {

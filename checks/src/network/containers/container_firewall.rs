@@ -1,10 +1,10 @@
-use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::connection::Dependency;
 use swarm_facts::container::{Container, DnsAnswer, Netns, dns_query};
 use swarm_facts::firewall::{Direction, Link, Location, Outcome, Packet, Ruleset, evaluate};
 use swarm_facts::host::{Protocol, Route};
+use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::find_listener_mismatch;
 use swarm_model::paths::{ClientService, Server, client_services};

@@ -1,11 +1,11 @@
 use super::services_with_held_ports;
-use crate::host::firewall::rule_owner::render_rule;
 use swarm_facts::container::Connect;
 use swarm_facts::firewall::{self, Direction, Link, Packet, evaluate};
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
 use swarm_facts::network::VirtualServer;
 use swarm_facts::{Gap, Host, TaskState};
+use swarm_model::firewall::rule_owner::render_rule;
 use swarm_model::networks::backend::Balancing;
 use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::networks::gateway_bridge::working_gateway_bridge;

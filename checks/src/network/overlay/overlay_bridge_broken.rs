@@ -1,9 +1,9 @@
-use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::Protocol;
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{EngineNamespaces, IdleInterface};
 use swarm_facts::{Host, Sourced};
+use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 

@@ -4,7 +4,6 @@
 //! A lead ([`Hypothesis`]) is a possible cause with its remedy; `is_reason` says that it is more than a hint.
 
 use super::{Hypothesis, blocking_limit, find_overload};
-use crate::host::firewall::rule_owner::{removal_command, render_rule};
 use std::net::SocketAddr;
 use swarm_facts::Host;
 use swarm_facts::container::Container;
@@ -13,6 +12,7 @@ use swarm_facts::firewall::{
 };
 use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Loss, Namespace, Obstacle};
+use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::links::detour::Detour;
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::ListenerMismatch;

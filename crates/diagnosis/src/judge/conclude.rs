@@ -179,7 +179,7 @@ pub(super) fn conclude(
         collected: collection_times(manifest),
         next: Vec::new(),
         open_steps: Vec::new(),
-        after_refusal: None,
+        next_after_fix: None,
         selection: policy.selection.note(),
         timeline: None,
     };
@@ -200,7 +200,7 @@ fn adapt_to_swarm(found: &mut Vec<Finding>, vitals: &Vitals, ctx: &CheckContext<
         swarm_checks::service::inquiry::inquire(finding, vitals, ctx);
     }
     swarm_model::fit_remedies(found, ctx.snapshot);
-    swarm_checks::forecast::printed::review_remedies(found, ctx);
+    swarm_forecast::printed::review_remedies(found, ctx, &swarm_checks::BUILT_IN);
 }
 
 /// Whether a check saw enough to say that an earlier finding is resolved. Through the API alone, a subject that was merely

@@ -50,9 +50,9 @@ pub struct Diagnosis {
     pub next: Vec<Step>,
     /// What a fix has left to a person, although its check may pass already.
     pub open_steps: Vec<Step>,
-    /// The next step, if the remedy of the first cause has just been refused.
+    /// The next step, if a fix has just outdated the remedy of the first cause, or has refused it.
     #[doc(hidden)]
-    pub after_refusal: Option<Step>,
+    pub next_after_fix: Option<Step>,
     /// The note that says which checks were selected.
     pub selection: Option<String>,
     /// What happened in the last day, if `run` has the logs of all examined nodes at once.

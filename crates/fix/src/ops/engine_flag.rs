@@ -7,7 +7,7 @@ use crate::system::ServiceManager;
 use regex::Regex;
 use std::path::PathBuf;
 use std::sync::LazyLock;
-use swarm_checks::forecast::Impact;
+use swarm_forecast::Impact;
 
 /// The files of the distribution are left alone, because an upgrade replaces them.
 const FILES: [&str; 4] = [

@@ -8,7 +8,7 @@ use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::RuleEdit;
+use swarm_forecast::RuleEdit;
 use swarm_model::{FirewallChange, FirewallPurpose};
 use swarm_options::Level;
 

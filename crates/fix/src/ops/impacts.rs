@@ -12,7 +12,7 @@ use crate::context::FixContext;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
 use std::path::Path;
-use swarm_checks::forecast::{Impact, ServiceUpdate, SpecEdit};
+use swarm_forecast::{Impact, ServiceUpdate, SpecEdit};
 
 impl Operation {
     fn unknown_impact(&self) -> Impact {

@@ -9,7 +9,7 @@ use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
 use crate::spec::diff::ServiceDiff;
 use std::path::Path;
-use swarm_checks::forecast::{Impact, Pin};
+use swarm_forecast::{Impact, Pin};
 use swarm_model::Step;
 
 /// The operations of a plan, in order.

@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::{Pin, ServiceUpdate, SpecEdit, mount_shared_by_update};
 use swarm_facts::GapReason;
 use swarm_facts::service::Service;
+use swarm_forecast::{Pin, ServiceUpdate, SpecEdit, mount_shared_by_update};
 use swarm_model::ServiceChange;
 use swarm_options::Level;
 

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use swarm_checks::forecast::Impact;
+use swarm_forecast::Impact;
 use swarm_options::Level;
 
 /// The description of an old operation, and the way to revert it.

@@ -35,7 +35,7 @@ pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
 /// The data that tasks keep on the other managers, according to the state of a manager without autolock.
 pub(super) fn data_on_other_managers(
     state: &Path,
-) -> io::Result<Vec<swarm_checks::forecast::StrandedData>> {
+) -> io::Result<Vec<swarm_forecast::StrandedData>> {
     let keys = node_key::raft_keys(&node_key::read(state)?)?;
     let log = Log::read(state)?;
     Ok(Store::replay(&log, &keys)?.data_on_managers_except(&log.owner.node_id))

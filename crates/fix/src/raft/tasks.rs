@@ -4,7 +4,7 @@ use super::Store;
 use super::messages::Annotations;
 use prost::Message;
 use std::collections::BTreeMap;
-use swarm_checks::forecast::StrandedData;
+use swarm_forecast::StrandedData;
 use swarm_model::tasks::local_data::LocalData;
 
 // Values of swarmkit's enums for the state of a task, the restart condition and the type of a mount.

@@ -30,7 +30,7 @@ impl Session<'_> {
 
         let first = swarm.diagnosis.findings.first();
         if first.is_some_and(|cause| tally.refused.contains(&Problem::of(&cause.finding))) {
-            swarm.diagnosis.after_refusal = Some(self.step_after_refusal(&swarm));
+            swarm.diagnosis.next_after_fix = Some(self.step_after_refusal(&swarm));
         }
 
         // A failed or refused fix gets its own exit code, so that it can be distinguished from a finding that was left alone.

@@ -19,16 +19,16 @@ use crate::show;
 use crate::work::Work;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use swarm_checks::forecast::{Impact, LossKind};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::State;
 use swarm_examine::fleet::Reach;
 use swarm_facts::Timestamp;
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_model::CheckContext;
+use swarm_forecast::{Impact, LossKind};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Relocation;
 use swarm_model::tasks::local_data::rejoined_entry;
+use swarm_model::{CheckContext, Effect, Step};
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
 use swarm_terminal::exit::ExitCode;
@@ -281,7 +281,31 @@ impl Session<'_> {
             }
         }
 
-        self.judge_move(comparison, rejoined, &swarm, context).await
+        // A manager is not sent the token, because it may first start the old swarm again.
+        let nodes = swarm.snapshot.nodes.items().iter();
+        let former_managers =
+            Vec::from_iter(nodes.filter(|node| node.wants_manager && node.manager.is_none()));
+        for Node { name, .. } in &former_managers {
+            rejoined.still_to_join.push(format!(
+                "Left: {name} was a manager, and has to leave and join again."
+            ));
+        }
+
+        let mut ended = self
+            .judge_move(comparison, rejoined, &swarm, context)
+            .await?;
+        if let (Some(diagnosis), Some(first)) = (&mut ended.diagnosis, former_managers.first()) {
+            let text =
+                "switch it on and leave the old swarm, then let it join with the commands above";
+            let leave = ["docker swarm leave --force".to_owned()];
+            diagnosis.next_after_fix = Some(Step::manual(
+                &first.name,
+                Effect::ResetsMembership,
+                text,
+                leave,
+            ));
+        }
+        Ok(ended)
     }
 
     /// Asks whether to log in to the workers. With `--yes`, `--all-nodes` decides instead.

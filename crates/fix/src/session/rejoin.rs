@@ -14,17 +14,18 @@ use crate::journal::Outcome;
 use crate::lasting::Expiry;
 use crate::sequence::{Heading, Shown};
 use crate::show;
+use crate::waiting::Waiting;
 use crate::work::{HostSteps, Rejoin, Work};
 use serde_json::Value;
 use std::time::Duration;
-use swarm_checks::forecast::Impact;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeId;
 use swarm_facts::swarm::Node;
+use swarm_forecast::Impact;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Step};
 use swarm_options::Level;
-use swarm_terminal::MessageKind;
+use swarm_terminal::{Console, MessageKind};
 
 /// How long a worker that has joined may take to become Ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -54,7 +55,7 @@ impl Session<'_> {
             let job = Job::new(place.clone(), work);
             comparison = self.carry_out(job, check, &title, swarm, context).await?;
         }
-        wait_for_new_entry(old, context).await?;
+        wait_for_new_entry(old, context, self.console).await?;
 
         // The safeguards of the removal move the labels and the constraints to the new entry.
         let job = removal_job(old, check, context);
@@ -187,14 +188,19 @@ pub(crate) async fn rejoin_work(
 }
 
 /// Waits until the worker is Ready, and its old entry is down.
-async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>) -> Result<()> {
+async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>, console: &Console) -> Result<()> {
+    let mut waiting = Waiting::begin(context, console);
+    let why = format!(
+        "{} is not yet listed as Ready in place of its old entry",
+        old.name
+    );
     let deadline = context.system.uptime() + READY_TIMEOUT;
     while context.system.uptime() < deadline {
         let nodes = context.get("/nodes").await?;
         if has_only_new_entry(&nodes, old) {
             return Ok(());
         }
-        context.pause(Duration::from_secs(1)).await?;
+        waiting.pause(Duration::from_secs(1), &why).await?;
     }
     Err(FixError::Failed(
         "it has joined, but the manager does not list it as Ready".into(),

@@ -9,8 +9,8 @@ use crate::context::FixContext;
 use crate::decision::Assessment;
 use crate::error::{FixError, Result};
 use crate::work::Work;
-use swarm_checks::forecast::{Forecast, Loss, Prevention};
 use swarm_facts::Snapshot;
+use swarm_forecast::{Forecast, Loss, Prevention};
 
 /// How often the forecast is repeated, because a safeguard may itself cause a loss. For example, a new node label may let
 /// a database move to that node.

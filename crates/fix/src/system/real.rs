@@ -16,12 +16,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use swarm_checks::forecast::StrandedData;
 use swarm_collect::{self, Engine, Options, Session};
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{NodeName, Snapshot, Timestamp};
+use swarm_forecast::StrandedData;
 use swarm_terminal::error::ExpectedError;
 use tokio::net::TcpStream;
 

@@ -12,7 +12,6 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::StrandedData;
 use swarm_collect::Secret;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
@@ -23,6 +22,7 @@ use swarm_facts::link::{Attempt, Outcome};
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{GapReason, Host, Snapshot, Timestamp, engine};
+use swarm_forecast::StrandedData;
 
 /// A recording that is being played.
 pub(crate) struct Replay {

@@ -14,8 +14,8 @@ pub(crate) use proven::Proof;
 pub(crate) use restart::Restart;
 
 use serde::{Deserialize, Serialize};
-use swarm_checks::forecast::{Loss, LossKind};
 use swarm_facts::{Host, NodeName, only};
+use swarm_forecast::{Loss, LossKind};
 use swarm_model::CheckContext;
 use swarm_options::Level;
 

@@ -1,6 +1,6 @@
 //! Translates the step of a printed remedy into its impacts.
 
-use crate::forecast::{Impact, RuleEdit, ServiceUpdate, Site};
+use crate::{Impact, RuleEdit, ServiceUpdate, Site};
 use serde_json::Value;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::engine::EngineAction;
@@ -9,7 +9,7 @@ use swarm_model::FirewallChange;
 use swarm_model::{CheckContext, Command, Effect, Instruction, Repair, ServiceChange, Step};
 
 /// `earlier` are the impacts of the steps before this one.
-pub(super) fn impacts_of_step(
+pub(crate) fn impacts_of_step(
     step: &Step,
     site: &Site<'_>,
     earlier: &[&Impact],

@@ -8,21 +8,21 @@ pub use order::{Blocker, first_blocked_step};
 use super::{Forecast, Impact, Loss, LossKind, Site};
 use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
-use swarm_model::{CheckContext, Finding, Remedy, Step, Target};
+use swarm_model::{BuiltIn, CheckContext, Finding, Remedy, Step, Target};
 
 /// Adds the losses to each remedy, and removes the commands of any steps that cannot run or would cause a new error.
-pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
+pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
     for finding in found {
         if let Some(remedy) = &mut finding.remedy {
-            review_remedy(remedy, &finding.check, ctx);
+            review_remedy(remedy, &finding.check, ctx, checks);
         }
     }
 }
 
-fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
+fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
     for step_indexes in step_indexes_by_way(remedy) {
         withhold_blocked_steps(remedy, &step_indexes, ctx);
-        review_steps(remedy, &step_indexes, check, ctx);
+        review_steps(remedy, &step_indexes, check, ctx, checks);
     }
 }
 
@@ -39,10 +39,16 @@ fn withhold_blocked_steps(remedy: &mut Remedy, step_indexes: &[usize], ctx: &Che
 }
 
 /// Reviews either the main steps of a remedy, or one of its alternatives.
-fn review_steps(remedy: &mut Remedy, step_indexes: &[usize], check: &str, ctx: &CheckContext<'_>) {
+fn review_steps(
+    remedy: &mut Remedy,
+    step_indexes: &[usize],
+    check: &str,
+    ctx: &CheckContext<'_>,
+    checks: &[&BuiltIn],
+) {
     let steps = step_indexes.iter().map(|index| &remedy.steps[*index]);
     let in_alternative = steps.clone().all(Step::is_alternative);
-    let mut losses = forecast_steps(steps, ctx).losses;
+    let mut losses = forecast_steps(steps, ctx, checks).losses;
     losses.retain(|loss| is_worth_printing(loss, check));
 
     if let Some(error) = losses.iter().find(|loss| loss.kind == LossKind::NewError) {
@@ -100,12 +106,13 @@ pub fn step_indexes_by_way(remedy: &Remedy) -> Vec<Vec<usize>> {
 pub fn forecast_steps<'s>(
     steps: impl IntoIterator<Item = &'s Step>,
     ctx: &CheckContext<'_>,
+    checks: &[&BuiltIn],
 ) -> Forecast {
     let plan = impacts_of_steps(steps, ctx);
     if plan.is_empty() {
         Forecast::default()
     } else {
-        Forecast::new(&plan, ctx)
+        Forecast::new(&plan, ctx, checks)
     }
 }
 

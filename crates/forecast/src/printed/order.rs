@@ -1,7 +1,7 @@
 //! Follows the steps of a remedy in their order, and finds the first one that cannot run when its turn comes.
 
 use super::impacts_of_steps;
-use crate::forecast::Impact;
+use crate::Impact;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::swarm::NodeState;
@@ -18,7 +18,7 @@ pub enum Blocker {
 }
 
 impl Blocker {
-    pub(super) fn warning(self) -> String {
+    pub(crate) fn warning(self) -> String {
         match self {
             Self::NoLeader => {
                 "Some commands are left out, because the swarm first needs a leader.".to_owned()

@@ -3,30 +3,30 @@
 use swarm_facts::firewall::{Chain, Expr, Family, Location, Ruleset, Table, Verdict};
 
 /// The table in which the nftables backend keeps the rules of its bridges and published ports.
-pub(in crate::host) const BRIDGE_TABLE: &str = "docker-bridges";
+pub const BRIDGE_TABLE: &str = "docker-bridges";
 
 /// Whether this is a table of the nftables backend, which shares none with other programs.
-pub(in crate::host) fn is_engine_table(table: &Table) -> bool {
+pub fn is_engine_table(table: &Table) -> bool {
     table.name.starts_with("docker-")
 }
 
 /// Whether the rules are those of the nftables backend. Any chains of the engine in iptables are then left over.
-pub(crate) fn has_bridge_table(rules: &Ruleset) -> bool {
+pub fn has_bridge_table(rules: &Ruleset) -> bool {
     tables(rules, BRIDGE_TABLE).next().is_some()
 }
 
 /// Whether the engine writes the rules of this chain.
-pub(in crate::host) fn is_engine_chain(table: &Table, chain: &str) -> bool {
+pub fn is_engine_chain(table: &Table, chain: &str) -> bool {
     is_engine_table(table) || (chain.starts_with("DOCKER") && chain != "DOCKER-USER")
 }
 
 /// Whether the engine has written the rule at this location.
-pub(in crate::host) fn is_engine_rule(location: &Location<'_>) -> bool {
+pub fn is_engine_rule(location: &Location<'_>) -> bool {
     is_engine_chain(location.table, &location.chain.name)
 }
 
 /// Whether the engine's own rules should have accepted a packet that was dropped here, by a policy or within one of its chains.
-pub(in crate::host) fn is_left_to_engine(location: &Location<'_>, rules: &Ruleset) -> bool {
+pub fn is_left_to_engine(location: &Location<'_>, rules: &Ruleset) -> bool {
     let table = location.table;
     if has_bridge_table(rules) {
         // An accept in one table does not overrule a drop in another.
@@ -39,10 +39,7 @@ pub(in crate::host) fn is_left_to_engine(location: &Location<'_>, rules: &Rulese
 }
 
 /// The chains of a table that a packet can get to from one of these, by a jump or through a map of verdicts.
-pub(in crate::host) fn reachable_chains(
-    table: &Table,
-    is_start: impl Fn(&Chain) -> bool,
-) -> Vec<&Chain> {
+pub fn reachable_chains(table: &Table, is_start: impl Fn(&Chain) -> bool) -> Vec<&Chain> {
     let (mut reached, mut others): (Vec<&Chain>, Vec<&Chain>) =
         table.chains.iter().partition(|chain| is_start(chain));
     let mut next = 0;
@@ -75,12 +72,12 @@ fn jump_targets<'a>(table: &'a Table, expr: &'a Expr) -> Vec<&'a str> {
 }
 
 /// Whether a table of this name has the chain.
-pub(in crate::host) fn has_chain(rules: &Ruleset, table: &str, chain: &str) -> bool {
+pub fn has_chain(rules: &Ruleset, table: &str, chain: &str) -> bool {
     tables(rules, table).any(|table| table.chains.iter().any(|candidate| candidate.name == chain))
 }
 
 /// Whether a rule of a chain jumps to one of these chains.
-pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&str]) -> bool {
+pub fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&str]) -> bool {
     tables(rules, table).any(|table| {
         let chains = table.chains.iter().filter(|chain| chain.name == from);
         let exprs = chains
@@ -93,10 +90,7 @@ pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&st
 }
 
 /// The IPv4 tables of this name in both iptables backends.
-pub(in crate::host) fn tables<'a>(
-    rules: &'a Ruleset,
-    name: &'a str,
-) -> impl Iterator<Item = &'a Table> {
+pub fn tables<'a>(rules: &'a Ruleset, name: &'a str) -> impl Iterator<Item = &'a Table> {
     rules
         .tables
         .iter()

@@ -1,16 +1,16 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
+use crate::links::local_addresses::OUTSIDE;
+use crate::networks::gateway_bridge::GATEWAY;
 use std::net::{IpAddr, Ipv4Addr};
 use swarm_facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use swarm_facts::host::{Address, Interface, Protocol};
 use swarm_facts::{Gap, Host};
-use swarm_model::links::local_addresses::OUTSIDE;
-use swarm_model::networks::gateway_bridge::GATEWAY;
 
 const HTTPS: u16 = 443;
 
 /// Both ends of the forwarded flows.
-pub(crate) struct Forwarding {
+pub struct Forwarding {
     bridge: Link,
     container: IpAddr,
     uplink: Link,
@@ -19,7 +19,7 @@ pub(crate) struct Forwarding {
 
 impl Forwarding {
     /// Returns `None` if the host has no docker_gwbridge or no route to the outside.
-    pub(crate) fn of(host: &Host) -> Result<Option<Self>, Gap> {
+    pub fn of(host: &Host) -> Result<Option<Self>, Gap> {
         let interfaces = &host.interfaces.get()?.value;
         let find_interface = |name: &str| {
             interfaces
@@ -69,7 +69,7 @@ impl Forwarding {
     }
 
     /// The same flows for the container with this address.
-    pub(crate) fn with_container(&self, container: IpAddr) -> Self {
+    pub fn with_container(&self, container: IpAddr) -> Self {
         Self {
             bridge: self.bridge.clone(),
             container,
@@ -79,7 +79,7 @@ impl Forwarding {
     }
 
     /// Whether the rules may treat tasks differently, because one uses a set or names a task's address in the subnet.
-    pub(crate) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
+    pub fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
         // `self.container` is the ingress sandbox here, and the tasks get the addresses after it.
         let is_task_address = |addr: IpAddr| addr > self.container && subnet.covers(addr);
         let rules = ruleset
@@ -107,7 +107,7 @@ impl Forwarding {
     }
 
     /// A connection from a container to the outside: its first packet, the reply, and the next outgoing packet.
-    pub(crate) fn outward(&self) -> [Packet; 3] {
+    pub fn outward(&self) -> [Packet; 3] {
         let outgoing = |flow| Packet {
             flow,
             link: Some(self.bridge.clone()),
@@ -132,7 +132,7 @@ impl Forwarding {
     }
 
     /// The first packet to a published port, on its way to the ingress sandbox.
-    pub(crate) fn inward(&self, protocol: Protocol, port: u16) -> Packet {
+    pub fn inward(&self, protocol: Protocol, port: u16) -> Packet {
         Packet {
             link: Some(self.uplink.clone()),
             onward: Some(self.bridge.clone()),
@@ -148,11 +148,7 @@ impl Forwarding {
     }
 
     /// A packet of [`Self::inward`] before DNAT, as it arrives at a published port. `None` if its interface has no IPv4 address.
-    pub(crate) fn arrival(
-        forwarded: &Packet,
-        port: u16,
-        interfaces: &[Interface],
-    ) -> Option<Packet> {
+    pub fn arrival(forwarded: &Packet, port: u16, interfaces: &[Interface]) -> Option<Packet> {
         let link = forwarded.link.as_ref()?;
         let interface = interfaces
             .iter()
@@ -175,7 +171,7 @@ impl Forwarding {
 }
 
 /// The address that a container has in the subnet of the bridge. `subnet.addr` is the bridge's own address.
-pub(crate) fn address_on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
+pub fn address_on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
     let mut addresses = interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)

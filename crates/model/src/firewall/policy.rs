@@ -22,11 +22,7 @@ const MAX_SET_MEMBERS: usize = MAX_TRIALS / 8;
 const MAX_OFFSET_FROM_END: u32 = 256;
 
 /// The addresses or ports that a rule compares with a field. A subnet or a range gives its first value.
-pub(crate) fn values_in_rule<T: std::str::FromStr>(
-    table: &Table,
-    rule: &Rule,
-    field: &Field,
-) -> Vec<T> {
+pub fn values_in_rule<T: std::str::FromStr>(table: &Table, rule: &Rule, field: &Field) -> Vec<T> {
     let (matches, _) = conditions(table, rule);
     let values = matches
         .iter()
@@ -37,7 +33,7 @@ pub(crate) fn values_in_rule<T: std::str::FromStr>(
         .collect()
 }
 
-pub(crate) fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rule)> {
+pub fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rule)> {
     ruleset.tables.iter().flat_map(|table| {
         table
             .chains
@@ -74,7 +70,7 @@ fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
 }
 
 /// The hosts of a subnet that the rules or their sets name in a field.
-pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> BTreeSet<IpAddr> {
+pub fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> BTreeSet<IpAddr> {
     let named = all_rules(ruleset).flat_map(|(table, rule)| values_in_rule(table, rule, field));
     let hosts: BTreeSet<IpAddr> = named
         .chain(set_members(ruleset))
@@ -84,9 +80,9 @@ pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> 
 }
 
 /// The single hosts of a subnet that appear in a dropping rule or in any set.
-pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
+pub fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
     let bans =
-        all_rules(ruleset).filter(|(table, rule)| super::remedy::drops_or_rejects(table, rule));
+        all_rules(ruleset).filter(|(table, rule)| super::rule_owner::drops_or_rejects(table, rule));
     let named = bans
         .flat_map(|(table, rule)| values_in_rule(table, rule, &Field::Source))
         .chain(set_members(ruleset));
@@ -95,7 +91,7 @@ pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<
 }
 
 /// Picks an address near the end of the subnet that belongs to no known host.
-pub(crate) fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
+pub fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
     // Offset 0 would be the broadcast address.
     (1..=MAX_OFFSET_FROM_END)
         .filter_map(|offset| address_before_end(subnet, offset))
@@ -121,7 +117,7 @@ fn passes(ruleset: &Ruleset, packet: &Packet) -> bool {
 }
 
 /// Whether the rules admit this incoming packet from some hosts of the subnet, and not from the others.
-pub(crate) fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
+pub fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
     let passes_from = |source| {
         passes(
             ruleset,
@@ -147,12 +143,12 @@ fn lists_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bo
             .destination_port
             .is_some_and(|port| ports.contains(&port))
             && sources.iter().any(is_single_host)
-            && !super::remedy::drops_or_rejects(table, rule)
+            && !super::rule_owner::drops_or_rejects(table, rule)
     })
 }
 
 /// Whether the rules that block the connections of containers to the outside were written to do so.
-pub(crate) fn is_egress_policy(
+pub fn is_egress_policy(
     ruleset: &Ruleset,
     forwarding: &Forwarding,
     blocking: &Location<'_>,
@@ -180,7 +176,7 @@ pub(crate) fn is_egress_policy(
 }
 
 /// Whether a rule blocks by interface, address or port. One that blocks everything may be older than Docker on this host.
-pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
+pub fn singles_out_traffic(blocking: &Location<'_>) -> bool {
     // Without a rule, the chain's policy blocks, and that applies to all traffic.
     let Some((_, blocking_rule)) = blocking.rule else {
         return false;
@@ -199,7 +195,7 @@ pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
         .any(|rule| jumps_to(table, rule, &blocking.chain.name) && has_conditions(table, rule))
 }
 
-pub(super) fn has_conditions(table: &Table, rule: &Rule) -> bool {
+pub fn has_conditions(table: &Table, rule: &Rule) -> bool {
     let (matches, _) = conditions(table, rule);
     !matches.is_empty()
 }

@@ -1,13 +1,13 @@
 //! Which tool owns a rule, and so with which command it is changed.
 
+use crate::remedy::shell_quote;
 use swarm_facts::Host;
-use swarm_facts::firewall::{Family, Location, Ruleset, conditions};
+use swarm_facts::firewall::{Family, Location, Rule, Ruleset, Table, conditions};
 use swarm_facts::host::Firewalld;
-use swarm_model::remedy::shell_quote;
 
 /// The tool that a rule belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::host) enum RuleOwner {
+pub enum RuleOwner {
     Firewalld {
         /// The zone, if the name of the chain contains it.
         zone: Option<String>,
@@ -31,7 +31,7 @@ pub(in crate::host) enum RuleOwner {
 
 /// A program that bans addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::host) enum BanProgram {
+pub enum BanProgram {
     /// fail2ban, with a chain per jail.
     Fail2ban,
     /// The firewall bouncer of CrowdSec.
@@ -54,7 +54,7 @@ impl BanProgram {
 
 impl RuleOwner {
     /// The tool that has to change the rule or policy at this location of a host.
-    pub(in crate::host) fn on(host: &Host, location: &Location<'_>) -> Self {
+    pub fn on(host: &Host, location: &Location<'_>) -> Self {
         let owner = Self::of(location);
         // firewalld can write its rules through iptables too, so only an iptables rule needs a closer look.
         if !matches!(owner, Self::Iptables { .. }) {
@@ -114,7 +114,7 @@ impl RuleOwner {
     }
 
     /// The owner as far as the rule itself shows it. That decides its syntax.
-    pub(in crate::host) fn of(location: &Location<'_>) -> Self {
+    pub fn of(location: &Location<'_>) -> Self {
         let table = location.table;
         if let Some(program) = BanProgram::find(location) {
             return Self::Ban(program);
@@ -159,7 +159,7 @@ impl RuleOwner {
     }
 
     /// Whether firewalld has rules here.
-    pub(in crate::host) fn runs_firewalld(ruleset: &Ruleset) -> bool {
+    pub fn runs_firewalld(ruleset: &Ruleset) -> bool {
         ruleset
             .tables
             .iter()
@@ -167,7 +167,7 @@ impl RuleOwner {
     }
 
     /// The iptables program that changes these rules. The `-legacy` suffix is needed only if both backends have rules.
-    pub(in crate::host) fn program(&self, ruleset: &Ruleset) -> &'static str {
+    pub fn program(&self, ruleset: &Ruleset) -> &'static str {
         let has_nft_tables = ruleset.tables.iter().any(|table| !table.legacy);
         match self {
             Self::Iptables {
@@ -183,7 +183,7 @@ impl RuleOwner {
         }
     }
 
-    pub(in crate::host) fn name(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         match self {
             Self::Firewalld { .. } => "firewalld",
             Self::Ufw => "ufw",
@@ -212,7 +212,7 @@ impl RuleOwner {
 }
 
 /// The rule or policy at a location, in the syntax of its tool.
-pub(crate) fn render_rule(location: &Location<'_>) -> String {
+pub fn render_rule(location: &Location<'_>) -> String {
     let table = location.table;
     let chain = location.chain;
     let uses_iptables_syntax = match RuleOwner::of(location) {
@@ -243,7 +243,7 @@ pub(crate) fn render_rule(location: &Location<'_>) -> String {
 }
 
 /// The command that deletes the rule at a location, or makes its policy accept.
-pub(crate) fn removal_command(location: &Location<'_>, ruleset: &Ruleset) -> String {
+pub fn removal_command(location: &Location<'_>, ruleset: &Ruleset) -> String {
     let table = shell_quote(&location.table.name);
     let chain = shell_quote(&location.chain.name);
     let owner = RuleOwner::of(location);
@@ -271,4 +271,12 @@ fn find_zone(path: &[&str], prefix: &str) -> Option<String> {
     let zone = zones.find(|zone| !zone.starts_with("policy_"))?;
     // Since firewalld 2, the input of a zone goes through a chain such as `filter_IN_public_to_HOST`.
     Some(zone.strip_suffix("_to_HOST").unwrap_or(zone).to_owned())
+}
+
+/// Whether a rule drops or rejects the packets that it matches.
+pub fn drops_or_rejects(table: &Table, rule: &Rule) -> bool {
+    let (_, actions) = conditions(table, rule);
+    actions
+        .iter()
+        .any(|action| action == "drop" || action.starts_with("reject"))
 }

@@ -173,7 +173,7 @@ pub(super) fn write_first_step(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
-    if let Some(step) = &diagnosis.after_refusal {
+    if let Some(step) = &diagnosis.next_after_fix {
         return write_next(writer, step, "");
     }
     let Some(step) = remedy.steps.first() else {

@@ -13,7 +13,6 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use swarm_checks::forecast::StrandedData;
 use swarm_facts::Snapshot;
 use swarm_facts::join::{RootCa, TlsAnswer, TlsHandshake};
 use swarm_facts::log::Log;
@@ -22,6 +21,7 @@ use swarm_facts::{GapReason, Timestamp};
 use swarm_fix::error::{CommandFailure, FixError, Result};
 use swarm_fix::system::{Identity, NeighbourStatus, Pending, ServiceManager, System};
 use swarm_fix::{Interrupts, Signal};
+use swarm_forecast::StrandedData;
 use swarm_model::Step;
 
 /// Where the engine keeps its swarm state.

@@ -3,11 +3,11 @@
 use super::can_be_applied;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use swarm_checks::forecast::Impact;
-use swarm_checks::forecast::printed::impacts_of_steps;
 use swarm_fake_host::{FakeSystem, RECEIPTS, block_on, trial};
 use swarm_fix::decision::Preview;
 use swarm_fix::{Interrupts, sequence};
+use swarm_forecast::Impact;
+use swarm_forecast::printed::impacts_of_steps;
 use swarm_model::{CheckContext, Step};
 use swarm_support::scenarios;
 
