@@ -223,7 +223,7 @@ fn has_process(container: &Container) -> bool {
 fn explain_wrong_route(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
     if let Some(detour) = servers.iter().find_map(|server| Detour::to(*server, host)) {
         finding.remedy(detour.remedy);
-        finding.summary += &format!("; {}", detour.cause);
+        finding.also_say(detour.cause);
     }
 }
 

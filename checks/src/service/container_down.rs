@@ -1,4 +1,4 @@
-use super::serving::without_time;
+use super::cause::without_time;
 use swarm_facts::connection::{Proxy, StoppedContainer, sockets};
 use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 use swarm_model::paths::Platform;

@@ -1,18 +1,18 @@
-use super::tasks::exit::{Exit, find_container_of_tasks, nothing_explains_kill};
+use super::cause::Failure;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
-use swarm_model::phrase::{because, join_names, times};
+use swarm_model::phrase::{join_names, times};
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
-use swarm_model::tasks::exit_output::{Explained, failed_health_check, is_killed};
-use swarm_model::tasks::health_output::{Cause, HealthOutput, health_output};
+use swarm_model::tasks::exit_output::{failed_health_check, is_killed};
+use swarm_model::tasks::last_update::SuspectUpdate;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, wanted_slots};
 use swarm_model::tasks::{Purpose, exit_output, purpose};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Depth, Evidence, Finding, Findings, Remedy,
+    CheckContext, CheckResult, Clause, Condition, Confidence, Evidence, Finding, Findings, Remedy,
     ServiceChange, Severity, Step, Subject, Target,
 };
 
@@ -87,12 +87,7 @@ struct CrashLoop<'a> {
     /// The newest of `exits`.
     last: &'a Task,
     nodes: Vec<NodeName>,
-    /// A program that exits with 0 on SIGTERM leaves no error in its task, even if a failed health check stopped it.
-    is_stopped_by_health_check: bool,
-    health: Option<HealthOutput>,
-    health_cause: Option<Cause>,
-    /// The container's last output, and the cause that it points to.
-    exit: Exit<'a>,
+    failure: Failure<'a>,
 }
 
 impl<'a> CrashLoop<'a> {
@@ -113,35 +108,19 @@ impl<'a> CrashLoop<'a> {
             .chain(looping.iter().flatten())
             .copied()
             .collect();
-        let exited_container = find_container_of_tasks(&all_exits, ctx);
-        // `exited.health` is the output of a health check that failed.
-        let is_stopped_by_health_check = last.state == TaskState::Complete
-            && exited_container.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = if failed_health_check(last) || is_stopped_by_health_check {
-            health_output(&exits, exited_container, ctx)
-        } else {
-            None
-        };
-        let health_cause = health.as_ref().and_then(|health| Cause::of(&health.text));
-
-        // A program that waits for a name to resolve does not listen yet, so its health check is refused.
-        let explains_kill = |cause: &Explained<'_>| {
-            matches!(health_cause, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
-        };
-        let exit = Exit::new(service, &all_exits, explains_kill, ctx);
         let nodes = nodes_of(looping.iter().flatten().copied(), ctx);
+        let mut hosts = ctx.snapshot.hosts.iter();
+        let is_node_examined = hosts.any(|host| nodes.contains(&host.name));
+        let general = general_remedy(service, last, is_node_examined, ctx);
 
         Some(Self {
             service,
-            slots,
             looping_slots: looping.len(),
+            failure: Failure::of_exits(service, &all_exits, general, ctx)?,
+            slots,
             exits,
             last,
             nodes,
-            is_stopped_by_health_check,
-            health,
-            health_cause,
-            exit,
         })
     }
 
@@ -152,7 +131,7 @@ impl<'a> CrashLoop<'a> {
         let evidence = Evidence::value(tasks, describe_exit(self.last, ctx));
         let finding = out.report(
             Subject::workload(&self.service.name),
-            self.summary(ctx),
+            self.headline(),
             evidence,
         );
         for task in self.exits.iter().skip(1).take(EARLIER_EXITS_SHOWN) {
@@ -162,18 +141,25 @@ impl<'a> CrashLoop<'a> {
             finding.severity(Severity::Warning);
         }
         self.add_kill_evidence(finding, services);
-        self.exit.add_evidence(finding, ctx);
+        let tally = format!(
+            "{} {}",
+            self.describe_ending(),
+            self.describe_frequency(ctx)
+        );
+        finding
+            .add_clauses([Clause::Tally(tally)])
+            .on_nodes(self.nodes.clone());
+        self.add_cause(finding, ctx);
 
-        if self.reason().is_some() || self.meaning_of_code().is_some() {
-            finding.depth = finding.depth.max(Depth::Meaning);
-        }
         // The program worked until its health check was changed, so its dependencies are not to blame.
-        if failed_health_check(self.last) && self.exit.began_with(&Changed::HealthCheck) {
+        let began_with_update =
+            SuspectUpdate::of(self.service, ctx).is_some_and(|update| update.is_cause);
+        if failed_health_check(self.last)
+            && began_with_update
+            && self.service.changed == [Changed::HealthCheck]
+        {
             finding.role.shows = &[Condition::Healthy];
         }
-
-        finding.on_nodes(self.nodes.clone());
-        self.add_remedy(finding, ctx);
         Ok(())
     }
 
@@ -194,9 +180,8 @@ impl<'a> CrashLoop<'a> {
             }
         }
 
-        if let Some(health) = &self.health {
-            finding.with(health.evidence.clone());
-        } else if failed_health_check(last)
+        if self.failure.health.is_none()
+            && failed_health_check(last)
             && let [_, command @ ..] = &service.health_test[..]
         {
             // The output of the health check is on another node, so show its command, which follows `CMD` or `CMD-SHELL`.
@@ -205,22 +190,6 @@ impl<'a> CrashLoop<'a> {
                 format!("its health check: {}", command.join(" ")),
             ));
         }
-    }
-
-    /// For example: "web crashes on node1 because ... (exit code 1, 4 times in 30 s)".
-    fn summary(&self, ctx: &CheckContext<'_>) -> String {
-        let headline = self.headline();
-        let ending = self.describe_ending();
-        let (why, quote) = match self.reason() {
-            Some(reason) => (because(&reason), String::new()),
-            None => (
-                self.meaning_of_code().map(because).unwrap_or_default(),
-                self.exit.summary_suffix(),
-            ),
-        };
-
-        let frequency = self.describe_frequency(ctx);
-        format!("{headline}{why} ({ending} {frequency}){quote}")
     }
 
     fn describe_frequency(&self, ctx: &CheckContext<'_>) -> String {
@@ -238,7 +207,7 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn fails_health_check(&self) -> bool {
-        self.is_stopped_by_health_check || failed_health_check(self.last)
+        self.failure.is_stopped_by_health_check() || failed_health_check(self.last)
     }
 
     fn headline(&self) -> String {
@@ -272,7 +241,7 @@ impl<'a> CrashLoop<'a> {
     /// How the last task ended, worded to stand before "4 times".
     fn describe_ending(&self) -> String {
         if self.fails_health_check() {
-            let how = if self.is_stopped_by_health_check {
+            let how = if self.failure.is_stopped_by_health_check() {
                 "stopped"
             } else {
                 "killed"
@@ -285,28 +254,9 @@ impl<'a> CrashLoop<'a> {
         }
     }
 
-    fn reason(&self) -> Option<String> {
-        if let Some(server) = self.late_server() {
-            return Some(format!(
-                "it needs {server}, which started only after the last attempt"
-            ));
-        }
-        self.exit
-            .known_cause()
-            .or_else(|| self.health_cause.as_ref().map(Cause::state))
-    }
-
-    fn meaning_of_code(&self) -> Option<&'static str> {
-        if self.fails_health_check() {
-            None
-        } else {
-            explain_exit_code(self.last)
-        }
-    }
-
     /// A server that the service needs, and that came up only after swarm had given up.
-    fn late_server(&self) -> Option<&'a str> {
-        let needed = self.exit.needed.as_ref()?;
+    fn late_server(&self, ctx: &CheckContext<'a>) -> Option<&'a str> {
+        let needed = self.failure.needed_service(ctx)?;
         (self.is_given_up() && needed.came_after(self.last)).then_some(needed.service.name.as_str())
     }
 
@@ -316,7 +266,7 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn is_oom(&self) -> bool {
-        self.exit
+        self.failure
             .container
             .is_some_and(|(_, exited)| exited.oom_killed)
     }
@@ -339,39 +289,29 @@ impl<'a> CrashLoop<'a> {
         self.exits.iter().all(was_killed_from_outside) && self.slots.iter().all(is_steady)
     }
 
-    fn add_remedy(self, finding: &mut Finding, ctx: &CheckContext<'_>) {
+    fn add_cause(&self, finding: &mut Finding, ctx: &CheckContext<'a>) {
         let service = self.service;
-        let is_given_up = self.is_given_up();
-        if self.late_server().is_some() {
-            finding.remedy(or_roll_back(without_limit(service), service, ctx));
-            return;
-        }
-
-        let mut remedy = if self.exit.cause.is_none()
-            && let Some(cause) = self.health_cause
-        {
-            finding.known_error(cause.error());
-            cause.remedy(&service.name, &service.health_test)
+        if let Some(server) = self.late_server(ctx) {
+            self.failure.add_evidence(finding, ctx);
+            let cause = format!("it needs {server}, which started only after the last attempt");
+            finding
+                .add_clauses([Clause::Because(cause)])
+                .remedy(without_limit(service));
         } else {
-            let is_node_examined = ctx
-                .snapshot
-                .hosts
-                .iter()
-                .any(|host| self.nodes.contains(&host.name));
-            let node = Target::manager(self.nodes.first().cloned());
-            self.exit
-                .remedy(node, ctx)
-                .unwrap_or_else(|| general_remedy(service, self.last, is_node_examined, ctx))
-        };
-
-        if is_given_up {
-            remedy.steps.push(step!(
-                "service/start-given-up",
-                Target::AnyManager,
-                service = service.name
-            ));
+            self.failure.explain(finding, ctx);
+            let start = self.is_given_up().then(|| {
+                step!(
+                    "service/start-given-up",
+                    Target::AnyManager,
+                    service = service.name
+                )
+            });
+            finding.remedy = finding.remedy.take().map(|remedy| remedy.then(start));
         }
-        finding.remedy(or_roll_back(remedy, service, ctx));
+        finding.remedy = finding
+            .remedy
+            .take()
+            .map(|remedy| or_roll_back(remedy, service, ctx));
     }
 }
 
@@ -396,7 +336,14 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
         return true;
     }
 
-    is_restarting && Exit::new(service, &last_exits, nothing_explains_kill, ctx).will_repeat()
+    let advice = remedy!(
+        "service/stop-crashing",
+        Target::AnyManager,
+        service = service.name
+    );
+    is_restarting
+        && Failure::of_exits(service, &last_exits, advice, ctx)
+            .is_some_and(|failure| failure.has_wrong_setting(ctx))
 }
 
 /// The exits in a row that make a loop, the newest first. If the service `is_down_for_good`, a single exit is enough.
@@ -487,17 +434,6 @@ fn exited_unexpectedly(service: &Service, task: &Task, ctx: &CheckContext<'_>) -
     let has_to_run =
         || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
     shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && has_to_run())
-}
-
-fn explain_exit_code(task: &Task) -> Option<&'static str> {
-    match task.exit_code? {
-        126 => Some("its command cannot be executed"),
-        127 => Some("its command, or one in its start script, is not in the image"),
-        ILLEGAL_INSTRUCTION => {
-            Some("its program uses instructions that the CPU of the node does not have")
-        }
-        _ => None,
-    }
 }
 
 /// A memory limit in MiB that is worth a try: twice the old one, and enough for most runtimes.

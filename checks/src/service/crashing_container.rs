@@ -6,12 +6,11 @@ use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::KnownRemedy as _;
 use swarm_model::engine_history::engine_starts;
 use swarm_model::freshness;
-use swarm_model::phrase::because;
 use swarm_model::tasks::exit_output::{
     Explained, exit_output, explain_last_lines, find_exited_container, last_lines,
 };
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target,
+    CheckContext, CheckResult, Clause, Confidence, Evidence, Findings, Remedy, Subject, Target,
 };
 
 check! {
@@ -152,20 +151,15 @@ fn report(
     let cause = crashed_container
         .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
 
-    let quoted = match crashed_container {
-        Some((_, exited)) if cause.is_none() => exit_output(exited),
-        _ => String::new(),
+    let found = match (&cause, crashed_container) {
+        (Some(cause), _) => Some(Clause::Because(cause.error.cause())),
+        (None, Some((_, exited))) => exit_output(exited),
+        (None, None) => None,
     };
-    let why = cause
-        .as_ref()
-        .map(|cause| because(&cause.error.cause()))
-        .unwrap_or_default();
     // The error reads like `task: non-zero exit (1)`.
     let how = last.error().trim_start_matches("task: ");
-    let summary = format!(
-        "{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}",
-        host.name
-    );
+    let tally = Clause::Tally(format!("{how}, {count} times in 10 minutes"));
+    let summary = format!("{service} crashes on {}", host.name);
 
     let finding = out.report(
         Subject::Node(host.name.clone()),
@@ -173,6 +167,7 @@ fn report(
         Evidence::log(log, last),
     );
     finding
+        .add_clauses(found.into_iter().chain([tally]))
         .confidence(Confidence::Medium)
         .also_affects(Subject::Service(service.clone()));
     finding.logged_service = Some(id.into());

@@ -1,6 +1,6 @@
 mod routes;
 
-use super::serving::name_port_setting;
+use super::cause::port_setting;
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::service::Service;
@@ -143,7 +143,7 @@ fn add_details(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<
     if let Some(PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports)))) = &trace.fault
         && let Some(server) = trace.server.as_ref().and_then(|server| server.service)
     {
-        name_port_setting(finding, server, ports);
+        finding.add_clauses(port_setting(server, ports));
     }
     routes::name_route(finding, trace);
 }

@@ -1,5 +1,4 @@
-use super::reasons::{find_reason, find_refusing_server, with_reason};
-use super::serving::{Relayed, known_cause, remedy_for, without_time};
+use super::cause::{self, Relayed, known_cause, remedy_for, without_time};
 use swarm_catalogue::Kind;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::{Client, Failure};
@@ -8,7 +7,7 @@ use swarm_model::paths::listening::sockets;
 use swarm_model::paths::{ClientService, Trace, client_services};
 use swarm_model::tasks::exit_output::{Explained, is_error};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Depth, Finding, Findings, Severity, Subject, Target,
+    CheckContext, CheckResult, Confidence, Finding, Findings, Severity, Subject, Target,
 };
 
 check! {
@@ -168,45 +167,27 @@ impl<'a, 'c> KnownError<'a, 'c> {
             return Vec::new();
         };
 
-        // The cause is what the error means. The reason is the setting behind it, if one can be found.
-        let reason = client_service
-            .service
-            .and_then(|service| find_reason(cause, service, ctx));
-        let has_reason = reason.is_some();
+        let failure = cause::Failure::of_line(client_service, cause.line, Some(cause.clone()), ctx);
+        let has_reason = failure.has_wrong_setting(ctx);
         // An ambiguous error may also be one that a server writes about its clients, so it counts only with a reason.
         if cause.error.row.ambiguous && !has_reason {
             return Vec::new();
         }
 
-        let why = with_reason(cause, reason.as_ref().map(|reason| reason.clause.as_str()));
-        let summary = format!("{name} {state}{}", swarm_model::phrase::because(&why));
-        let remedy = match reason {
-            Some(reason) => reason.remedy,
-            None => remedy_for(cause, client_service, ctx),
-        };
         let finding = out.report(
             Subject::Service(name.to_owned()),
-            summary,
+            format!("{name} {state}"),
             client_service.evidence(shown),
         );
-        finding
-            .confidence(Confidence::Medium)
-            .known_error(&cause.error)
-            .remedy(remedy);
-        if let Some(service) = client_service.service
-            && let Some(server) = find_refusing_server(cause, service, ctx)
-        {
-            finding.needs_service(server);
-        }
+        failure.explain(finding.confidence(Confidence::Medium), ctx);
         self.adjust_severity(finding, has_reason);
 
-        // Without a reason, look for a hint: first at the server that the error came from, then at the settings that it quotes.
-        let needs_hint = self.is_repeated && !has_reason;
-        if needs_hint
+        if self.is_repeated
+            && !has_reason
             && !is_about_own_resources(cause)
             && let Some(relayed) = Relayed::find(cause.line, client_service, ctx)
         {
-            blame_server(finding, &relayed, client_service, ctx);
+            link_to_server(finding, &relayed, client_service);
             let server_logs_same_error = relayed.echo.is_some();
             if server_logs_same_error {
                 finding.severity(Severity::Error);
@@ -220,11 +201,6 @@ impl<'a, 'c> KnownError<'a, 'c> {
                 .severity(Severity::Error)
                 .also_affects(Subject::Service(other.name.to_owned()));
             explained_services.push(other.name);
-        }
-
-        if needs_hint {
-            finding.depth = Depth::Meaning;
-            super::serving::name_quoted_setting(finding, client_service, ctx);
         }
         explained_services
     }
@@ -283,31 +259,20 @@ impl<'a, 'c> KnownError<'a, 'c> {
     }
 }
 
-/// Adds the server from which the error comes, unless the client has changed since the server did.
-fn blame_server<'a>(
+/// Makes the server a possible cause, unless the client has changed since the server did.
+fn link_to_server(
     finding: &mut Finding,
-    relayed: &Relayed<'a>,
-    client_service: &ClientService<'a>,
-    ctx: &CheckContext<'a>,
+    relayed: &Relayed<'_>,
+    client_service: &ClientService<'_>,
 ) {
-    if !relayed.is_newer_than(client_service) {
+    if !relayed.is_newer_than(client_service) || !relayed.is_certain() {
         return;
     }
-    let Some(remedy) = finding.remedy.take() else {
-        return;
-    };
-
-    let lead = relayed.lead(remedy, ctx);
     let server = &relayed.server.name;
-    finding.summary += &lead.clause;
-    finding.remedy(lead.remedy).with_all(
-        relayed
-            .echo
-            .map(|line| client_service.evidence(format!("{server}: {line}"))),
-    );
-    if relayed.is_certain() {
-        finding.needs_service(server);
-    }
+    let echo = relayed
+        .echo
+        .map(|line| client_service.evidence(format!("{server}: {line}")));
+    finding.with_all(echo).needs_service(server);
 }
 
 /// Whether the error is about the container's own files, limits or name. `Underscore` is a server that refuses the name by which
@@ -328,7 +293,7 @@ fn is_about_own_resources(cause: &Explained<'_>) -> bool {
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
 fn report_unknown_error<'a>(
     client_service: &ClientService<'a>,
-    client: &Client,
+    client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -338,17 +303,11 @@ fn report_unknown_error<'a>(
 
     let name = client_service.name;
     let subject = Subject::Service(name.to_owned());
-    let read_log = if client_service.is_plain() {
-        remedy!("service/read-container-output", client_service.node(), name)
-    } else {
-        remedy!("service/read-output", Target::AnyManager, name)
-    };
+    let failure = cause::Failure::of_line(client_service, line, None, ctx);
     let relayed = Relayed::find(line, client_service, ctx).filter(Relayed::is_certain);
-    // The error may come from a server (`relayed`). It has a reason if that server changed after the client did, and what is
-    // known about the server explains the error.
-    let has_reason = relayed.as_ref().is_some_and(|relayed| {
-        relayed.is_newer_than(client_service) && relayed.lead(read_log.clone(), ctx).is_reason
-    });
+    let has_reason = relayed
+        .as_ref()
+        .is_some_and(|relayed| relayed.is_to_blame(client_service, &failure.advice, ctx));
 
     if !has_reason
         && let Some((server, failure)) = find_database_missed_at_start(client_service, ctx)
@@ -366,10 +325,10 @@ fn report_unknown_error<'a>(
         summary,
         client_service.evidence(quote_repeated_lines(client)),
     );
-    finding.severity(Severity::Info).remedy(read_log);
+    failure.explain(finding.severity(Severity::Info), ctx);
 
     if let Some(relayed) = relayed {
-        blame_server(finding, &relayed, client_service, ctx);
+        link_to_server(finding, &relayed, client_service);
         if has_reason {
             let severity = if relayed.lacks_data {
                 Severity::Error

@@ -1,4 +1,4 @@
-use super::serving::{describe_gauge, describe_reached_limit, raise_limit};
+use super::cause::{describe_gauge, describe_reached_limit, raise_limit};
 use std::collections::BTreeSet;
 use swarm_facts::connection::{Client, sockets};
 use swarm_facts::service::is_meant;

@@ -42,14 +42,12 @@ mod value_lost;
 mod volume_left_behind;
 
 // Code that the checks share.
+pub mod cause;
 mod gaps;
-pub mod inquiry;
-mod reasons;
-pub mod serving;
 mod tasks;
 mod traefik;
 
-pub use serving::lost_packet;
+pub use cause::lost_packet;
 
 use swarm_model::BuiltIn;
 

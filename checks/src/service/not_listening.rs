@@ -1,13 +1,9 @@
-use super::reasons::{correct_file, find_reason, find_refusing_server, with_reason};
-use swarm_catalogue::claim::Writer;
+use super::cause::Failure;
 use swarm_facts::connection::Client;
 use swarm_model::paths::{ClientService, client_services};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::tasks::exit_output::{Explained, explain_last_lines, last_error};
 use swarm_model::tasks::task_slots::seconds_since;
-use swarm_model::{
-    CheckContext, CheckResult, Confidence, Depth, Findings, Remedy, Subject, Target,
-};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.
@@ -57,95 +53,44 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
 fn report_halted_program<'a>(
     client_service: &ClientService<'a>,
-    client: &Client,
+    client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
     let ClientService { name, service, .. } = *client_service;
-    // The cause is what the error means. The reason is the setting behind it, if one can be found.
-    let cause = explain_last_lines(&client.errors, Writer::Running, ctx.errors);
-    let known_reason = cause
-        .as_ref()
-        .zip(service)
-        .and_then(|(cause, service)| find_reason(cause, service, ctx));
-    let clause = known_reason.as_ref().map(|reason| reason.clause.as_str());
-
-    // `service/dependency-unreachable` explains a failed connection better than an unknown error does.
-    let has_failed_connection = client_service
-        .dependencies
-        .iter()
-        .any(|dependency| dependency.failure.is_some());
-    let why = match (&cause, last_error(&client.errors)) {
-        (Some(cause), _) => format!(": {}", with_reason(cause, clause)),
-        (None, Some(line)) if !has_failed_connection => {
-            format!("; its last error: {line}")
-        }
-        (None, _) => return,
+    let Some(failure) = Failure::of_halt(client_service, client, ctx) else {
+        return;
     };
+    // `service/dependency-unreachable` explains a failed connection better than an unknown error does.
+    let mut dependencies = client_service.dependencies.iter();
+    if failure.known.is_none() && dependencies.any(|dependency| dependency.failure.is_some()) {
+        return;
+    }
 
     let silent_secs = seconds_since(client.silent_since, ctx);
     let shown = format!(
         "{}: no TCP socket, and no output for {silent_secs} s",
         client.name
     );
-    let summary = format!("{name} is running but has opened no port{why}");
-    let finding = out.report(
-        Subject::Service(name.to_owned()),
-        summary,
-        client_service.evidence(shown),
-    );
-    let line = cause
+    let line = failure
+        .known
         .as_ref()
-        .map(|cause| cause.line)
+        .map(|known| known.line)
         .or(client.errors.last().map(String::as_str));
-    finding.with(client_service.evidence(format!("its log: {}", line.unwrap_or_default())));
-    finding
-        .confidence(Confidence::Medium)
-        .known_error(cause.as_ref().map(|cause| &cause.error));
+    let finding = out
+        .report(
+            Subject::Service(name.to_owned()),
+            format!("{name} is running but has opened no port"),
+            client_service.evidence(shown),
+        )
+        .with(client_service.evidence(format!("its log: {}", line.unwrap_or_default())))
+        .confidence(Confidence::Medium);
+    failure.explain(finding, ctx);
 
-    if let Some(cause) = &cause
-        && let Some(service) = service
-        && let Some(server) = find_refusing_server(cause, service, ctx)
-    {
-        finding.needs_service(server);
-    }
-    if known_reason.is_none() {
-        // Record that the setting is still unknown, so that the search for it goes on.
-        finding.depth = if cause.is_some() {
-            Depth::Meaning
-        } else {
-            Depth::Symptom
-        };
-    }
-
-    let correction = match known_reason {
-        Some(reason) => reason.remedy,
-        None => remedy_from_log(cause.as_ref(), client_service, client, ctx),
-    };
     let restart = step!("service/start-halted", Target::AnyManager, service = name);
-    let remedy = correction.then([restart]);
-    finding.remedy(match service {
-        Some(service) => or_roll_back(remedy, service, ctx),
-        None => remedy,
-    });
-}
-
-fn remedy_from_log(
-    cause: Option<&Explained<'_>>,
-    client_service: &ClientService<'_>,
-    client: &Client,
-    ctx: &CheckContext<'_>,
-) -> Remedy {
-    let ClientService { name, service, .. } = *client_service;
-    let node = client_service.node();
     if let Some(service) = service
-        && let Some(remedy) = correct_file(&client.errors, service, &node)
+        && let Some(correction) = finding.remedy.take()
     {
-        return remedy;
-    }
-
-    match cause {
-        Some(cause) => cause.remedy(format!("Let {name} start"), name, service, node, ctx),
-        None => remedy!("service/read-output", Target::AnyManager, name),
+        finding.remedy(or_roll_back(correction.then([restart]), service, ctx));
     }
 }

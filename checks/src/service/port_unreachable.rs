@@ -1,5 +1,5 @@
+use super::cause::port_setting;
 use super::lost_packet::find_diverting_rule;
-use super::serving::name_port_setting;
 use std::collections::BTreeSet;
 use swarm_facts::connection::PortProbe;
 use swarm_facts::link::Outcome;
@@ -250,10 +250,11 @@ fn add_reason(
     ctx: &CheckContext<'_>,
 ) {
     let name = &service.name;
-    finding.summary += &format!(
-        " because it leads to port {}, and the program listens {mismatch}",
+    let reason = format!(
+        "it leads to port {}, and the program listens {mismatch}",
         port.target
     );
+    finding.add_clauses([swarm_model::Clause::Because(reason)]);
 
     let remedy = match mismatch {
         ListenerMismatch::Elsewhere(_) => {
@@ -266,7 +267,7 @@ fn add_reason(
             server = name
         ),
         ListenerMismatch::OtherPorts(ports) => {
-            name_port_setting(finding, service, ports);
+            finding.add_clauses(port_setting(service, ports));
             let change = ports
                 .first()
                 .map(|to| ServiceChange::retarget(port, *to, &service.ports));

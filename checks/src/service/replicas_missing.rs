@@ -1,4 +1,4 @@
-use super::tasks::exit::{Exit, nothing_explains_kill};
+use super::cause::Failure;
 use super::tasks::unallocated::Unallocated;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{NodeName, TaskState};
@@ -8,8 +8,8 @@ use swarm_model::settling::Settling;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since, wanted_slots};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Condition, Depth, Evidence, Finding, Findings, Remedy,
+    ServiceChange, Step, Subject, Target,
 };
 
 check! {
@@ -31,7 +31,7 @@ check! {
     /// Source: swarmkit `api/types.proto`, the states of a task; `manager/orchestrator/`.
     "service/replicas-missing": Error, "fewer tasks run than the service wants";
     healthy "every service runs as many tasks as it wants";
-    needs Services, Tasks, Nodes, EngineLog, Apps;
+    needs Services, Tasks, Nodes, EngineLog, Apps, Connections;
     shows Replicas;
     may rest on Session;
     it measures;
@@ -103,11 +103,10 @@ fn report<'a>(
         ended,
         unallocated,
     };
-    let exit = Exit::new(service, ended.as_slice(), nothing_explains_kill, ctx);
 
     let subject = Subject::Service(service.name.clone());
     let evidence = Evidence::value(tasks, describe_task(task, ctx));
-    let finding = out.report(subject, summarize(&shortage, &exit, ctx), evidence);
+    let finding = out.report(subject, summarize(&shortage, ctx), evidence);
     for other in stuck.iter().skip(1).take(MAX_FURTHER_TASKS_SHOWN) {
         finding.with(Evidence::value(tasks, describe_task(other, ctx)));
     }
@@ -120,8 +119,7 @@ fn report<'a>(
     if matches!(task.state, TaskState::Assigned | TaskState::Accepted) {
         finding.rests_on(Condition::Session);
     }
-    exit.add_evidence(finding, ctx);
-    finding.remedy(choose_remedy(&shortage, exit, ctx));
+    add_cause(finding, &shortage, ctx);
     Ok(())
 }
 
@@ -146,7 +144,7 @@ fn describe_task(task: &Task, ctx: &CheckContext<'_>) -> String {
     )
 }
 
-fn summarize(shortage: &Shortage<'_>, exit: &Exit<'_>, ctx: &CheckContext<'_>) -> String {
+fn summarize(shortage: &Shortage<'_>, ctx: &CheckContext<'_>) -> String {
     let service = shortage.service;
     let state = ctx.state_of(service);
     let wanted = state.wanted;
@@ -164,9 +162,8 @@ fn summarize(shortage: &Shortage<'_>, exit: &Exit<'_>, ctx: &CheckContext<'_>) -
         ),
         _ => describe_missing_tasks(shortage, wanted - running, &place),
     };
-    let why = exit.summary_suffix();
     format!(
-        "{} runs {running} of {wanted} tasks because {}{why}",
+        "{} runs {running} of {wanted} tasks because {}",
         service.name, reason
     )
 }
@@ -212,19 +209,36 @@ fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) 
     }
 }
 
-fn choose_remedy(shortage: &Shortage<'_>, exit: Exit<'_>, ctx: &CheckContext<'_>) -> Remedy {
+fn add_cause<'a>(finding: &mut Finding, shortage: &Shortage<'a>, ctx: &CheckContext<'a>) {
+    let service = shortage.service;
+    finding.depth = Depth::Symptom;
     if let Some(reason) = &shortage.unallocated {
-        return reason.remedy(shortage.service);
+        finding.remedy(reason.remedy(service));
+        return;
     }
 
-    let node = Target::manager(shortage.nodes.first().cloned());
-    let general = remedy_for_state(shortage.service, shortage.task, node.clone());
-    if shortage.ended.is_some()
-        && let Some(specific) = exit.remedy(node, ctx)
-    {
-        return specific.then(general.steps);
+    let general = remedy_for_state(
+        service,
+        shortage.task,
+        Target::manager(shortage.nodes.first().cloned()),
+    );
+    let Some(failure) = Failure::of_exits(service, shortage.ended.as_slice(), general.clone(), ctx)
+    else {
+        finding.remedy(general);
+        return;
+    };
+    failure.explain(finding, ctx);
+    // Once the cause is removed, the task still has to be started.
+    if let Some(remedy) = finding.remedy.take() {
+        let is_included = |step: &Step| {
+            remedy
+                .steps
+                .iter()
+                .any(|other| other.commands() == step.commands())
+        };
+        let missing = Vec::from_iter(general.steps.into_iter().filter(|step| !is_included(step)));
+        finding.remedy(remedy.then(missing));
     }
-    general
 }
 
 fn remedy_for_state(service: &Service, task: &Task, node: Target) -> Remedy {

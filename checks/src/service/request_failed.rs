@@ -2,7 +2,7 @@ mod backends;
 mod entrance;
 mod public;
 
-use super::serving::{Hypothesis, explain_missing_route};
+use super::cause::{Cause, explain_missing_route};
 use swarm_facts::connection::request::{Exchange, Reply};
 use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
@@ -144,8 +144,8 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             .chain(self.proxy())
             .filter_map(|workload| workload.service)
             .max_by_key(|service| service.updated);
-        let lead = Hypothesis {
-            clause: String::new(),
+        let lead = Cause {
+            clauses: Vec::new(),
             remedy: remedy!(
                 "paths/end-redirect-loop",
                 Target::AnyManager,
@@ -255,7 +255,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
     }
 
     /// The workload whose settings lack the route, and what they lack.
-    fn missing_route(&self) -> Option<(&'a str, Hypothesis)> {
+    fn missing_route(&self) -> Option<(&'a str, Cause)> {
         let request = self.visit.sent.request;
         // `routing` is the line of nginx's files that handles the request. If the default site answered, the route is missing
         // for the host as a whole, so that line is left out.
@@ -341,7 +341,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
 }
 
 /// Adds a possible cause to a finding. The confidence is low if that is only a hint, and not a confirmed reason.
-fn complete_with_lead(finding: &mut Finding, lead: Hypothesis) {
+fn complete_with_lead(finding: &mut Finding, lead: Cause) {
     let confidence = if lead.is_reason {
         Confidence::Medium
     } else {

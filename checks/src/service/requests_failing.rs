@@ -1,4 +1,4 @@
-use super::serving::{Symptom, find_lead, follow_failure, servers_of};
+use super::cause::{Symptom, explain_requests, follow_failure, servers_of};
 use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
@@ -277,10 +277,12 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     } else {
         "are slow".to_owned()
     };
-    let mut summary = format!("requests for {route} {outcome} at {}", culprit.name);
-    if requests.omits_successes {
-        summary = format!("some {summary}");
-    }
+    let some = if requests.omits_successes {
+        "some "
+    } else {
+        ""
+    };
+    let summary = format!("{some}requests for {route} {outcome} at {}", culprit.name);
     let counts = if requests.omits_successes {
         format!(
             "{} logs no successful requests; {failed} for {route} failed",
@@ -305,10 +307,10 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
     }
 
-    let hypothesis = find_lead(culprit, symptom_of(requests), ctx);
+    let cause = explain_requests(culprit, symptom_of(requests), ctx);
     if !have_failed(requests) {
         // Long polling and downloads are slow by nature, so slow requests are a warning only if a reason is found.
-        finding.severity(if hypothesis.is_reason {
+        finding.severity(if cause.is_reason {
             Severity::Warning
         } else {
             Severity::Info
@@ -316,5 +318,5 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     } else if requests.omits_successes {
         finding.severity(Severity::Warning);
     }
-    hypothesis.complete(finding);
+    cause.complete(finding);
 }

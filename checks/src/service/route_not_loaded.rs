@@ -2,7 +2,7 @@ mod no_entrance;
 mod obstacles;
 mod without_tls;
 
-use super::serving::without_time;
+use super::cause::without_time;
 use std::collections::BTreeSet;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::routes::{Route, RouteTable};

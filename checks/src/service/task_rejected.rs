@@ -147,12 +147,12 @@ fn link_findings(fault: &NodeFault, indexes: &[usize], out: &mut Findings<'_>) {
         return;
     }
 
-    out.found[*first].summary = format!(
+    out.found[*first].restate(format!(
         "{} cannot start {} services{}",
         join_names(&fault.nodes),
         indexes.len(),
         because(&fault.cause)
-    );
+    ));
     for other in others {
         out.found[*other].needs = Some(out.found[*first].subject.clone());
     }

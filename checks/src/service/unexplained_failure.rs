@@ -1,4 +1,4 @@
-use super::serving::{Symptom, find_lead};
+use super::cause::{Symptom, explain_requests};
 use crate::vital::report_broken_vital;
 use swarm_model::paths::ClientService;
 use swarm_model::vitals::{Health, Part};
@@ -40,7 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
         // If the output of one of its containers was read, add what it suggests. Otherwise ask the user to read the output.
         if let Some(workload) = ClientService::called(name, ctx) {
-            find_lead(&workload, Symptom::Error, ctx).complete(finding);
+            explain_requests(&workload, Symptom::Error, ctx).complete(finding);
         } else if ctx.service_meant(name).is_some() {
             finding.remedy(remedy!("service/read-output", Target::AnyManager, name));
         }

@@ -1,18 +1,17 @@
+use super::cause::Failure;
 use super::tasks::start_error::start_step;
-use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{ErrorSource, Kind, shows};
 use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_facts::{TaskState, Timestamp};
 use swarm_model::freshness;
 use swarm_model::remedies::roll_back::{describe_rollback, has_way_back};
-use swarm_model::tasks::exit_output::{
-    Explained, explain_last_lines, find_exited_container, is_killed, last_lines,
-};
+use swarm_model::tasks::exit_output::Explained;
 use swarm_model::tasks::state::Version;
 use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
-    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Clause, Evidence, Findings, ServiceChange, Severity, Step, Subject,
+    Target,
 };
 
 check! {
@@ -100,21 +99,8 @@ impl<'a> FailedUpdate<'a> {
         out: &mut Findings<'_>,
     ) -> CheckResult {
         let tasks = ctx.snapshot.tasks.get()?;
-        // The container is known only if its node was examined. The last lines of a killed program do not say why it ended.
-        let container = self
-            .failed_task
-            .filter(|task| !is_killed(task))
-            .and_then(|task| find_exited_container(ctx, |exited| exited.task == task.id));
-        let cause = container
-            .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
-        let cause = cause.as_ref();
-
         let name = &self.service.name;
-        let finding = out.report(
-            Subject::Service(name.clone()),
-            self.summary(cause, ctx),
-            status,
-        );
+        let finding = out.report(Subject::Service(name.clone()), self.headline(ctx), status);
         if !self.is_paused {
             finding.severity(Severity::Warning);
         }
@@ -125,15 +111,23 @@ impl<'a> FailedUpdate<'a> {
             ));
         }
 
-        let steps = self.steps(cause, tasks, ctx);
-        finding
-            .known_error(cause.map(|cause| &cause.error))
-            .with_all(last_lines(container, cause))
-            .remedy(remedy!("service/finish-update", Target::AnyManager, name).then(steps));
+        let title = remedy!("service/finish-update", Target::AnyManager, name);
+        let failure = self
+            .failed_task
+            .and_then(|task| Failure::of_withdrawn_task(self.service, task, title.clone(), ctx));
+        if let Some((failure, task)) = failure.as_ref().zip(self.failed_task) {
+            // The evidence has the task's error. It belongs in the summary only if the program's own is not known.
+            if failure.known.is_none() && !task.error.is_empty() {
+                finding.add_clauses([Clause::Tally(task.error.clone())]);
+            }
+            failure.explain(finding, ctx);
+        }
+        let known = failure.as_ref().and_then(|failure| failure.known.as_ref());
+        finding.remedy(title.then(self.steps(known, tasks, ctx)));
         Ok(())
     }
 
-    fn summary(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> String {
+    fn headline(&self, ctx: &CheckContext<'_>) -> String {
         let service = self.service;
         // A task that its health check stops may end without an error, and then there is no failed task to quote.
         if self.failed_task.is_none() && is_stopped_by_new_health_check(service, ctx) {
@@ -154,14 +148,7 @@ impl<'a> FailedUpdate<'a> {
             UpdateState::RollbackPaused => "failed, and its rollback is paused",
             _ => "failed and was rolled back",
         };
-        let meaning = cause
-            .map(|cause| format!(": {}", cause.error.cause()))
-            .unwrap_or_default();
-        let why = self
-            .failed_task
-            .map(|task| format!(" ({}{meaning})", task.error))
-            .unwrap_or_default();
-        format!("the update of {} {outcome}{why}", service.name)
+        format!("the update of {} {outcome}", service.name)
     }
 
     fn steps(

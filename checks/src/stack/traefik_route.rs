@@ -169,7 +169,7 @@ fn report(
     }
     if proxies.is_empty() && matches!(flaw, Flaw::OnContainers(_)) {
         finding.severity(Severity::Warning);
-        finding.summary += "; this is fine if your Traefik uses the Docker provider";
+        finding.also_say("this is fine if your Traefik uses the Docker provider");
     }
 
     // A flaw has either its own advice, or a label that corrects it. `Apart` (no shared network) and `OnContainers` have neither.

@@ -101,11 +101,11 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
     let names = join_names(&departed);
     let may_others_return = departed.len() < managers.others.len();
     if may_others_return {
-        finding.summary = format!(
+        finding.restate(format!(
             "the swarm has no leader because {names} left it without being demoted, and only {} of {} managers answer",
             managers.present(),
             managers.known()
-        );
+        ));
         finding.remedy(restore_managers(&managers, Some(host)));
         return;
     }
@@ -116,8 +116,9 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
         lost: departed,
         flags: init_flags(host),
     };
-    finding.summary =
-        format!("the swarm has no leader because {names} left it without being demoted");
+    finding.restate(format!(
+        "the swarm has no leader because {names} left it without being demoted"
+    ));
     finding
         .confidence(Confidence::High)
         .remedy(forced_cluster(&host.name).then([force]).then(removals));

@@ -8,6 +8,7 @@
 
 mod evidence;
 mod output;
+mod sentence;
 mod subject;
 
 use crate::vitals::{Outage, Part};
@@ -17,6 +18,7 @@ use swarm_facts::{NodeName, Source, Timestamp};
 
 pub use evidence::Evidence;
 pub use output::Findings;
+pub use sentence::Clause;
 pub use subject::{Flow, Subject};
 
 /// How well the evidence of a finding rules out other explanations.
@@ -81,6 +83,10 @@ pub struct Finding {
     pub depth: Depth,
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
+    pub(crate) sentence: sentence::Sentence,
+    /// Whether the cause of the subject's failure was searched for.
+    #[doc(hidden)]
+    pub is_searched: bool,
 
     // What links the finding to its cause and its consequences.
     /// The conditions that the finding shows to be broken, or explains.
@@ -291,7 +297,7 @@ impl Finding {
     /// Moves the guess at the cause into the summary.
     pub fn reveal_suspicion(&mut self) {
         if let Some(guess) = self.suspicion.take() {
-            self.summary = format!("{}; {guess}", self.summary);
+            self.also_say(guess);
         }
     }
 

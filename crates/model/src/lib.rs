@@ -62,7 +62,7 @@ pub mod workloads;
 pub use check::{BuiltIn, Check, CheckResult, Grounds, Meta, Run, Str};
 pub use conditions::{Condition, Role};
 pub use context::{CheckContext, Interest};
-pub use finding::{Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};
+pub use finding::{Clause, Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};
 pub use firewall_change::{FirewallChange, FirewallPurpose};
 pub use index::Index;
 pub use kernel_effect::KernelEffect;

@@ -13,6 +13,7 @@ impl Finding {
         let mask = |text: &mut String| *text = withheld.mask(text);
 
         mask(&mut self.summary);
+        self.sentence.mask(mask);
         if let Some(suspicion) = &mut self.suspicion {
             mask(suspicion);
         }

@@ -90,9 +90,7 @@ impl Check for Rule {
         if let Some(last) = out.found.last_mut()
             && unreported > 0
         {
-            last.summary.push_str(&format!(
-                "; {unreported} more subjects have the same problem"
-            ));
+            last.also_say(format!("{unreported} more subjects have the same problem"));
         }
     }
 }

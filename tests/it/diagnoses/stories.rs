@@ -144,7 +144,7 @@ fn the_true_cause_is_the_only_error() {
         ),
         (
             "volume-renamed",
-            "does not exist.*shop_db, which runs on the new volume shop_db-broken.*older shop_db",
+            "does not exist.*shop_db runs on the new volume shop_db-broken.*older shop_db",
         ),
     ] {
         assert_one_cause(&judged(name, |_| ()), right);

@@ -34,10 +34,10 @@ fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
         // The remedies call the container to attach `client`. Here that is the backend.
         let client = server.name;
         let network = &proxy_attachment.name;
-        finding.summary = format!(
+        finding.restate(format!(
             "{} cannot reach the container {client} because that is not on the network {network}",
             trace.client_service.name
-        );
+        ));
 
         let attach = step!("paths/attach-container", node, client, network);
         finding
@@ -54,9 +54,9 @@ fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &R
     {
         let proxy = trace.client_service.name;
         let network = &network.name;
-        finding.summary = format!(
+        finding.restate(format!(
             "{proxy} routes {route} to {addr}, which no container on the network {network} has"
-        );
+        ));
 
         let advice = format!(
             "if {addr} is a host outside the swarm, {network} needs another subnet; otherwise write the name of the service"

@@ -4,8 +4,8 @@
 //! A workload is a service or a plain container. A lead is a possible cause, with its remedy.
 
 use super::{UrlCheck, complete_with_lead, entrance};
+use crate::service::cause::{self, Cause, Symptom};
 use crate::service::lost_packet;
-use crate::service::serving::{self, Hypothesis, Symptom};
 use swarm_facts::TaskState;
 use swarm_facts::connection::access;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
@@ -271,14 +271,14 @@ pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
         .copied()
         .chain([proxy])
         .find(|client_service| {
-            serving::find_lead(client_service, Symptom::Delay, case.ctx).is_reason
+            cause::explain_requests(client_service, Symptom::Delay, case.ctx).is_reason
         });
     let only_backend_or_proxy = match backends[..] {
         [only] => only,
         _ => proxy,
     };
     let first = workload_with_reason.unwrap_or(only_backend_or_proxy);
-    let last = serving::follow_failure(first, Symptom::Delay, case.client_services, case.ctx)
+    let last = cause::follow_failure(first, Symptom::Delay, case.client_services, case.ctx)
         .pop()
         .unwrap_or(first);
 
@@ -290,7 +290,10 @@ pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let finding = case
         .report(Subject::workload(last.name), summary, &[Request], out)
         .severity(Severity::Warning);
-    complete_with_lead(finding, serving::find_lead(last, Symptom::Delay, case.ctx));
+    complete_with_lead(
+        finding,
+        cause::explain_requests(last, Symptom::Delay, case.ctx),
+    );
 }
 
 /// If a login stopped our request, reports a 500 that the access log shows for the last request that passed the login.
@@ -330,7 +333,7 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
     let finding = case.report(Subject::workload(name), summary, &[Response], out);
     complete_with_lead(
         finding.needs_service(name),
-        serving::find_lead(&application, Symptom::Error, ctx),
+        cause::explain_requests(&application, Symptom::Error, ctx),
     );
     Some(())
 }
@@ -356,7 +359,7 @@ fn blame_last_failing_dependency(
     out: &mut Findings<'_>,
 ) {
     let chain = case.client_service(name).map(|first| {
-        serving::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
+        cause::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
     });
     // The chain begins with the workload itself, so only a longer chain has a failing dependency.
     match chain.as_deref() {
@@ -426,7 +429,7 @@ fn workload_and_its_servers<'a>(
     case: &UrlCheck<'a, '_>,
     workload: &ClientService<'a>,
 ) -> Vec<Server<'a>> {
-    let mut servers = serving::servers_of(workload, case.ctx);
+    let mut servers = cause::servers_of(workload, case.ctx);
     if let Some(service) = workload.service {
         servers.push(Server::of(service, &[], case.ctx));
     }
@@ -454,10 +457,10 @@ fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Conditi
     }
 }
 
-fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<'a>) -> Hypothesis {
+fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<'a>) -> Cause {
     let ctx = case.ctx;
     let request = case.visit.sent.request;
-    let mut lead = serving::find_lead(client_service, symptom_of(case), ctx);
+    let mut lead = cause::explain_requests(client_service, symptom_of(case), ctx);
 
     // If the proxy itself fails for no known reason and has a new config, roll that config back.
     let has_published_port = |service: &Service| Some(service.name.as_str()) == case.visit.workload;
@@ -475,7 +478,7 @@ fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<
 }
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.
-fn blocking_limit(case: &UrlCheck<'_, '_>, name: &str, answer: &Exchange) -> Option<Hypothesis> {
+fn blocking_limit(case: &UrlCheck<'_, '_>, name: &str, answer: &Exchange) -> Option<Cause> {
     let container = case
         .client_service(name)
         .and_then(|client_service| client_service.container);
@@ -484,7 +487,7 @@ fn blocking_limit(case: &UrlCheck<'_, '_>, name: &str, answer: &Exchange) -> Opt
     });
     match (answer.reply, mismatch) {
         (Reply::Refused, Some(ListenerMismatch::Silent) | None) => {
-            serving::blocking_limit(name, case.ctx)
+            cause::blocking_limit(name, case.ctx)
         }
         _ => None,
     }

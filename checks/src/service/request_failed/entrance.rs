@@ -4,12 +4,13 @@
 //! A lead is a possible cause, with its remedy.
 
 use super::{UrlCheck, complete_with_lead};
+use crate::service::cause::{self, Cause, Symptom};
 use crate::service::lost_packet::{self, find_diverting_rule};
-use crate::service::serving::{self, Hypothesis, Symptom};
 use swarm_facts::Host;
 use swarm_facts::connection::request::Reply;
 use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Namespace, Obstacle};
+use swarm_model::Clause;
 use swarm_model::Condition::{Entrance, Mesh, Request};
 use swarm_model::paths::ClientService;
 use swarm_model::requests::describe_exchange;
@@ -20,7 +21,7 @@ const MAX_PATHS_SHOWN: usize = 2;
 
 /// A rule or route of a node that is in the way of clients.
 struct Blocker {
-    lead: Hypothesis,
+    lead: Cause,
     is_certain: bool,
 }
 
@@ -58,7 +59,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
         Symptom::Error
     };
     let lead = lead_on_node(case).unwrap_or_else(|| match case.proxy() {
-        Some(proxy) => serving::find_lead(proxy, symptom, case.ctx),
+        Some(proxy) => cause::explain_requests(proxy, symptom, case.ctx),
         None => without_workload(case),
     });
     complete_with_lead(finding, lead);
@@ -66,7 +67,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
 
 /// Looks on the node that got the request: first for a rule or route that blocks clients, then for the place where the
 /// node's own probe to the port was lost.
-fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Hypothesis> {
+fn lead_on_node(case: &UrlCheck<'_, '_>) -> Option<Cause> {
     let hosts = &case.ctx.snapshot.hosts;
     let host = hosts.iter().find(|host| host.name == case.visit.node)?;
     let losses = host.losses.items();
@@ -164,14 +165,14 @@ pub(super) fn is_in_mesh(case: &UrlCheck<'_, '_>) -> bool {
 }
 
 /// The lead for a port behind which no workload runs.
-pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Hypothesis {
+pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Cause {
     let visit = case.visit;
     let port = visit.port();
     let services = case.ctx.snapshot.services.items();
     if let Some(service) = services.iter().find(|service| {
         Some(service.name.as_str()) == visit.workload && service.replicas == Some(0)
     }) {
-        return serving::scaled_down(service);
+        return cause::scaled_down(service);
     }
 
     // Only the list of services can show that none of them publishes the port.
@@ -181,16 +182,16 @@ pub(super) fn without_workload(case: &UrlCheck<'_, '_>) -> Hypothesis {
     if is_unpublished {
         return explain_unpublished_port(case, port);
     }
-    Hypothesis {
-        clause: String::new(),
+    Cause {
+        clauses: Vec::new(),
         remedy: remedy!("paths/examine-port", &visit.node, port),
         is_reason: false,
     }
 }
 
-fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Hypothesis {
-    let mut lead = Hypothesis {
-        clause: format!(" because nothing publishes port {port}"),
+fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
+    let mut lead = Cause {
+        clauses: vec![Clause::Because(format!("nothing publishes port {port}"))],
         remedy: remedy!("paths/publish-port", Target::AnyManager, port),
         is_reason: true,
     };
@@ -198,12 +199,11 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Hypothesis {
         return lead;
     };
 
-    lead.clause += &match published_port_for(proxy, port) {
-        Some(published) => {
-            format!("; {} publishes its port {port} as {published}", proxy.name)
-        }
-        None => format!("; {} has the route", proxy.name),
-    };
+    lead.clauses
+        .push(Clause::Also(match published_port_for(proxy, port) {
+            Some(published) => format!("{} publishes its port {port} as {published}", proxy.name),
+            None => format!("{} has the route", proxy.name),
+        }));
 
     if let Some(service) = proxy.service
         && let Some(old) = service

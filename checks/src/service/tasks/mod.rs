@@ -1,6 +1,5 @@
-//! Explains why a task is not allocated, does not start, or exits.
+//! Explains why a task is not allocated, or does not start.
 
-pub(super) mod exit;
 pub(super) mod missing_folder;
 pub(super) mod port_holder;
 pub(super) mod start_error;

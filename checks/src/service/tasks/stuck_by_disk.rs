@@ -52,10 +52,10 @@ pub(in crate::service) fn add_stuck_task(
         && let Some(free_space_evidence) = free_space(host, ctx)
     {
         // The disk is no longer the cause, so replace everything that the finding says about it.
-        finding.summary = format!(
+        finding.restate(format!(
             "{} has free disk space again, but a task of {name} is still stuck there",
             host.name
-        );
+        ));
         finding.known_error = None;
         finding.rests_on.clear();
         finding.with(free_space_evidence).remedy(remedy!(

@@ -160,11 +160,8 @@ pub(in crate::service) fn check_labelled_port(
     );
 
     let finding = out.report(Subject::Service(name.clone()), summary, label_evidence);
-    crate::service::serving::name_port_setting(
-        finding,
-        service,
-        &Vec::from_iter(open.iter().filter_map(|port| port.parse().ok())),
-    );
+    let ports = Vec::from_iter(open.iter().filter_map(|port| port.parse().ok()));
+    finding.add_clauses(crate::service::cause::port_setting(service, &ports));
     finding
         .with(Evidence::value(
             netns,

@@ -212,7 +212,7 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
 
 /// Leaves a warning about what the check found, without its claim and without a remedy that interrupts anything.
 fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
-    finding.summary = format!("{}, but {}", check.title, working.part.success());
+    finding.restate(format!("{}, but {}", check.title, working.part.success()));
     finding.severity = finding.severity.min(Severity::Warning);
     finding.role = Role::NONE;
     finding

@@ -197,7 +197,7 @@ pub(super) fn conclude(
 fn adapt_to_swarm(found: &mut Vec<Finding>, vitals: &Vitals, ctx: &CheckContext<'_>) {
     swarm_checks::engine::name_in_effects(found, ctx.snapshot);
     for finding in found.iter_mut() {
-        swarm_checks::service::inquiry::inquire(finding, vitals, ctx);
+        swarm_checks::service::cause::explain_remaining(finding, vitals, ctx);
     }
     swarm_model::fit_remedies(found, ctx.snapshot);
     swarm_forecast::printed::review_remedies(found, ctx, &swarm_checks::BUILT_IN);

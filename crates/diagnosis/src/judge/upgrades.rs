@@ -31,7 +31,7 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
 
     let delay = first_logged(finding).map(|logged| logged.duration_since(last));
     if delay.is_some_and(|delay| (SignedDuration::ZERO..=MAX_DELAY).contains(&delay)) {
-        finding.summary += &format!("; this came right after the upgrade of {names}");
+        finding.also_say(format!("this came right after the upgrade of {names}"));
         return None;
     }
     Some(format!(

@@ -5,7 +5,7 @@
 use super::sheet::{Row, Section, join_present, row};
 use super::{SheetBuilder, log, settings};
 use std::collections::BTreeSet;
-use swarm_checks::service::serving::describe_gauge;
+use swarm_checks::service::cause::describe_gauge;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::container::Container;
 use swarm_facts::detail::Detail;

@@ -177,9 +177,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     fn set_suspect(&mut self, name: &str) {
         if self.client_service(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
-            let no_headline = "";
-            self.answer.leads =
-                swarm_checks::service::inquiry::find_leads(name, no_headline, self.ctx);
+            self.answer.leads = swarm_checks::service::cause::find_leads(name, None, self.ctx);
         }
     }
 

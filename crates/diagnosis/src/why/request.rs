@@ -5,7 +5,7 @@
 
 use super::{AnswerBuilder, State, words};
 use std::collections::BTreeMap;
-use swarm_checks::service::serving::servers_of;
+use swarm_checks::service::cause::servers_of;
 use swarm_facts::connection::request::{Backend, Reply, Url};
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::workload;

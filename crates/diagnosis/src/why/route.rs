@@ -1,11 +1,11 @@
 //! The route of a URL according to the settings alone, if no request was sent.
 
 use super::AnswerBuilder;
-use swarm_checks::service::serving::explain_missing_route;
+use swarm_checks::service::cause::explain_missing_route;
 use swarm_facts::connection::request::Url;
 use swarm_model::conditions::observe::entrance::{DeclaredRoute, declared_routes};
 use swarm_model::conditions::observe::workload::unknown_condition;
-use swarm_model::{Condition, Subject};
+use swarm_model::{Clause, Condition, Subject};
 
 impl AnswerBuilder<'_, '_> {
     pub(super) fn show_declared_route(&mut self, url: &Url) {
@@ -37,7 +37,7 @@ impl AnswerBuilder<'_, '_> {
                     .evaluate(&[Condition::Proxy], &|place| ends.contains(place));
                 route.add(match explain_missing_route(proxy, url, None, self.ctx) {
                     Some((_, flaw)) => {
-                        let reason = format!("probably not{}", flaw.clause);
+                        let reason = Clause::sentence("probably not", flaw.clauses);
                         unknown_condition(Condition::Proxy, &service.name, reason, self.ctx)
                     }
                     None => seen,

@@ -63,6 +63,8 @@ impl<'a> Findings<'a> {
             leads: Vec::new(),
             working: Vec::new(),
             suspicion: None,
+            sentence: super::sentence::Sentence::default(),
+            is_searched: false,
             hops: Vec::new(),
         });
         &mut self.found[index]

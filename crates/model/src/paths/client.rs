@@ -20,6 +20,7 @@ use swarm_facts::{Gap, GapReason, Host, NodeName, SignedDuration, Source, TaskSt
 const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// A service or a plain container. A service is seen through one of its containers if possible, or else by its specification.
+#[derive(Clone)]
 pub struct ClientService<'a> {
     pub name: &'a str,
     /// The specification, if this is a service and a manager was examined.

@@ -6,7 +6,7 @@
 mod command;
 
 use crate::links::local_addresses::is_public;
-use crate::{CheckContext, Evidence, Severity};
+use crate::{CheckContext, Clause, Evidence, Severity};
 use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
 use swarm_facts::Sourced;
@@ -68,6 +68,7 @@ pub fn last_lines(
 }
 
 /// A cause, with the line that shows it.
+#[derive(Clone)]
 pub struct Explained<'a> {
     pub error: ErrorMatch,
     pub line: &'a str,
@@ -257,20 +258,24 @@ pub fn last_error(lines: &[String]) -> Option<String> {
 }
 
 /// Quotes the end of a program's output after its exit code, for an exit without a known cause.
-pub fn exit_output(exited: &Exited) -> String {
+pub fn exit_output(exited: &Exited) -> Option<Clause> {
     let last = exited
         .lines
         .iter()
         .rev()
         .map(|line| line.trim())
         .find(|line| !line.is_empty());
-    match (last_error(&exited.lines), last) {
-        (Some(error), _) => format!("; its last error: {error}"),
-        (None, Some(line)) if exited.exit_code != 0 && !is_below_error_level(line) => {
-            format!("; its last line: {line}")
+    let (source, line) = match (last_error(&exited.lines), last) {
+        (Some(error), _) => ("its last error", error),
+        (None, Some(line)) if !is_below_error_level(line) || exited.exit_code == 0 => {
+            ("its last line", line.to_owned())
         }
-        _ => String::new(),
-    }
+        _ => return None,
+    };
+    Some(Clause::Quote {
+        source: source.to_owned(),
+        line,
+    })
 }
 
 /// Whether a line of any program reports an error.

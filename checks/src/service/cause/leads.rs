@@ -1,17 +1,19 @@
 //! Where to look next when no cause is known.
 
-use super::{changes, overrides, peers};
-use crate::service::serving::{describe_gauge, known_cause, remedy_for, servers_of, without_time};
-use swarm_model::CheckContext;
+use super::{
+    changes, describe_gauge, known_cause, overrides, peers, remedy_for, servers_of, without_time,
+};
 use swarm_model::paths::ClientService;
 use swarm_model::tasks::exit_output::is_error;
 use swarm_model::tasks::usage::usage_of;
+use swarm_model::{CheckContext, Clause, Finding};
 
 const MAX_LEADS: usize = 3;
 
-/// Lists what is unusual about a workload and its servers, the best lead first. Leaves out anything that `headline` already says.
-/// `headline` is the summary of the finding about the workload, or empty if nothing has failed.
-pub fn find_leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
+/// Lists what is unusual about a workload and its servers, the best lead first. Leaves out what `finding` already says.
+/// Without a finding, nothing has failed.
+pub fn find_leads(name: &str, finding: Option<&Finding>, ctx: &CheckContext<'_>) -> Vec<String> {
+    let said = finding.map_or(&[][..], Finding::clauses);
     let Some(workload) = find_workload(name, ctx) else {
         return Vec::new();
     };
@@ -20,15 +22,14 @@ pub fn find_leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<Str
         .filter_map(|server| find_workload(server.name, ctx))
         .collect();
 
-    let mut leads = recent_events(&workload, headline, ctx);
+    let mut leads = recent_events(&workload, said, ctx);
     leads.extend(peers::node_differences(name, ctx));
     for server in &its_servers {
-        leads.extend(recent_events(server, headline, ctx));
+        leads.extend(recent_events(server, said, ctx));
     }
 
     // Healthy services differ too, so a difference matters only if something has failed.
-    let has_failure = !headline.is_empty();
-    if has_failure {
+    if finding.is_some() {
         leads.extend(peers::client_differences(&workload, ctx));
         let involved = std::iter::once(&workload).chain(&its_servers);
         for service in involved.filter_map(|involved| involved.service) {
@@ -50,11 +51,17 @@ fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<ClientService
 
 fn recent_events(
     client_service: &ClientService<'_>,
-    headline: &str,
+    said: &[Clause],
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
     let name = client_service.name;
-    let is_not_in_headline = |text: &str| !headline.contains(text);
+    let is_change_named = said
+        .iter()
+        .any(|clause| matches!(clause, Clause::Change { of, .. } if of == name));
+    let is_quoted = |error: &str| {
+        said.iter()
+            .any(|clause| matches!(clause, Clause::Quote { line, .. } if line.contains(error)))
+    };
     let mut events = Vec::new();
 
     if let Some(gauge) = usage_of(name, ctx)
@@ -67,12 +74,11 @@ fn recent_events(
     if let Some(edits) = client_service
         .service
         .and_then(|service| changes::recent_update(service, ctx))
-        && is_not_in_headline(&edits)
+        && !is_change_named
     {
         events.push(format!("the last update of {name} {edits}"));
     }
-    events
-        .extend(changes::edited_file(client_service, ctx).filter(|edit| is_not_in_headline(edit)));
+    events.extend(changes::edited_file(client_service, ctx).filter(|_| !is_change_named));
 
     let Some((container, _node)) = client_service.log_source else {
         return events;
@@ -83,7 +89,7 @@ fn recent_events(
         .chain(container.errors.iter().rev());
     // `is_error` passes over stack frames and lines below the error level.
     if let Some(error) = logged_lines.find(|line| is_error(line))
-        && is_not_in_headline(without_time(error).trim())
+        && !is_quoted(without_time(error).trim())
     {
         events.push(format!(
             "{name} has logged: {}{}",

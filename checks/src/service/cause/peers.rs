@@ -1,7 +1,7 @@
 //! How a failing replica or client differs from one that works.
 
 use super::failure::ended_tasks;
-use crate::service::serving::servers_of;
+use super::servers_of;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::connection::{Dependency, Origin};

@@ -1,15 +1,15 @@
 //! A client may only be passing on an error of its server. This module finds that server, and what last changed there.
 
-use super::{Hypothesis, server_named_in};
+use super::{Cause, Failure, servers_of};
 use swarm_catalogue::{ErrorSource, Kind};
 use swarm_facts::connection::{Client, DATABASE_PORTS};
-use swarm_facts::service::{Changed, Mount, Service};
+use swarm_facts::service::{Changed, Mount, Service, base_name};
 use swarm_facts::volume::Volume;
 use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::{ClientService, Server};
 use swarm_model::tasks::task_slots::nodes_of;
-use swarm_model::{CheckContext, Effect, Remedy, Target};
+use swarm_model::{CheckContext, Clause, Effect, Remedy, Target};
 
 /// How many words in a row two lines have to share to be the same message.
 const SHARED_WORDS: usize = 4;
@@ -17,6 +17,26 @@ const SHARED_WORDS: usize = 4;
 const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
 /// How long a volume counts as new.
 const MAX_NEW_VOLUME_AGE: SignedDuration = SignedDuration::from_hours(24);
+
+/// Names the server that the error of a running program comes from, unless the program's own update explains it.
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    if failure.ended().is_some() {
+        return None;
+    }
+    let workload = &failure.workload;
+    let relayed = Relayed::find(failure.errors.first()?, workload, ctx)?;
+
+    let mut cause = Cause::hint(failure.observed(), failure.advice.clone());
+    // If both the client and the server were updated, the later update is the suspect.
+    if !relayed.is_to_blame(workload, &failure.advice, ctx) {
+        cause = failure.with_last_change(cause, ctx);
+    }
+    Some(if cause.is_reason {
+        cause
+    } else {
+        relayed.add_to(cause, ctx)
+    })
+}
 
 /// The server from which an error comes.
 pub(in crate::service) struct Relayed<'a> {
@@ -79,19 +99,24 @@ impl<'a> Relayed<'a> {
             .is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
     }
 
-    /// Names the server and its last change. `remedy` is what the error alone suggests.
-    pub(in crate::service) fn lead(&self, remedy: Remedy, ctx: &CheckContext<'a>) -> Hypothesis {
+    /// Whether the server was changed last, and what is known about it explains the error.
+    pub(in crate::service) fn is_to_blame(
+        &self,
+        client: &ClientService<'_>,
+        advice: &Remedy,
+        ctx: &CheckContext<'a>,
+    ) -> bool {
+        self.is_newer_than(client) && self.add_to(Cause::hint([], advice.clone()), ctx).is_reason
+    }
+
+    /// Names the server and its last change.
+    fn add_to(&self, mut lead: Cause, ctx: &CheckContext<'a>) -> Cause {
         let server = self.server;
         let name = &server.name;
-        let clause = match self.echo {
-            Some(_) => format!("; that error comes from {name}"),
-            None => format!("; that is about its connection to {name}"),
-        };
-        let mut lead = Hypothesis {
-            clause,
-            remedy,
-            is_reason: false,
-        };
+        lead.clauses.push(Clause::Also(match self.echo {
+            Some(_) => format!("that error comes from {name}"),
+            None => format!("that is about its connection to {name}"),
+        }));
 
         if self.lacks_data
             && let Some(mount) = server.mounts.iter().find(|mount| mount.is_local_volume())
@@ -116,22 +141,18 @@ impl<'a> Relayed<'a> {
     }
 
     /// A server that lacks its data may be running on the wrong volume.
-    fn add_volume(
-        &self,
-        mut lead: Hypothesis,
-        mount: &Mount,
-        ctx: &CheckContext<'a>,
-    ) -> Hypothesis {
+    fn add_volume(&self, mut lead: Cause, mount: &Mount, ctx: &CheckContext<'a>) -> Cause {
         let server = self.server;
         let name = &server.name;
         let Mount { source, target, .. } = mount;
 
         if let Some((node, old)) = earlier_volume(server, source, ctx) {
-            lead.clause += &format!(
-                ", which runs on the new volume {source}, while no service uses the older {old}"
+            let volumes = format!(
+                "{name} runs on the new volume {source}, while no service uses the older {old}"
             );
-            lead = Hypothesis::reason(
-                lead.clause,
+            lead.clauses.push(Clause::Also(volumes));
+            lead = Cause::reason(
+                lead.clauses,
                 remedy!(
                     "service/return-to-volume",
                     node,
@@ -144,7 +165,8 @@ impl<'a> Relayed<'a> {
         } else if lead.remedy.effect() == Effect::Reads {
             // The remedy so far only looks at things, so searching for the data is the better advice.
             let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
-            lead.clause += &format!(", which runs on the volume {source}");
+            lead.clauses
+                .push(Clause::Also(format!("{name} runs on the volume {source}")));
             lead.remedy = remedy!(
                 "service/find-data",
                 Target::manager(nodes_of(newest, ctx).pop()),
@@ -154,6 +176,23 @@ impl<'a> Relayed<'a> {
         }
         lead
     }
+}
+
+/// The server that an error names by its host or its program.
+fn server_named_in<'a>(
+    error: &str,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
+    let has_word = |name: &str| {
+        error
+            .split(|char: char| !char.is_alphanumeric() && char != '_')
+            .any(|word| word.eq_ignore_ascii_case(name))
+    };
+    servers_of(client_service, ctx)
+        .into_iter()
+        .filter_map(|server| server.service)
+        .find(|server| has_word(base_name(&server.image)) || server.names().any(has_word))
 }
 
 /// Finds a database on one of the client's networks that logs the same error. Returns it with its container and the line.

@@ -1,9 +1,8 @@
 //! Explains where a traced probe was lost, and which rule, route or ARP entry stopped it.
 //!
 //! A [`Loss`] lists the interfaces at which the probe was seen (its sightings), and the network namespace in which it ended.
-//! A lead ([`Hypothesis`]) is a possible cause with its remedy; `is_reason` says that it is more than a hint.
 
-use super::{Hypothesis, blocking_limit, find_overload};
+use super::{Cause, blocking_limit, find_overload};
 use std::net::SocketAddr;
 use swarm_facts::Host;
 use swarm_facts::container::Container;
@@ -12,6 +11,7 @@ use swarm_facts::firewall::{
 };
 use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Loss, Namespace, Obstacle};
+use swarm_model::Clause;
 use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::links::detour::Detour;
 use swarm_model::links::local_addresses::OUTSIDE;
@@ -46,10 +46,10 @@ pub(in crate::service) fn add_reason(
         (&trace.fault, &trace.server)
         && let Some(lead) = blocking_limit(server.name, ctx)
     {
-        finding.summary = format!(
+        finding.restate(format!(
             "{} cannot connect to {}",
             trace.client_service.name, trace.dependency
-        );
+        ));
         return lead.complete(finding);
     }
 
@@ -62,10 +62,10 @@ pub(in crate::service) fn add_reason(
     }
 
     if let Some(lead) = find_reason_at_server(trace, ctx) {
-        finding.summary = format!(
+        finding.restate(format!(
             "{} gets no answer from {}",
             trace.client_service.name, trace.dependency
-        );
+        ));
         return lead.complete(finding);
     }
 
@@ -80,7 +80,7 @@ pub(in crate::service) fn add_reason(
             .connects()
             .find_map(|probe| Detour::to(probe.addr, host))
     {
-        finding.summary += &format!("; {}", detour.cause);
+        finding.also_say(detour.cause);
         finding.remedy(detour.remedy);
         return;
     }
@@ -98,7 +98,7 @@ fn add_place_of_loss(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckCo
         return;
     };
 
-    finding.summary += &lead.clause;
+    finding.add_clauses(lead.clauses);
     finding.with_all(path_evidence(host, loss));
     if lead.is_reason {
         finding.remedy(lead.remedy);
@@ -118,7 +118,7 @@ fn is_on_connection(loss: &Loss, trace: &Trace<'_, '_>) -> bool {
 }
 
 /// A reason that lies with the server, and not with the network on the way.
-fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Cause> {
     let server = trace.server.as_ref()?.name;
     let Some(PathFailure::Unanswered(task)) = &trace.fault else {
         return None;
@@ -148,11 +148,11 @@ fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Optio
     // The node was examined, so a task without a network namespace no longer has a running container.
     let has_stopped = task.netns.is_none();
     let is_stopped_as_unhealthy = has_stopped && host.containers.items().iter().any(is_unhealthy);
-    is_stopped_as_unhealthy.then(|| Hypothesis {
-        clause: format!(
-            " because the task of {server} on {} has failed its health check",
+    is_stopped_as_unhealthy.then(|| Cause {
+        clauses: vec![Clause::Because(format!(
+            "the task of {server} on {} has failed its health check",
             host.name
-        ),
+        ))],
         remedy: remedy!("paths/ask-about-server", Target::AnyManager, server),
         is_reason: true,
     })
@@ -210,7 +210,7 @@ fn describe_namespace(namespace: &Namespace, host: &Host) -> String {
 }
 
 /// Names the place where the probe was lost, and the obstacle if one was found.
-pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
+pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
     let place = describe_namespace(&loss.end, host);
     let nsenter_prefix = match &loss.end {
         Namespace::Node => String::new(),
@@ -221,8 +221,10 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothe
     if let Some(Removable { obstacle, command }) = find_removable_obstacle(loss) {
         let remedy = remedy!("paths/remove-obstacle", host, place)
             .running([format!("{nsenter_prefix}{command}")]);
-        return Hypothesis {
-            clause: format!("; packets end in {place}, at {obstacle}"),
+        return Cause {
+            clauses: vec![Clause::Also(format!(
+                "packets end in {place}, at {obstacle}"
+            ))],
             remedy,
             is_reason: true,
         };
@@ -231,16 +233,17 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothe
     if let (Some(Obstacle::IgnoresArp), Namespace::Task { service, .. }) =
         (&loss.obstacle, &loss.end)
     {
-        return Hypothesis {
-            clause: format!("; {place} receives ARP requests and does not answer them"),
+        return Cause {
+            clauses: vec![Clause::Also(format!(
+                "{place} receives ARP requests and does not answer them"
+            ))],
             remedy: remedy!("paths/answer-arp", Target::AnyManager, service),
             is_reason: true,
         };
     }
 
-    let clause = describe_last_sighting(loss, &place, ctx);
-    Hypothesis {
-        clause: format!("; {clause}"),
+    Cause {
+        clauses: vec![Clause::Also(describe_last_sighting(loss, &place, ctx))],
         remedy: remedy!(
             "paths/examine-namespace",
             host,
@@ -363,7 +366,7 @@ fn find_blocking_rule_in_task(rules: &Ruleset, loss: &Loss) -> Option<Removable>
 }
 
 /// A NAT rule of the node that takes connections to a published port before the engine's own rule does.
-pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
+pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Cause> {
     let rules = &host.firewall.get().ok()?.value;
     let uplink = host
         .interfaces
@@ -417,13 +420,13 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothe
     // Docker's rules are in chains such as `DOCKER-INGRESS` with iptables, and in tables such as `docker-bridges` with nftables.
     let hides_docker_rule =
         next_match.chain.name.starts_with("DOCKER") || next_match.table.name.starts_with("docker");
-    hides_docker_rule.then(|| Hypothesis {
-        clause: format!(
-            "; on {} a NAT rule takes port {} before Docker's own: {}",
+    hides_docker_rule.then(|| Cause {
+        clauses: vec![Clause::Also(format!(
+            "on {} a NAT rule takes port {} before Docker's own: {}",
             host.name,
             published.port(),
             render_rule(&first_match)
-        ),
+        ))],
         remedy: remedy!("paths/remove-obstacle", host, place = host.name)
             .running([removal_command(&first_match, rules)]),
         is_reason: true,

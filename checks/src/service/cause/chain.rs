@@ -1,11 +1,12 @@
 //! Follows a failure to the last service that fails.
 
-use super::{Symptom, usage_of};
+use super::Symptom;
 use swarm_facts::SignedDuration;
 use swarm_facts::usage::{Gauge, Resource};
 use swarm_model::CheckContext;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::{ClientService, Server};
+use swarm_model::tasks::usage::usage_of;
 
 const MAX_CHAIN_LENGTH: usize = 5;
 /// A route is failing if this many of its latest requests in a row failed or were slow.

@@ -1,10 +1,13 @@
 //! Uses the open connections of a slow service to show what it waits for.
 
-use super::{chain, usage_of};
+use super::failure::Manner;
+use super::{Cause, Failure, Symptom, chain};
 use swarm_facts::connection::Error;
 use swarm_facts::usage::Connections;
 use swarm_model::CheckContext;
+use swarm_model::Clause;
 use swarm_model::paths::{ClientService, Server};
+use swarm_model::tasks::usage::usage_of;
 
 /// The server to which a slow service has the most connections open.
 fn busiest_server<'a>(
@@ -21,8 +24,23 @@ fn busiest_server<'a>(
     ))
 }
 
+/// If requests fail without a logged error, names the server that the workload waits for.
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    let (Manner::Requests(symptom), []) = (failure.manner, failure.errors.as_slice()) else {
+        return None;
+    };
+    let workload = &failure.workload;
+    let open_connections =
+        || describe_open_connections(workload, ctx).filter(|_| symptom == Symptom::Delay);
+    let text = describe_timeouts(workload, ctx).or_else(open_connections)?;
+    Some(failure.with_last_change(
+        Cause::hint([Clause::Also(text)], failure.advice.clone()),
+        ctx,
+    ))
+}
+
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
-pub(super) fn describe_timeouts<'a>(
+fn describe_timeouts<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
@@ -37,14 +55,14 @@ pub(super) fn describe_timeouts<'a>(
         failure.error == Error::Unanswered && ctx.age_of(failure.at) <= chain::MAX_FAILURE_AGE;
     is_timing_out.then(|| {
         format!(
-            "; its calls to {server}:{} keep timing out, although {server} accepts them",
+            "its calls to {server}:{} keep timing out, although {server} accepts them",
             open.port
         )
     })
 }
 
 /// Also counts the server's sessions that wait for a lock.
-pub(super) fn describe_open_connections<'a>(
+fn describe_open_connections<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
@@ -61,7 +79,7 @@ pub(super) fn describe_open_connections<'a>(
         count => format!(", where sessions wait for a lock ({count})"),
     };
     Some(format!(
-        "; it has connections open to {server}:{} ({}){locked}",
+        "it has connections open to {server}:{} ({}){locked}",
         connections.port, connections.count
     ))
 }

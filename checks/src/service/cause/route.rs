@@ -1,7 +1,7 @@
 //! Explains why a proxy has no route for a request that it refused. It looks at nginx's files, at Traefik's labels, and at the
 //! route table of any proxy.
 
-use super::{Hypothesis, without_time};
+use super::{Cause, without_time};
 use crate::service::traefik::proxy::Traefik;
 use strsim::levenshtein;
 use swarm_facts::connection::Proxy;
@@ -10,6 +10,7 @@ use swarm_facts::connection::router::Router;
 use swarm_facts::connection::routes::{Obstacle, Route};
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
+use swarm_model::Clause;
 use swarm_model::ServiceChange;
 use swarm_model::paths::{ClientService, Server, place_of, workload_of};
 use swarm_model::{CheckContext, Effect, Step, Target};
@@ -18,7 +19,7 @@ use swarm_model::{CheckContext, Effect, Step, Target};
 const MAX_TYPOS: usize = 2;
 
 /// The name of the workload whose settings lack the route, and what they lack.
-type Blame<'a> = (&'a str, Hypothesis);
+type Blame<'a> = (&'a str, Cause);
 
 /// How well a route fits a URL. Routes are compared field by field, so the path matters most.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +39,7 @@ pub fn explain_missing_route<'a>(
     url: &Url,
     routing: Option<&Routing>,
     ctx: &CheckContext<'a>,
-) -> Option<(&'a str, Hypothesis)> {
+) -> Option<(&'a str, Cause)> {
     if let Some(routing) = routing {
         let has_new_config = proxy.service.is_some_and(|service| {
             service
@@ -83,13 +84,16 @@ fn count_typos(host: &str, url: &Url) -> usize {
 }
 
 /// The lead for a service that is meant to answer, and was stopped.
-pub fn scaled_down(service: &Service) -> Hypothesis {
+pub fn scaled_down(service: &Service) -> Cause {
     let remedy = remedy!(
         "service/scale-up",
         Target::AnyManager,
         service = service.name
     );
-    Hypothesis::reason(format!(" because {} is scaled to 0", service.name), remedy)
+    Cause::reason(
+        [Clause::Because(format!("{} is scaled to 0", service.name))],
+        remedy,
+    )
 }
 
 fn explain_from_table<'a>(
@@ -128,8 +132,11 @@ fn explain_from_table<'a>(
     };
 
     let (flaw, advice) = describe_misfit(route, &fit(route), url, port)?;
-    let clause = format!(" because the route {route} in {} {flaw}", place_of(route));
-    Some(blame_route(route, clause, &advice, proxy, ctx))
+    let clauses = [Clause::Because(format!(
+        "the route {route} in {} {flaw}",
+        place_of(route)
+    ))];
+    Some(blame_route(route, clauses, &advice, proxy, ctx))
 }
 
 /// Returns the flaw of the route and the advice for it, or `None` if the route fits.
@@ -188,16 +195,19 @@ fn explain_unknown_host<'a>(
         return Some(blame);
     }
 
-    let mut clause = format!(" because it has no route for {}", url.host);
+    let mut clauses = vec![Clause::Because(format!("it has no route for {}", url.host))];
     let hosts = routes
         .iter()
         .flat_map(|route| route.hosts.iter().map(move |host| (host, route)));
     if let Some((host, route)) = hosts.min_by_key(|(host, _)| count_typos(host, url))
         && count_typos(host, url) <= MAX_TYPOS
     {
-        clause += &format!("; the closest is {host} in {}", place_of(route));
+        clauses.push(Clause::Also(format!(
+            "the closest is {host} in {}",
+            place_of(route)
+        )));
         let advice = format!("replace {host} with {}", url.host);
-        return Some(blame_route(route, clause, &advice, proxy, ctx));
+        return Some(blame_route(route, clauses, &advice, proxy, ctx));
     }
 
     // A rule that Traefik has rejected shows no host, and may be the one for this host.
@@ -205,11 +215,11 @@ fn explain_unknown_host<'a>(
         .iter()
         .find(|route| route.hosts.is_empty() && route.is_loaded == Some(false))
     {
-        return Some(blame_route(route, clause, "correct the rule", proxy, ctx));
+        return Some(blame_route(route, clauses, "correct the rule", proxy, ctx));
     }
 
     let lead =
-        blame_setting(proxy.name, clause, "the routes").mentioning_update(proxy.service, ctx);
+        blame_setting(proxy.name, clauses, "the routes").mentioning_update(proxy.service, ctx);
     Some((proxy.name, lead))
 }
 
@@ -218,9 +228,9 @@ fn find_stopped_container<'a>(url: &Url, ctx: &CheckContext<'a>) -> Option<Blame
         for container in host.stopped.items() {
             if container.hosts.iter().any(|site| url.is_for(site)) {
                 let name = container.name.as_str();
-                let clause = format!(" because the container {name} has stopped");
+                let clauses = [Clause::Because(format!("the container {name} has stopped"))];
                 let remedy = remedy!("paths/start-container", host, name);
-                return Some((name, Hypothesis::reason(clause, remedy)));
+                return Some((name, Cause::reason(clauses, remedy)));
             }
         }
     }
@@ -229,7 +239,7 @@ fn find_stopped_container<'a>(url: &Url, ctx: &CheckContext<'a>) -> Option<Blame
 
 fn blame_route<'a>(
     route: &'a Route,
-    clause: String,
+    clauses: impl IntoIterator<Item = Clause>,
     advice: &str,
     proxy: &ClientService<'a>,
     ctx: &CheckContext<'a>,
@@ -243,7 +253,7 @@ fn blame_route<'a>(
     );
     (
         workload_of(route, proxy, ctx),
-        Hypothesis::reason(clause, remedy),
+        Cause::reason(clauses, remedy),
     )
 }
 
@@ -269,7 +279,10 @@ fn explain_from_labels<'a>(
         );
         return Some((
             &service.name,
-            Hypothesis::reason(format!(" because no task of {} runs", service.name), remedy),
+            Cause::reason(
+                [Clause::Because(format!("no task of {} runs", service.name))],
+                remedy,
+            ),
         ));
     }
 
@@ -285,9 +298,9 @@ fn explain_from_labels<'a>(
     ))
 }
 
-fn blame_setting(name: &str, clause: String, setting: &str) -> Hypothesis {
-    Hypothesis::reason(
-        clause,
+fn blame_setting(name: &str, clauses: impl IntoIterator<Item = Clause>, setting: &str) -> Cause {
+    Cause::reason(
+        clauses,
         remedy!("paths/check-setting", Target::AnyManager, name, setting),
     )
 }
@@ -296,24 +309,22 @@ fn explain_nginx_routing(
     name: &str,
     url: &Url,
     Routing { routed, file, line }: &Routing,
-) -> Option<Hypothesis> {
+) -> Option<Cause> {
     let place = format!("line {line} of {file}");
-    let clause = match routed {
-        Routed::NoServer => {
-            format!(
-                " because no server that listens there has the server_name {}; see {place}",
-                url.host
-            )
-        }
-        Routed::NoLocation => {
-            format!(" because no location matches the path; the closest is in {place}")
-        }
-        Routed::Local => {
-            format!("; nginx answers by itself, since the location in {place} has no proxy_pass")
-        }
+    let clauses = match routed {
+        Routed::NoServer => [Clause::Because(format!(
+            "no server that listens there has the server_name {}; see {place}",
+            url.host
+        ))],
+        Routed::NoLocation => [Clause::Because(format!(
+            "no location matches the path; the closest is in {place}"
+        ))],
+        Routed::Local => [Clause::Also(format!(
+            "nginx answers by itself, since the location in {place} has no proxy_pass"
+        ))],
         Routed::Forwarded => return None,
     };
-    Some(blame_setting(name, clause, &place))
+    Some(blame_setting(name, clauses, &place))
 }
 
 /// The service whose rule matches, else the one whose labels come closest to the host, else one with a router that has no rule.
@@ -357,7 +368,7 @@ fn first_router_name(service: &Service) -> Option<&str> {
     rest.split('.').next()
 }
 
-fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
+fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<Cause> {
     let (log, _) = proxy.log_source?;
     let name = &service.name;
     // Traefik logs the service `shop_web` as `shop-web`.
@@ -370,8 +381,10 @@ fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<H
 
     // Cut off the fields that follow the message in the log line.
     let error = without_time(error).split(" container=").next()?;
-    let clause = format!(" because Traefik rejects the label {label} of {name}: {error}");
-    Some(blame_setting(name, clause, label))
+    let clauses = [Clause::Because(format!(
+        "Traefik rejects the label {label} of {name}: {error}"
+    ))];
+    Some(blame_setting(name, clauses, label))
 }
 
 /// Traefik names an unknown field as `node: FIELD`, and a bad value as `parsing "VALUE"`.
@@ -394,13 +407,16 @@ fn label_named_by<'a>(error: &str, service: &'a Service) -> Option<&'a String> {
     Some(label)
 }
 
-fn blame_missing_label(name: &str, label: &str, value: &str) -> Hypothesis {
+fn blame_missing_label(name: &str, label: &str, value: &str) -> Cause {
     let change = ServiceChange::Label(label.into(), value.into());
     let label = format!("{label}={value}");
     let text = "if it is meant to be public, add the label, and update the stack file too";
     let step = Step::update_by_hand(name, text, [change]).with_effect(Effect::GrantsAccess);
     let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
-    Hypothesis::reason(format!(" because {name} lacks the label {label}"), remedy)
+    Cause::reason(
+        [Clause::Because(format!("{name} lacks the label {label}"))],
+        remedy,
+    )
 }
 
 /// Without the label `traefik.enable`, Traefik's option `exposedByDefault` decides, and that is on unless it is set to false.
@@ -421,7 +437,7 @@ fn find_flaw_in_labels(
     service: &Service,
     url: &Url,
     options: &[(String, String)],
-) -> Option<Hypothesis> {
+) -> Option<Cause> {
     let name = &service.name;
     if !is_enabled_for_traefik(service, options) {
         return Some(blame_missing_label(name, "traefik.enable", "true"));
@@ -455,13 +471,17 @@ fn find_flaw_in_labels(
     match router.matches(url) {
         Some(false) => Some(blame_setting(
             name,
-            format!(" because the rule of {name} does not match it: {label}={rule}"),
+            [Clause::Because(format!(
+                "the rule of {name} does not match it: {label}={rule}"
+            ))],
             label,
         )),
         // The doctor cannot evaluate the rule.
         None => Some(blame_setting(
             name,
-            format!("; Traefik may reject or not match the rule of {name}: {label}={rule}"),
+            [Clause::Also(format!(
+                "Traefik may reject or not match the rule of {name}: {label}={rule}"
+            ))],
             label,
         )),
         Some(true) if url.tls && !has_tls => {
@@ -469,7 +489,9 @@ fn find_flaw_in_labels(
         }
         Some(true) if !url.tls && router.has_tls() => Some(blame_setting(
             name,
-            format!(" because the router of {name} serves only https"),
+            [Clause::Because(format!(
+                "the router of {name} serves only https"
+            ))],
             &router.label_of("tls"),
         )),
         Some(true) => None,

@@ -1,8 +1,9 @@
 //! A route that became slow when a new client in the swarm began to use it.
 
-use super::Hypothesis;
+use super::Cause;
 use swarm_facts::connection::access::Requests;
 use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::Clause;
 use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::{CheckContext, Target};
 
@@ -13,7 +14,7 @@ const MIN_REQUESTS: u32 = 20;
 const MAX_CLIENT_AGE: SignedDuration = SignedDuration::from_mins(30);
 
 /// Looks for a new client that sends many requests, in the access logs of the proxies in front of a server.
-pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
     let ignore_unread_facts = |_, _| ();
     for proxy in &client_services(ctx, ignore_unread_facts) {
         let Some((log, _)) = proxy.log_source else {
@@ -39,7 +40,7 @@ fn backend_of<'a>(
     Some(Server::behind(host, proxy, ctx)?.name)
 }
 
-fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
     // `senders` has only one entry: the address from which most of the requests came.
     let (addr, count) = requests.senders.first_key_value()?;
     let period = requests.at?.duration_since(requests.since?);
@@ -65,14 +66,14 @@ fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Op
         return None;
     }
 
-    let clause = format!(
-        "; {}, deployed {} s ago, sent {count} of the last {} requests ({rate:.0} a second)",
+    let clauses = [Clause::Also(format!(
+        "{}, deployed {} s ago, sent {count} of the last {} requests ({rate:.0} a second)",
         client.name,
         age.as_secs(),
         requests.total
-    );
-    Some(Hypothesis::reason(
-        clause,
+    ))];
+    Some(Cause::reason(
+        clauses,
         remedy!(
             "paths/slow-down-client",
             Target::AnyManager,

@@ -2,9 +2,11 @@
 //!
 //! A [`Gauge`] is the use of one resource against its limit. `is_reached` means right now, and `was_reached` includes the past.
 
-use super::{Hypothesis, Symptom};
+use super::failure::Manner;
+use super::{Cause, Failure, Symptom};
 use swarm_catalogue::quote::csv_field;
 use swarm_facts::usage::{Gauge, Resource, Usage};
+use swarm_model::Clause;
 use swarm_model::UpdateOption;
 use swarm_model::phrase::format_bytes;
 use swarm_model::tasks::usage::{blocking_gauge, usage_of};
@@ -25,12 +27,12 @@ const MIN_RAISED_OPEN_FILES: u64 = 8192;
 const MAX_OPEN_FILES: u64 = 1 << 20;
 
 /// Finds a stopped process, or a limit that fits the symptom or the error that the program logs.
-pub(super) fn find_limit(
-    name: &str,
-    symptom: Symptom,
-    error: Option<&str>,
-    ctx: &CheckContext<'_>,
-) -> Option<Hypothesis> {
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    // `service/limit-reached` reports the limits of a workload whose requests are not seen to fail.
+    let Manner::Requests(symptom) = failure.manner else {
+        return None;
+    };
+    let (name, error) = (failure.workload.name, failure.errors.first().copied());
     if symptom == Symptom::Delay
         && let Some(lead) = find_stopped_processes(name, ctx)
     {
@@ -49,19 +51,21 @@ pub(super) fn find_limit(
     }
 
     if gauge.resource == Resource::Cpu && usage_of(name, ctx).any(|(_, usage)| is_idle(usage)) {
-        lead.clause +=
-            " in one task while another is idle, so its clients do not spread their requests";
+        let uneven = "another task is idle, so its clients do not spread their requests";
+        lead.clauses.push(Clause::Also(uneven.to_owned()));
     }
     Some(lead)
 }
 
-fn find_stopped_processes(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+fn find_stopped_processes(name: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
     let (node, usage) = usage_of(name, ctx).find(|(_, usage)| !usage.stopped.is_empty())?;
     let pids: Vec<String> = usage.stopped.iter().map(u32::to_string).collect();
     let pids = pids.join(" ");
 
-    Some(Hypothesis::reason(
-        format!(" because a signal has stopped processes of {name} on {node}"),
+    Some(Cause::reason(
+        [Clause::Because(format!(
+            "a signal has stopped processes of {name} on {node}"
+        ))],
         remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]),
     ))
 }
@@ -97,15 +101,18 @@ fn is_idle(usage: &Usage) -> bool {
     })
 }
 
-fn blame_limit(name: &str, gauge: &Gauge) -> Hypothesis {
-    Hypothesis::reason(
-        format!(" because {name} {}", describe_reached_limit(gauge)),
+fn blame_limit(name: &str, gauge: &Gauge) -> Cause {
+    Cause::reason(
+        [Clause::Because(format!(
+            "{name} {}",
+            describe_reached_limit(gauge)
+        ))],
         raise_limit(name, gauge),
     )
 }
 
 /// A limit that has killed the program, or that leaves it too little CPU time to start.
-pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
     blocking_gauge(name, ctx).map(|gauge| blame_limit(name, gauge))
 }
 

@@ -1,6 +1,6 @@
 //! Most images work with their defaults. A setting that overrides a default is the likely cause if it is known to produce the error.
 
-use super::failure::{Failure, has_repair};
+use super::{Cause, Failure};
 use serde::Deserialize;
 use std::sync::LazyLock;
 use swarm_catalogue::embedded;
@@ -9,7 +9,7 @@ use swarm_facts::hidden::harmless_command;
 use swarm_facts::service::Service;
 use swarm_model::Command;
 use swarm_model::shell_quote;
-use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Step, Target};
+use swarm_model::{CheckContext, Clause, Depth, Effect, Remedy, Step, Target};
 
 /// A row of `overrides.toml`, which describes the keys.
 #[derive(Deserialize)]
@@ -87,8 +87,9 @@ impl Override {
     }
 }
 
-/// Adds the override that explains one of the errors to the finding. If there is none, suspects the service's command.
-pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &CheckContext<'_>) {
+/// Finds an override that is known to produce one of the errors.
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    let service = failure.workload.service?;
     let host = ctx
         .snapshot
         .hosts
@@ -98,44 +99,40 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
         .setting
         .iter()
         .filter(|row| failure.errors.iter().any(|error| row.can_cause(error)));
-    let found = rows_fitting_error.find_map(|row| {
-        row.find_in_service(failure.service)
+    let (text, reset) = rows_fitting_error.find_map(|row| {
+        row.find_in_service(service)
             .or_else(|| row.find_in_daemon_json(host?))
-    });
-    let Some((clause, remedy)) = found else {
-        return blame_command(finding, failure);
-    };
+    })?;
 
-    finding.summary += &format!("; {clause}");
-    // If the finding already has a repair for its error, keep it, because it changes less than dropping the setting would.
-    if !has_repair(finding) {
-        let remedy = if failure.ended.is_some() {
-            remedy
-        } else {
-            // The task still runs, so only its own output shows a failure, and the user has to agree to the change.
-            remedy.on_claim()
-        };
-        failure.replace_remedy(finding, remedy);
-        finding.confidence(Confidence::Medium);
-    }
-    finding.depth = Depth::Setting;
+    let remedy = match failure.ended() {
+        // A repair of the error itself changes less than dropping the setting would.
+        _ if failure.is_repaired_by(&failure.advice) => failure.advice.clone(),
+        Some(_) => reset,
+        // The task still runs, so only its own output shows a failure, and the user has to agree to the change.
+        None => reset.on_claim(),
+    };
+    Some(failure.with_last_change(
+        Cause::reason(failure.observed_and(Clause::Also(text)), remedy),
+        ctx,
+    ))
 }
 
 /// Blames the service's own command or entrypoint if it ends without an error, or if the error is about it.
-fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
-    let service = failure.service;
-    let Some(task) = failure.ended else {
-        return;
-    };
+pub(super) fn explain_by_command<'a>(
+    failure: &Failure<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Cause> {
+    let service = failure.workload.service?;
+    let task = failure.ended()?;
     // What the API calls `Command` is `entrypoint` in a stack file, and its `Args` are `command` there.
     let (key, words) = if service.command.is_empty() {
         ("command", &service.args)
     } else {
         ("entrypoint", &service.command)
     };
-    let Some(program) = words.first() else { return };
+    let program = words.first()?;
 
-    let is_named_by_error = finding.depth == Depth::Symptom
+    let is_named_by_error = failure.depth == Depth::Symptom
         && failure
             .errors
             .iter()
@@ -148,20 +145,21 @@ fn blame_command(finding: &mut Finding, failure: &Failure<'_>) {
     let is_suspect = ends_quietly || drops_arguments || is_named_by_error;
     let line = harmless_command(words).join(" ");
     if !is_suspect || line.len() > MAX_COMMAND_LENGTH {
-        return;
+        return None;
     }
 
-    finding.summary += &format!("; its {key} is `{line}`");
-    if finding.depth == Depth::Symptom {
-        let remedy = remedy!(
+    let remedy = if failure.depth == Depth::Symptom {
+        remedy!(
             "paths/check-setting",
             Target::AnyManager,
             name = service.name,
             setting = format!("the {key}")
-        );
-        failure.replace_remedy(finding, remedy);
-    }
-    finding.depth = Depth::Setting;
+        )
+    } else {
+        failure.advice.clone()
+    };
+    let clauses = failure.observed_and(Clause::Also(format!("its {key} is `{line}`")));
+    Some(failure.with_last_change(Cause::reason(clauses, remedy), ctx))
 }
 
 /// Whether a shell did not find the program, or was started with `-c` and no script.
@@ -170,7 +168,7 @@ fn is_about_command(error: &str, program: &str) -> bool {
 }
 
 /// Whether an override of the service produces this error. That outweighs a general entry of the catalogue.
-pub(in crate::service) fn is_due_to_override(error: &str, service: &Service) -> bool {
+pub(super) fn is_due_to_override(error: &str, service: &Service) -> bool {
     TABLE.setting.iter().any(|row| {
         row.key
             .as_ref()

@@ -1,11 +1,13 @@
 //! Finds the setting whose value an error quotes. A program can log anything, so no text from the error goes into a command.
 
+use super::failure::Manner;
+use super::{Cause, Failure};
 use std::path::Path;
 use swarm_facts::connection::{FileLine, ServerSetting, quoted_words};
 use swarm_facts::service::{Changed, Service};
-use swarm_model::CheckContext;
 use swarm_model::paths::ClientService;
 use swarm_model::tasks::last_update::changed_files;
+use swarm_model::{CheckContext, Clause, Depth, Target};
 
 /// A shorter word may be in an error by chance.
 const MIN_WORD_LENGTH: usize = 5;
@@ -13,13 +15,13 @@ const MIN_WORD_LENGTH: usize = 5;
 const MIN_NAME_LENGTH: usize = 4;
 
 /// A setting that may cause an error.
-pub(in crate::service) struct Suspect {
+pub(super) struct Suspect {
     /// The service that has the setting.
-    pub(in crate::service) owner: String,
+    owner: String,
     /// The variable, the mount or the file.
-    pub(in crate::service) name: String,
+    name: String,
     /// A phrase that links the setting to the error.
-    pub(in crate::service) text: String,
+    text: String,
 }
 
 impl Suspect {
@@ -32,8 +34,49 @@ impl Suspect {
     }
 }
 
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    let workload = &failure.workload;
+    let mut errors = failure.errors.iter();
+    let (error, suspect) =
+        errors.find_map(|error| Some((error, find_quoted_setting(error, workload)?)))?;
+
+    // A failed request has no better advice than this. Any other known error keeps its own.
+    let is_request = matches!(failure.manner, Manner::Requests(_));
+    let remedy = if is_request || (failure.depth == Depth::Symptom && !failure.has_place) {
+        remedy!(
+            "paths/check-setting",
+            Target::AnyManager,
+            name = suspect.owner,
+            setting = suspect.name
+        )
+    } else {
+        failure.advice.clone()
+    };
+    let is_named = error.contains(&suspect.name)
+        || (failure.ended().is_some() && failure.is_repaired_by(&remedy));
+    let mut cause = Cause::reason(failure.observed(), remedy);
+    if is_request || !is_named {
+        cause.clauses.push(Clause::Aside(suspect.text));
+    }
+
+    // If the setting belongs to a server, that server's update is the one to name.
+    Some(match ctx.service_meant(&suspect.owner) {
+        Some(server) if server.name != workload.name => {
+            cause.with_update(Some(server), was_edited(error, None, server, ctx), ctx)
+        }
+        _ => failure.with_last_change(cause, ctx),
+    })
+}
+
+/// Names the variable whose value is one of the ports that a server listens on.
+pub(in crate::service) fn port_setting(server: &Service, ports: &[u16]) -> Option<Clause> {
+    let is_open = |value: &str| value.parse().is_ok_and(|port| ports.contains(&port));
+    let (name, value) = server.env.iter().find(|(_, value)| is_open(value))?;
+    Some(Clause::Aside(format!("it has {name}={value}")))
+}
+
 /// Searches the service's own values and mounts. Only if neither fits, tries the configuration of its server.
-pub(in crate::service) fn find_quoted_setting(
+pub(super) fn find_quoted_setting(
     error: &str,
     client_service: &ClientService<'_>,
 ) -> Option<Suspect> {

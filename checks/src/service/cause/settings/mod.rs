@@ -17,33 +17,55 @@ mod socket_proxy;
 mod underscore;
 
 pub(super) use given_file::correct_file;
-pub(super) use needed_service::{Needed, find_needed_service};
+pub(in crate::service) use needed_service::Needed;
+pub(super) use needed_service::find_needed_service;
 
+use super::failure::Manner;
+use super::{Cause, Failure};
 use swarm_catalogue::Kind;
 use swarm_catalogue::claim::Writer;
 use swarm_facts::service::Service;
 use swarm_model::paths::ClientService;
 use swarm_model::tasks::exit_output::Explained;
-use swarm_model::{CheckContext, Remedy};
+use swarm_model::{CheckContext, Clause, Remedy};
 
-pub(super) struct Reason {
+struct Reason {
     /// The text that follows "because".
-    pub(super) clause: String,
-    pub(super) remedy: Remedy,
+    clause: String,
+    remedy: Remedy,
 }
 
-/// The cause of an error and its reason, as one clause.
-pub(super) fn with_reason(cause: &Explained<'_>, reason: Option<&str>) -> String {
-    match reason {
-        None => cause.error.cause(),
-        // This reason names the variable itself.
-        Some(reason) if cause.error.is(Kind::MissingVariable) => reason.to_owned(),
-        Some(reason) => format!("{}, because {reason}", cause.error.cause()),
+pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Option<Cause> {
+    let known = failure.known.as_ref()?;
+    let reason = find_reason(known, failure.workload.service?, ctx)?;
+
+    let mut cause = Cause::reason(failure.observed(), reason.remedy);
+    // This reason names the variable itself.
+    if known.error.is(Kind::MissingVariable) {
+        cause
+            .clauses
+            .retain(|clause| !matches!(clause, Clause::Because(_)));
     }
+    cause.clauses.push(Clause::Because(reason.clause));
+    Some(match failure.manner {
+        Manner::Requests(_) => failure.with_last_change(cause, ctx),
+        Manner::Exit(_) | Manner::Errors => cause,
+    })
+}
+
+/// Finds out that the server which the error names is down, or has another name.
+pub(super) fn explain_by_server<'a>(
+    failure: &Failure<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Cause> {
+    let needed = failure.needed_service(ctx)?;
+    let clauses = failure.observed_and(Clause::Because(needed.describe_outage()?));
+    let remedy = needed.remedy().unwrap_or_else(|| failure.advice.clone());
+    Some(failure.with_last_change(Cause::reason(clauses, remedy), ctx))
 }
 
 /// Returns `None` if the specifications show no reason for the error.
-pub(super) fn find_reason<'a>(
+fn find_reason<'a>(
     cause: &Explained<'_>,
     service: &'a Service,
     ctx: &CheckContext<'a>,

@@ -1,0 +1,224 @@
+//! Finds the last change before a failure: an update of the service, an edit of a mounted file, or a reboot of the node.
+
+use super::failure::{Failure, Manner};
+use super::{Cause, quoted_setting, servers_of};
+use swarm_facts::SignedDuration;
+use swarm_facts::connection::EditedFile;
+use swarm_facts::service::Service;
+use swarm_model::paths::ClientService;
+use swarm_model::phrase::format_minute;
+use swarm_model::remedies::roll_back::{
+    describe_rollback, has_way_back, roll_back, roll_back_or, rollback_in,
+};
+use swarm_model::tasks::last_update::{SuspectUpdate, describe_edits, main_edits};
+use swarm_model::vitals::Vitals;
+use swarm_model::{CheckContext, Clause, Finding, Target};
+
+/// The age up to which a boot or an edit is worth naming.
+const MAX_AGE: SignedDuration = SignedDuration::from_hours(1);
+
+/// If the exits began with an update that made one change, that change is the cause.
+pub(super) fn explain_by_single_edit<'a>(
+    failure: &Failure<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Cause> {
+    failure.ended()?;
+    let service = failure.workload.service?;
+    let is_cause = SuspectUpdate::of(service, ctx)?.is_cause && main_edits(service, ctx).is_some();
+    if !is_cause || service.changed.len() > 1 || edited_file(&failure.workload, ctx).is_some() {
+        return None;
+    }
+    Some(failure.with_last_change(
+        Cause::reason(failure.observed(), failure.advice.clone()),
+        ctx,
+    ))
+}
+
+impl<'a> Failure<'a> {
+    /// Names the last change before the failure, and offers to take it back.
+    pub(super) fn with_last_change(&self, cause: Cause, ctx: &CheckContext<'a>) -> Cause {
+        match (self.manner, self.errors.is_empty()) {
+            (Manner::Exit(_), _) => self.with_change_before_exit(cause, ctx),
+            (Manner::Requests(_), true) => {
+                cause.mentioning_update(last_updated_service(&self.workload, ctx), ctx)
+            }
+            (Manner::Errors, true) => cause,
+            (_, false) => {
+                cause.with_update(self.workload.service, self.began_with_update(ctx), ctx)
+            }
+        }
+    }
+
+    fn with_change_before_exit(&self, mut cause: Cause, ctx: &CheckContext<'a>) -> Cause {
+        let Some(service) = self.workload.service else {
+            return cause;
+        };
+        let update = SuspectUpdate::of(service, ctx).zip(main_edits(service, ctx));
+        let text = match (edited_file(&self.workload, ctx), update) {
+            (Some(edit), _) => edit,
+            (None, Some((update, edits))) if update.is_cause => {
+                // Any other update would overwrite the previous specification, so the rollback comes first.
+                if !self.is_repaired_by(&cause.remedy) && has_way_back(service, ctx) {
+                    cause.remedy = roll_back_or(&cause.remedy, service);
+                }
+                format!("this began with the update that {edits}")
+            }
+            (None, Some((update, edits))) if update.is_paused => {
+                format!("swarm has paused the update that {edits}")
+            }
+            (None, _) => return cause,
+        };
+        cause.clauses.push(Clause::Change {
+            of: service.name.clone(),
+            text,
+        });
+        cause
+    }
+
+    /// Whether a running program has failed since it started, or its error names something that the last update changed.
+    fn began_with_update(&self, ctx: &CheckContext<'a>) -> bool {
+        let workload = &self.workload;
+        let names_edit = |error: &&str| {
+            let setting = quoted_setting::find_quoted_setting(error, workload);
+            workload.service.is_some_and(|service| {
+                quoted_setting::was_edited(error, setting.as_ref(), service, ctx)
+            })
+        };
+        workload
+            .log_source
+            .is_some_and(|(client, _)| client.fails_since_start)
+            || self.errors.first().is_some_and(names_edit)
+    }
+}
+
+impl Cause {
+    /// Names a recent update of the service, and offers a rollback as the last step.
+    pub fn mentioning_update(self, service: Option<&Service>, ctx: &CheckContext<'_>) -> Self {
+        let is_update_the_cause = false;
+        self.with_update(service, is_update_the_cause, ctx)
+    }
+
+    /// Names a recent update of the service. The rollback replaces the remedy only if the update is known to be the cause,
+    /// because an update may just as well have repaired something else.
+    pub fn with_update(
+        mut self,
+        service: Option<&Service>,
+        is_update_the_cause: bool,
+        ctx: &CheckContext<'_>,
+    ) -> Self {
+        let Some(service) = service.filter(|service| service.was_just_updated(ctx.snapshot.taken))
+        else {
+            return self;
+        };
+        // An update that changed only labels has replaced no task.
+        let changed_only_labels = service.changed.is_empty() && !service.edits.is_empty();
+        let can_roll_back = has_way_back(service, ctx) || changed_only_labels;
+        if !can_roll_back {
+            return self;
+        }
+
+        let name = &service.name;
+        if let Some(edits) = main_edits(service, ctx) {
+            let text = format!("the last update of {name} {edits}");
+            self.clauses.push(Clause::Change {
+                of: name.clone(),
+                text,
+            });
+        }
+        if is_update_the_cause {
+            return Self::reason(self.clauses, roll_back(service));
+        }
+        if rollback_in(&mut self.remedy, service).is_some() {
+            return self;
+        }
+        self.remedy.steps.push(step!(
+            "paths/roll-back-if-it-worked",
+            Target::AnyManager,
+            name,
+            reverts = describe_rollback(service)
+        ));
+        self
+    }
+}
+
+/// Of a service and its servers, the one with the latest update.
+fn last_updated_service<'a>(
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
+    let on_path = servers_of(client_service, ctx)
+        .into_iter()
+        .filter_map(|server| server.service)
+        .chain(client_service.service);
+    // A deployment also touches the services that it does not change.
+    let changed = on_path.filter(|service| {
+        service.was_just_updated(ctx.snapshot.taken) && main_edits(service, ctx).is_some()
+    });
+    changed.max_by_key(|service| service.updated)
+}
+
+/// Describes a recent update of the server that mentions the port of the finding's failed connection.
+pub(super) fn describe_server_update(
+    finding: &Finding,
+    vitals: &Vitals,
+    ctx: &CheckContext<'_>,
+) -> Option<Clause> {
+    let (client, target) = finding.connections.first()?;
+    let (_, connection) = vitals
+        .connections()
+        .find(|(_, connection)| connection.client == *client && connection.target == *target)?;
+    let server = ctx.service_meant(&connection.server)?;
+    if !server.was_just_updated(ctx.snapshot.taken) {
+        return None;
+    }
+
+    let port = connection.port?.to_string();
+    let edit = describe_edits(server, ctx)
+        .into_iter()
+        .find(|edit| contains_number(edit, &port))?;
+    Some(Clause::Change {
+        of: server.name.clone(),
+        text: format!("the last update of {} {edit}", server.name),
+    })
+}
+
+fn contains_number(text: &str, number: &str) -> bool {
+    text.split(|char: char| !char.is_ascii_digit())
+        .any(|digits| digits == number)
+}
+
+pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
+    if !service.was_just_updated(ctx.snapshot.taken) {
+        return None;
+    }
+    main_edits(service, ctx)
+}
+
+/// Describes a recent edit of a mounted file, if it came after the last deployment.
+pub(super) fn edited_file(
+    client_service: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    let (client, node) = client_service.log_source?;
+    let EditedFile { source, at } = client.edited_file.as_ref()?;
+
+    let is_latest_change = ctx.age_of(Some(*at)) <= MAX_AGE
+        && client_service
+            .service
+            .is_none_or(|service| service.updated < Some(*at));
+    is_latest_change.then(|| format!("{source} on {node} was edited at {}", format_minute(*at)))
+}
+
+/// Describes a recent boot of the workload's node, if it came after the last deployment.
+pub(super) fn recent_boot(
+    client_service: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    let (_, node) = client_service.log_source?;
+    let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
+    let booted = host.engine.peek()?.booted?;
+
+    let is_latest_change =
+        ctx.age_of(Some(booted)) <= MAX_AGE && client_service.service?.updated < Some(booted);
+    is_latest_change.then(|| format!("{node} booted at {}", format_minute(booted)))
+}

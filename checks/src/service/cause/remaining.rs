@@ -1,0 +1,67 @@
+//! Completes the findings about services: searches for a cause that no check has searched for, and lists leads if there is none.
+
+use super::{Failure, changes, find_leads, peers};
+use swarm_model::vitals::{Health, Part, Vitals};
+use swarm_model::{CheckContext, Clause, Depth, Finding, Severity, Subject};
+
+/// How many working ports and connections a finding lists at most.
+const MAX_WORKING_PARTS: usize = 4;
+
+/// Adds the cause, or else some leads, to a finding about a service.
+pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
+    let Subject::Service(name) = finding.subject.clone() else {
+        return;
+    };
+    if finding.severity == Severity::Info {
+        return;
+    }
+
+    let server_update = changes::describe_server_update(finding, vitals, ctx);
+    finding.add_clauses(server_update);
+    if finding.depth < Depth::Setting
+        && !finding.is_searched
+        && let Some(failure) = Failure::behind(finding, &name, ctx)
+    {
+        let mut cause = failure.find_cause(ctx);
+        // The check may have named a change or a server already.
+        cause
+            .clauses
+            .retain(|clause| !finding.clauses().contains(clause));
+        if cause.is_reason || failure.ended().is_some() {
+            cause.write(finding, failure.depth);
+        }
+    }
+    finding.named_update = finding.clauses().iter().find_map(|clause| match clause {
+        Clause::Change { of, .. } => Some(of.clone()),
+        _ => None,
+    });
+
+    match finding.depth {
+        Depth::Symptom => {
+            finding.leads = find_leads(&name, Some(finding), ctx);
+            finding.working = list_working_parts(&name, vitals);
+        }
+        Depth::Meaning => finding.leads = peers::node_differences(&name, ctx).into_iter().collect(),
+        Depth::Setting => {}
+    }
+}
+
+/// Describes the ports and connections of the service that do work.
+fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
+    let involves_service = |part: &Part| match part {
+        Part::Service(owner)
+        | Part::Port {
+            workload: owner, ..
+        } => owner == name,
+        Part::Route(to) | Part::Dependency(to) => to.client == name || to.server == name,
+        _ => false,
+    };
+
+    let working = vitals
+        .iter()
+        .filter(|vital| vital.health == Health::Holds && involves_service(&vital.part));
+    working
+        .map(|vital| vital.part.success())
+        .take(MAX_WORKING_PARTS)
+        .collect()
+}
