@@ -181,3 +181,24 @@ fn a_rule_that_takes_a_port_away_from_the_routing_mesh_is_named() {
         "{summary}"
     );
 }
+
+#[test]
+fn a_worker_does_not_pass_over_a_task_that_refuses_the_routing_mesh() {
+    let starting = diagnosis("worker-task-starts").outcome();
+    assert_eq!(starting.exit_code().number(), 3, "{starting:?}");
+    let lost = diagnosis("worker-task-lost-redirect");
+    assert_eq!(lost.outcome(), Outcome::Unhealthy);
+    assert!(
+        lost.findings[0]
+            .finding
+            .summary
+            .contains("has lost the rule")
+    );
+}
+
+#[test]
+fn a_udp_port_that_the_map_lacks_is_named() {
+    let diagnosis = diagnosis("udp-port-lost");
+    assert_eq!(diagnosis.outcome(), Outcome::Unhealthy);
+    assert!(diagnosis.findings[0].finding.summary.contains("5300/udp"));
+}

@@ -75,7 +75,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let sandbox = balancer.sandbox;
         let damage = match (balancer.balancing, &sandbox.rules, &sandbox.maps) {
             (Balancing::Ipvs, Some(rules), _) => damage_with_ipvs(balancer, rules, ctx)?,
-            (Balancing::Nftables, _, Some(maps)) => damage_with_nftables(balancer, maps),
+            (Balancing::Nftables, _, Some(maps)) => damage_with_nftables(balancer, maps, ctx)?,
             // It serves no service, its layout is unknown, or the bundle is older than these facts.
             _ => continue,
         };
@@ -116,15 +116,22 @@ fn damage_with_ipvs<'a>(
 }
 
 /// The engine writes the rules with the first task, so a load balancer without tasks lacks nothing.
-fn damage_with_nftables<'a>(balancer: LoadBalancer<'a>, maps: &Maps) -> Damage<'a> {
+fn damage_with_nftables<'a>(
+    balancer: LoadBalancer<'a>,
+    maps: &Maps,
+    ctx: &CheckContext<'_>,
+) -> Result<Damage<'a>, Gap> {
     let LoadBalancer {
-        network, sandbox, ..
+        host,
+        network,
+        sandbox,
+        ..
     } = balancer;
     let servers = network.servers.iter();
     let servers = Vec::from_iter(servers.filter(|server| !server.tasks.is_empty()));
     // With direct server return, the engine uses other tables.
     if servers.is_empty() || network.dsr {
-        return Damage::default();
+        return Ok(Damage::default());
     }
 
     let rule = |purpose: String| MissingPart {
@@ -140,11 +147,32 @@ fn damage_with_nftables<'a>(balancer: LoadBalancer<'a>, maps: &Maps) -> Damage<'
         for_all.push(rule("changes the source address for replies".to_owned()));
     }
 
+    let ports = if network.ingress && !balancer.lacks_redirect() {
+        known_mesh_ports(host, ctx)?
+    } else {
+        Vec::new()
+    };
+    let is_in_map = |port: &PortInMesh<'_>| {
+        let mut entries = maps.ports.iter();
+        entries.any(|it| it.port == port.published && it.protocol == Some(port.protocol))
+    };
     let missing_for = |server: &VirtualServer| {
         let needs_vip = !network.ingress && !sandbox.active_backends(network, server).is_empty();
-        Vec::from_iter(missing_vip(server, sandbox).filter(|_| needs_vip))
+        let mut missing = Vec::from_iter(missing_vip(server, sandbox).filter(|_| needs_vip));
+        // The map has no entry for a service whose last task is stopping. Another check reports a map without any entry.
+        if !maps.ports.is_empty() && server.tasks.iter().any(|it| balancer.is_in_service(*it)) {
+            let own = ports.iter().filter(|port| port.service == server.service);
+            missing.extend(own.filter(|port| !is_in_map(port)).map(|port| MissingPart {
+                description: format!(
+                    "port {}/{} of {} in the map {PORT_MAP}",
+                    port.published, port.protocol, port.service
+                ),
+                command: None,
+            }));
+        }
+        missing
     };
-    Damage::find(servers.into_iter(), missing_for, for_all)
+    Ok(Damage::find(servers.into_iter(), missing_for, for_all))
 }
 
 fn report(

@@ -1,13 +1,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::balancer::Sandbox;
-use swarm_facts::container::Connect;
+use swarm_facts::container::{Connect, Container};
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
-use swarm_facts::service::Task;
-use swarm_facts::swarm::Node;
-use swarm_facts::{Gap, Host, TaskState};
+use swarm_facts::{Gap, GapReason, Host, NodeName, TaskId, TaskState};
 use swarm_model::links::gossip::service_discovery::seconds_lasted;
+use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::startup::start_time;
@@ -126,36 +125,27 @@ fn report_refusal(
         ..
     } = port;
 
-    let Some((task, node)) = find_started_task(addr, host, ctx)? else {
+    let Some(task) = find_started_task(addr, port, host, ctx)? else {
         return Ok(false);
     };
-    let age = seconds_lasted(task.since, host);
+    let StartedTask { node, age, .. } = task;
 
     let subject = Subject::Service(service.to_owned());
-    let Some(task_host) = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .find(|host| host.name == node.name)
-    else {
+    let Some(task_host) = ctx.snapshot.hosts.iter().find(|host| host.name == *node) else {
         // The task's node was not examined, so its sockets are unknown.
         let summary = format!(
-            "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
-            node.name
+            "the task of {service} on {node} refuses connections to port {target}, the target of its published port {published}"
         );
         out.report(subject, summary, evidence).remedy(remedy!(
             "network/see-sockets",
-            node.name.clone(),
+            node.clone(),
             service
         ));
         return Ok(true);
     };
 
     let containers = task_host.containers.get()?;
-    let Some(container) = containers
-        .iter()
-        .find(|container| container.task == task.id)
-    else {
+    let Some(container) = containers.iter().find(|it| it.task == *task.id) else {
         return Ok(false);
     };
     let netns = container.netns.get()?;
@@ -163,8 +153,7 @@ fn report_refusal(
         None => {}
         Some(ListenerMismatch::Silent) => {
             let summary = format!(
-                "the task of {service} on {} listens on no port {age} s after its start, so its published port {published} is closed",
-                node.name
+                "the task of {service} on {node} listens on no port {age} s after its start, so its published port {published} is closed"
             );
             let remedy = remedy!("network/see-start", Target::AnyManager, service);
             out.report(subject, summary, evidence).remedy(remedy);
@@ -176,8 +165,7 @@ fn report_refusal(
 
     // The program listens on the target port, so the redirect to that port must be missing.
     let summary = format!(
-        "the task of {service} on {} has lost the rule that forwards its published port {published} to port {target}",
-        node.name
+        "the task of {service} on {node} has lost the rule that forwards its published port {published} to port {target}"
     );
     out.report(subject, summary, evidence)
         .with(Evidence::value(
@@ -193,14 +181,27 @@ fn report_refusal(
     Ok(true)
 }
 
-/// Finds the task with this address, and its node. A task that is stopping or still starting is skipped, because it may
-/// rightly refuse connections.
+/// A task that has had the time to open its port.
+struct StartedTask<'a> {
+    id: &'a TaskId,
+    node: &'a NodeName,
+    /// In seconds.
+    age: i64,
+}
+
+/// Finds the task with this address. One that is stopping or still starting is skipped, because it may rightly refuse connections.
 fn find_started_task<'a>(
     addr: IpAddr,
-    host: &Host,
+    port: PortInMesh<'_>,
+    host: &'a Host,
     ctx: &'a CheckContext<'_>,
-) -> Result<Option<(&'a Task, &'a Node)>, Gap> {
-    let tasks = ctx.snapshot.tasks.get()?;
+) -> Result<Option<StartedTask<'a>>, Gap> {
+    let tasks = match ctx.snapshot.tasks.get() {
+        Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => {
+            return find_started_container(addr, port, host);
+        }
+        tasks => tasks?,
+    };
     let Some(task) = tasks
         .iter()
         .find(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
@@ -219,6 +220,55 @@ fn find_started_task<'a>(
         .iter()
         .find(|listed| listed.id == task.service)
         .map_or("", |listed| &listed.image);
-    let has_started = seconds_lasted(task.since, host) >= start_time(image).as_secs();
-    Ok((task.desired == TaskState::Running && has_started).then_some((task, node)))
+    let age = seconds_lasted(task.since, host);
+    let has_started = task.desired == TaskState::Running && age >= start_time(image).as_secs();
+    Ok(has_started.then_some(StartedTask {
+        id: &task.id,
+        node: &node.name,
+        age,
+    }))
+}
+
+/// A worker knows only the age of its own containers. Any other refusal leaves its answer open, because requests are failing.
+fn find_started_container<'a>(
+    addr: IpAddr,
+    port: PortInMesh<'_>,
+    host: &'a Host,
+) -> Result<Option<StartedTask<'a>>, Gap> {
+    let mut balancers = LoadBalancer::steady(host)?.into_iter();
+    let is_in_service = balancers.any(|it| it.network.ingress && it.sends_connections_to(addr));
+    // The port may be one for UDP.
+    if !is_in_service || port.certainty != Certainty::Known {
+        return Ok(None);
+    }
+
+    let containers = host.containers.get()?;
+    let has_address = |container: &&Container| {
+        let mut attachments = container.attachments.iter();
+        attachments.any(|attachment| attachment.addr == Some(addr))
+    };
+    let PortInMesh {
+        service, published, ..
+    } = port;
+    let why = match containers.iter().find(has_address) {
+        Some(container) => {
+            let age = seconds_lasted(container.created, host);
+            if age >= start_time(&container.image).as_secs() {
+                let (id, node) = (&container.task, &host.name);
+                return Ok(Some(StartedTask { id, node, age }));
+            }
+            let what = format!(
+                "a new task of {service} does not accept connections to port {published} yet"
+            );
+            GapReason::Starting { what }
+        }
+        None => {
+            let what = format!(
+                "a task of {service} on another node refuses connections to port {published}; a manager knows whether it is starting"
+            );
+            GapReason::Undecidable { what }
+        }
+    };
+    let source = containers.source.clone();
+    Err(Gap { source, why })
 }

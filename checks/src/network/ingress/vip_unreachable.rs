@@ -5,6 +5,7 @@ use swarm_facts::container::{Connect, Container, Netns};
 use swarm_facts::link::Outcome;
 use swarm_facts::{Host, Sourced};
 use swarm_model::UpdateOption;
+use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::phrase::joined;
 use swarm_model::service_change::update_command;
 use swarm_model::{
@@ -31,23 +32,22 @@ check! {
     /// Source: moby#25219, moby#28564; libnetwork `service_linux.go`.
     "network/vip-unreachable": Error, "the VIP of a service does not answer, while its tasks do";
     healthy "the VIPs of the services answer";
-    needs Containers, TaskNetns, Modules;
+    needs Containers, TaskNetns, Modules, Sysctls, Networks;
     shows Vip;
     it measures;
     for each Host: run
 }
 
 /// A service with VIPs that do not answer.
-struct SilentVip<'a> {
-    netns: &'a Sourced<Netns>,
+struct SilentVip {
     addrs: Vec<IpAddr>,
-    attempts: Vec<&'a Connect>,
+    evidence: Evidence,
     confidence: Confidence,
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
-    let mut silent = BTreeMap::new();
+    let mut silent = silent_in_balancers(host);
     for container in &containers.value {
         if let Some(netns) = out.known(container, container.netns.get())
             && let Some(vip) = find_silent_vip(container, netns)
@@ -60,9 +60,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
 
     let summary = summarize(host, &silent);
-    let evidence = silent
-        .values()
-        .map(|vip| Evidence::value(vip.netns, vip.describe()));
+    let evidence = silent.values().map(|vip| vip.evidence.clone());
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
@@ -85,7 +83,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip<'_>>) -> String {
+fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip>) -> String {
     let names = joined(
         silent
             .iter()
@@ -104,7 +102,7 @@ fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip<'_>>) -> String {
 }
 
 /// Compares the test connections from a container to its own service's VIP with those to the service's tasks.
-fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<SilentVip<'a>> {
+fn find_silent_vip(container: &Container, netns: &Sourced<Netns>) -> Option<SilentVip> {
     let service = &container.service_name;
     // The VIPs are the addresses of the DNS name, without those of the service's tasks.
     let dns_name = service;
@@ -140,34 +138,57 @@ fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Opti
     } else {
         Confidence::Medium
     };
+    let shown = describe_attempts(&[to_vip, to_tasks].concat(), &addrs);
     Some(SilentVip {
-        netns,
         addrs,
-        attempts: [to_vip, to_tasks].concat(),
+        evidence: Evidence::value(netns, shown),
         confidence,
     })
 }
 
-impl SilentVip<'_> {
-    /// Each address once, with its outcome.
-    fn describe(&self) -> String {
-        let mut shown: Vec<String> = Vec::new();
-        for connect in &self.attempts {
-            let kind = if self.addrs.contains(&connect.addr) {
-                "VIP"
-            } else {
-                "task"
-            };
-            let attempt = format!(
-                "{kind} {}:{}/tcp {}",
-                connect.addr, connect.port, connect.outcome
-            );
-            if !shown.contains(&attempt) {
-                shown.push(attempt);
+/// The VIPs that stayed silent twice at a port which no program uses, while each task answered there. These include the
+/// services that have no task on this node.
+fn silent_in_balancers(host: &Host) -> BTreeMap<&str, SilentVip> {
+    let mut silent = BTreeMap::new();
+    let Ok(sandboxes) = host.sandboxes.get() else {
+        return silent;
+    };
+    for balancer in LoadBalancer::seen_on(host) {
+        for server in &balancer.network.servers {
+            let mut failed = balancer.sandbox.connects_through.iter();
+            if let Some(connect) = failed.find(|connect| connect.addr == server.vip) {
+                let addrs = vec![server.vip];
+                let attempt = describe_attempts(&[connect], &addrs);
+                let shown = format!("{attempt}, while {} answered", joined(&server.tasks));
+                let vip = SilentVip {
+                    addrs,
+                    evidence: Evidence::value(sandboxes, shown),
+                    confidence: Confidence::High,
+                };
+                silent.insert(server.service.as_str(), vip);
             }
         }
-        shown.join(", ")
     }
+    silent
+}
+
+/// Each address once, with its outcome.
+fn describe_attempts(attempts: &[&Connect], vips: &[IpAddr]) -> String {
+    let mut shown: Vec<String> = Vec::new();
+    for Connect {
+        addr,
+        port,
+        outcome,
+        ..
+    } in attempts
+    {
+        let kind = if vips.contains(addr) { "VIP" } else { "task" };
+        let attempt = format!("{kind} {addr}:{port}/tcp {outcome}");
+        if !shown.contains(&attempt) {
+            shown.push(attempt);
+        }
+    }
+    shown.join(", ")
 }
 
 fn switch_to_dnsrr<'a>(services: impl Iterator<Item = &'a str>) -> Remedy {

@@ -48,6 +48,7 @@ pub struct Sandbox {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connects: Vec<Connect>,
     /// Connections from the node through this load balancer: one result for each published port whose tasks all answer.
+    /// On another overlay they come from a container, and only those to a VIP that has failed are kept.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub connects_through: Vec<Connect>,
     /// Connections that were followed through this load balancer, for the services whose tables look wrong.

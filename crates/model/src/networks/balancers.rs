@@ -79,6 +79,12 @@ impl<'a> LoadBalancer<'a> {
             .then(|| self.sandbox.active_backends(self.network, server))
     }
 
+    /// Whether its table sends new connections to this task.
+    pub fn sends_connections_to(&self, task: IpAddr) -> bool {
+        let mut servers = self.network.servers.iter();
+        servers.any(|server| self.backends(server).is_some_and(|all| all.contains(&task)))
+    }
+
     /// The services whose backends differ from their tasks. A task that may be stopping does not count as missing.
     pub fn differences(&self) -> Vec<Difference<'a>> {
         if !self.has_known_table() || self.lacks_redirect() {

@@ -15,6 +15,7 @@ use mesh_rules::{count_mesh_rules, has_other_mesh_rules};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -79,7 +80,7 @@ pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
 
     let followed = sandboxes
         .iter_mut()
-        .filter(|sandbox| !sandbox.followed.is_empty());
+        .filter(|sandbox| !sandbox.followed.is_empty() || has_failed(sandbox));
     join_all(followed.map(|sandbox| confirm_tasks(session, sandbox, &networks))).await;
     vec![place.collected_as_json(&sandboxes)]
 }
@@ -93,7 +94,9 @@ async fn confirm_tasks(session: &Session, sandbox: &mut Sandbox, networks: &[Net
         sandbox.followed.clear();
         return;
     };
-    let doubtful = sandbox.doubtful_servers(before);
+    let mut doubtful = sandbox.doubtful_servers(before);
+    let is_silent = |vip| sandbox.connects_through.iter().any(|it| it.addr == vip);
+    doubtful.extend(before.servers.iter().filter(|server| is_silent(server.vip)));
     sandbox.changing |= doubtful.iter().any(|server| !now.servers.contains(server));
 }
 
@@ -126,9 +129,7 @@ fn read_sandboxes(
     }
 
     let first_look = Instant::now();
-    for (sandbox, path) in &mut sandboxes {
-        probe.run(sandbox, path)?;
-    }
+    try_balancers(sandboxes.iter_mut(), networks, &probe)?;
     // A difference from the engine's records, or a failed connection, may be a change in progress.
     let needs_second_look =
         |sandbox: &Sandbox| doubtful_network(sandbox, networks).is_some() || has_failed(sandbox);
@@ -138,7 +139,7 @@ fn read_sandboxes(
     {
         follow_doubtful_services(&mut sandboxes, networks, &probe);
         thread::sleep(catch_up.saturating_sub(first_look.elapsed()));
-        look_again(&mut sandboxes, tables, &probe)?;
+        look_again(&mut sandboxes, tables, networks, &probe)?;
     }
 
     Ok(sandboxes
@@ -205,6 +206,32 @@ fn try_enter(path: &Path) -> Result<bool, GapReason> {
     }
 }
 
+/// Connects through each load balancer. Each gets a thread, so that their timeouts run at once.
+fn try_balancers<'s>(
+    sandboxes: impl Iterator<Item = &'s mut (Sandbox, PathBuf)>,
+    networks: &[Network],
+    probe: &MeshProbe<'_>,
+) -> Result<(), GapReason> {
+    let try_balancer = |sandbox: &mut Sandbox, path: &Path| {
+        let has_table = sandbox.maps.is_some() || sandbox.backends.is_some();
+        match networks.iter().find(|network| sandbox.serves(network)) {
+            Some(network) if network.ingress => probe.run(sandbox, path)?,
+            // With direct server return, the answer does not pass the load balancer.
+            Some(network) if has_table && !network.dsr => {
+                sandbox.connects_through = vip_probe::find_silent_vips(path, network)
+                    .map_err(|error| io_gap(&error, "probe the VIPs"))?;
+            }
+            _ => {}
+        }
+        Ok(())
+    };
+    thread::scope(|scope| {
+        let threads = sandboxes.map(|(it, path)| scope.spawn(|| try_balancer(it, path)));
+        let mut threads = Vec::from_iter(threads).into_iter();
+        threads.try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
+}
+
 /// The network of a load balancer whose tables look wrong.
 fn doubtful_network<'a>(sandbox: &Sandbox, networks: &'a [Network]) -> Option<&'a Network> {
     let network = networks.iter().find(|network| sandbox.serves(network))?;
@@ -243,12 +270,12 @@ fn follow_doubtful_services(
 fn look_again(
     sandboxes: &mut [(Sandbox, PathBuf)],
     tables: TableReader,
+    networks: &[Network],
     probe: &MeshProbe<'_>,
 ) -> Result<(), GapReason> {
+    let failed = sandboxes.iter_mut().filter(|(it, _)| has_failed(it));
+    try_balancers(failed, networks, probe)?;
     for (sandbox, path) in sandboxes {
-        if has_failed(sandbox) {
-            probe.run(sandbox, path)?;
-        }
         if !try_enter(path)? || tables.read()?.differ_from(sandbox) {
             sandbox.changing = true;
         }

@@ -1,22 +1,66 @@
-//! Tries the VIPs of an overlay whose load balancer looks wrong, from a container on that overlay.
+//! Tries the VIPs of an overlay, from a container on that overlay.
 
 use super::follow::{Target, follow_connections};
 use super::try_enter;
 use crate::kernel::netlink;
-use crate::workloads::netns::resolve_names;
+use crate::workloads::netns::{connect_all, resolve_names};
 use std::fs::{self, File};
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use swarm_facts::balancer::{FollowedConnections, Sandbox};
+use swarm_facts::container::Connect;
+use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
 /// A VIP passes on all ports, and a task's kernel answers at a closed one. So no program takes part, and its port need not be known.
 /// Each service gets one of these.
 const UNUSED_PORTS: RangeInclusive<u16> = 2..=9;
+const MAX_ATTEMPTS_PER_VIP: usize = 4;
+const MAX_CONNECTS: usize = 128;
 const MAX_CONTAINER_NAMESPACES: usize = 256;
 
-/// The calling thread stays in the container's namespace.
+/// Connects to each VIP, and returns the connections that failed although every task of that service answers at its own
+/// address. The calling thread stays in the container's namespace.
+pub(super) fn find_silent_vips(path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
+    let port = *UNUSED_PORTS.start();
+    let servers = network.servers.iter().filter(|it| !it.tasks.is_empty());
+    // The load balancer picks a task for each connection.
+    let to_vips = servers.flat_map(|server| {
+        let attempts = server.tasks.len().min(MAX_ATTEMPTS_PER_VIP);
+        std::iter::repeat_n(SocketAddr::new(server.vip, port), attempts)
+    });
+    let to_vips = Vec::from_iter(to_vips.take(MAX_CONNECTS));
+    let has_entered = || {
+        path.parent()
+            .and_then(|all| find_container_on(network, all))
+    };
+    if to_vips.is_empty() || has_entered().is_none() {
+        return Ok(Vec::new());
+    }
+
+    let mut failed = connect_all(to_vips)?;
+    failed.retain(|connect| !is_answered(connect) && !connect.outcome.is_untested());
+    failed.dedup_by_key(|connect| connect.addr);
+
+    let tasks_behind = |connect: &Connect| {
+        let server = network.servers.iter().find(|it| it.vip == connect.addr);
+        server.map_or(&[][..], |server| &server.tasks)
+    };
+    let to_tasks = failed.iter().flat_map(tasks_behind).take(MAX_CONNECTS);
+    let mut answered = connect_all(to_tasks.map(|task| (*task, port).into()).collect())?;
+    answered.retain(is_answered);
+    let has_answered = |task: &IpAddr| answered.iter().any(|connect| connect.addr == *task);
+    failed.retain(|connect| tasks_behind(connect).iter().all(has_answered));
+    Ok(failed)
+}
+
+fn is_answered(connect: &Connect) -> bool {
+    matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. })
+}
+
+/// Follows connections to the services whose backends look wrong. The calling thread stays in the container's namespace.
 pub(super) fn follow_doubtful_vips(
     sandbox: &Sandbox,
     path: &Path,
