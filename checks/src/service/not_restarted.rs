@@ -3,6 +3,7 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
+use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::purpose::{Purpose, has_clients, purpose, was_meant_to_go_on};
 use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
@@ -105,7 +106,10 @@ fn report(
     let tasks = ctx.snapshot.tasks.get()?;
 
     let name = &service.name;
-    let how = if task.state == TaskState::Complete {
+    let ended_with_engine = ended_by(task, service, ctx) == EndedBy::Shutdown;
+    let how = if ended_with_engine {
+        "ended with its engine"
+    } else if task.state == TaskState::Complete {
         "exited with code 0"
     } else {
         "was shut down"
@@ -132,7 +136,8 @@ fn report(
         .with(Evidence::value(services, policy_text))
         .on_nodes(nodes_of([task], ctx));
 
-    let may_be_job = !has_clients(service, ctx) && task.state == TaskState::Complete;
+    let may_be_job =
+        !has_clients(service, ctx) && task.state == TaskState::Complete && !ended_with_engine;
     if may_be_job {
         finding
             .severity(Severity::Warning)

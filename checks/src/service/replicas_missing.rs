@@ -5,6 +5,7 @@ use swarm_facts::{NodeName, TaskState};
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::settling::Settling;
+use swarm_model::tasks::purpose::has_clients;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since, wanted_slots};
 use swarm_model::{
@@ -221,6 +222,7 @@ fn add_cause<'a>(finding: &mut Finding, shortage: &Shortage<'a>, ctx: &CheckCont
         service,
         shortage.task,
         Target::manager(shortage.nodes.first().cloned()),
+        ctx,
     );
     let Some(failure) = Failure::of_exits(service, shortage.ended.as_slice(), general.clone(), ctx)
     else {
@@ -241,7 +243,12 @@ fn add_cause<'a>(finding: &mut Finding, shortage: &Shortage<'a>, ctx: &CheckCont
     }
 }
 
-fn remedy_for_state(service: &Service, task: &Task, node: Target) -> Remedy {
+fn remedy_for_state(
+    service: &Service,
+    task: &Task,
+    node: Target,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let name = &service.name;
     // A single task without a port may be meant to run once.
     let is_server = !service.job && (service.replicas != Some(1) || !service.ports.is_empty());
@@ -250,6 +257,10 @@ fn remedy_for_state(service: &Service, task: &Task, node: Target) -> Remedy {
         TaskState::New => step!("service/count-addresses", Target::AnyManager, name),
         TaskState::Assigned => step!("service/check-session", node),
         TaskState::Accepted | TaskState::Preparing => step!("service/check-engine", node),
+        // Without clients, the long delay is probably the schedule of a job.
+        TaskState::Ready if !has_clients(service, ctx) => {
+            step!("service/run-job-again", Target::AnyManager, name)
+        }
         TaskState::Ready => step!("service/shorten-delay", Target::AnyManager, name),
         TaskState::Starting => step!("service/read-health-output", Target::AnyManager, name),
         TaskState::Failed | TaskState::Rejected => match service.restart {

@@ -79,7 +79,8 @@ impl<'a> FailedUpdate<'a> {
         let is_paused = ctx.state_of(service).version == Version::Paused;
         let is_rolled_back = state.is_rollback() && !state.is_paused();
 
-        let failed_task = find_task_failed_since(service, tasks, started);
+        let failed_task = find_task_failed_since(service, tasks, started)
+            .or_else(|| find_withdrawn_exit(service, started, ctx));
         // A restart of dockerd gives old failures a new time, so only its creation time ties a task to this update.
         let has_failed_recently = failed_task.is_some_and(|task| task.created >= started)
             && ctx.age_of(started) < freshness::DAMAGE;
@@ -119,6 +120,14 @@ impl<'a> FailedUpdate<'a> {
             // The evidence has the task's error. It belongs in the summary only if the program's own is not known.
             if failure.known.is_none() && !task.error.is_empty() {
                 finding.add_clauses([Clause::Tally(task.error.clone())]);
+            }
+            if failure.known.is_none() && task.state == TaskState::Complete {
+                let how = if self.service.health_test.len() > 1 && failure.health.is_none() {
+                    "its new task exited with code 0, perhaps stopped by its health check"
+                } else {
+                    "its new task exited with code 0"
+                };
+                finding.add_clauses([Clause::Tally(how.to_owned())]);
             }
             failure.explain(finding, ctx);
         }
@@ -263,6 +272,23 @@ fn find_task_failed_since<'a>(
             && task.since >= began
     });
     failed.max_by_key(|task| (task.created >= began, task.since, &task.id))
+}
+
+/// The new task whose exit with 0 made swarm roll back. A program that obeys SIGTERM ends so when its health check fails.
+fn find_withdrawn_exit<'a>(
+    service: &'a Service,
+    began: Option<Timestamp>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Task> {
+    let is_rolled_back = ctx.state_of(service).version == Version::RolledBack;
+    let exits = ctx.tasks_of(service).filter(|task| {
+        task.state == TaskState::Complete
+            && task.created >= began
+            && task.template != service.template
+    });
+    exits
+        .max_by_key(|task| task.since)
+        .filter(|_| is_rolled_back)
 }
 
 #[cfg(test)]

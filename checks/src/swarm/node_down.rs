@@ -1,6 +1,6 @@
 use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Host, NodeName, Sourced};
+use swarm_facts::{Availability, Host, NodeName, Sourced};
 use swarm_model::members::node_entries::{is_promoted, replacing_entry};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
@@ -13,7 +13,7 @@ check! {
     ///
     /// ## Why it matters
     /// The node's tasks start on other nodes if they have room. If the node is a manager, the swarm has lost fault
-    /// tolerance.
+    /// tolerance. A drained node has no tasks and is probably off for maintenance, so it is a warning.
     ///
     /// ## How to fix it
     /// Run swarm-doctor on that node: it checks the host, the engine, the path to port 2377 of the managers, and the certificate.
@@ -80,8 +80,13 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         &node.message
     };
-    let summary = format!("{role} {} is down: {message}", node.name);
+    let (state, severity) = match node.availability {
+        Availability::Drain => ("drained and down", Severity::Warning),
+        _ => ("down", Severity::Error),
+    };
+    let summary = format!("{role} {} is {state}: {message}", node.name);
     let finding = out.report(Subject::Node(node.name.clone()), summary, evidence);
+    finding.severity(severity);
     // Naming the manager lets one of its own problems explain this finding.
     if let Some(manager) = manager_to_blame(nodes, ctx) {
         finding.also_affects(Subject::Node(manager));

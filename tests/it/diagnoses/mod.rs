@@ -3,6 +3,7 @@
 mod field;
 mod host_logs;
 mod inquiry;
+mod intent;
 mod merged;
 mod nftables;
 mod other_nodes;

@@ -4,15 +4,15 @@ use swarm_facts::host::{Neighbour, NeighbourState};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::link::Outcome;
 use swarm_facts::log::Line;
-use swarm_facts::swarm::GOSSIP_PORT;
-use swarm_facts::{GapReason, Host, NodeName};
+use swarm_facts::swarm::{GOSSIP_PORT, NodeState};
+use swarm_facts::{Availability, GapReason, Host, NodeName};
 use swarm_model::links::reachability::{
     Reach, engine_runs, is_in_gossip, note_untested, probes_by_peer,
 };
 use swarm_model::members::managers::Managers;
 use swarm_model::remedies::rejoin::join_command;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Severity, Subject,
 };
 
 check! {
@@ -38,6 +38,16 @@ check! {
     shows Peer;
     it measures;
     for each Host: run
+}
+
+/// Whether the peer was drained, and the managers know that it is down.
+fn is_in_maintenance(reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
+    let node = reach
+        .peer
+        .node_id
+        .as_ref()
+        .and_then(|id| ctx.node(id).ok()?);
+    node.is_some_and(|it| it.availability == Availability::Drain && it.state == NodeState::Down)
 }
 
 /// Reports each peer with no open swarm port: either its host refuses connections because no engine runs, or nothing answers.
@@ -117,6 +127,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Evidence::value(probes, reach.describe()),
         );
         finding.about(Flow::tcp(GOSSIP_PORT));
+        if is_in_maintenance(&reach, ctx) {
+            finding.severity(Severity::Warning);
+        }
         if let Some(port) = reach.peer.manager_port {
             finding.about(Flow::tcp(port));
         }

@@ -96,15 +96,15 @@ impl SheetBuilder<'_> {
     }
 
     fn last_update(&self, service: &Service, harmless: &mut Harmless) -> Section {
-        let was_never_updated = service.previous_image.is_none();
-        if was_never_updated {
-            return Section::new(
-                "Last update",
-                [row(
-                    "",
-                    format!("none; it was created {}", self.ago(service.updated)),
-                )],
-            );
+        // Swarm keeps no previous specification after its own rollback.
+        if service.previous_image.is_none() {
+            let what = if service.update_state().is_rollback() {
+                "swarm rolled it back"
+            } else {
+                "none; it was created"
+            };
+            let text = format!("{what} {}", self.ago(service.updated));
+            return Section::new("Last update", [row("", text)]);
         }
 
         // The name of an image is shown as it is, like in the settings. Any other value may be a secret.

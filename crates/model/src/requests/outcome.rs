@@ -10,7 +10,7 @@ use crate::{CheckContext, Condition};
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Exchange, Reply, Served};
 use swarm_facts::host::Interface;
-use swarm_facts::{TaskState, Timestamp};
+use swarm_facts::{TaskState, Timestamp, Vantage};
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,6 +129,9 @@ impl Visit<'_> {
 
         let request = self.sent.request;
         let direction = match request.other_node {
+            _ if self.sent.from.vantage() == Vantage::Api => {
+                format!("from this machine to {}", self.node)
+            }
             Some(_) => format!("from {} to {}", self.sent.from.name, self.node),
             None => format!("from {} to itself", self.node),
         };

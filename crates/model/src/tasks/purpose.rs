@@ -11,6 +11,7 @@ use swarm_facts::{SignedDuration, TaskState};
 const MIN_SERVER_LIFETIME: SignedDuration = SignedDuration::from_mins(5);
 /// Clean exits at least this far apart are taken for a schedule.
 const MIN_PERIOD: SignedDuration = SignedDuration::from_secs(20);
+const DEFAULT_RESTART_DELAY_SECS: u64 = 5;
 /// A task that starts for longer is waiting for its health check.
 const MAX_UNCHECKED_START: SignedDuration = SignedDuration::from_secs(5);
 
@@ -109,8 +110,8 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
         task.state == TaskState::Complete && ended_by(task, service, ctx) == EndedBy::Program
     };
     let has_schedule = match exits {
-        // A long restart delay is itself a schedule, so one clean exit is enough.
-        [last, ..] if service.restart_delay >= Some(MIN_PERIOD.as_secs().unsigned_abs()) => {
+        // A restart delay that the user has lengthened is itself a schedule, so one clean exit is enough.
+        [last, ..] if service.restart_delay > Some(DEFAULT_RESTART_DELAY_SECS) => {
             has_finished(last)
         }
         // Otherwise the program has to keep the period itself, for example by sleeping before it exits.

@@ -148,6 +148,14 @@ impl ServiceState {
         self.lacks_tasks() && (self.scheduled > self.running.len() || self.phase == Phase::Starting)
     }
 
+    /// Whether its tasks exit soon after their start.
+    pub fn is_crashing(&self) -> bool {
+        matches!(
+            self.phase,
+            Phase::AfterCrash | Phase::Failed(Failure::Exiting(_))
+        )
+    }
+
     /// The tasks that have stayed in one state for too long.
     pub fn stuck(&self) -> &[TaskId] {
         match &self.phase {
@@ -261,8 +269,10 @@ impl<'a> Tasks<'a, '_> {
         }
 
         let ended = not_replaced(service, ctx);
-        let has_finished =
-            !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
+        let is_finished = |task: &&Task| {
+            task.state == TaskState::Complete && ended_by(task, service, ctx) != EndedBy::Shutdown
+        };
+        let has_finished = !ended.is_empty() && ended.iter().all(is_finished);
         match purpose(service, ctx) {
             Purpose::Run if has_finished && !has_clients(service, ctx) => Phase::Ended,
             Purpose::Run => Phase::Failed(Failure::NotReplaced),

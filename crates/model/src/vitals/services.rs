@@ -84,7 +84,7 @@ fn judge_service(
         (Phase::Starting, _) => starting(format!("{name} runs {running} of {wanted} tasks so far")),
         (Phase::Ended, _) => (
             Health::NotTried,
-            "its program has ended, and may be meant to".to_owned(),
+            "its program has ended, perhaps on purpose".to_owned(),
         ),
         (Phase::JustStarted, Version::Present | Version::RolledBack) => {
             starting(format!("{name} has only just started"))
