@@ -326,9 +326,18 @@ impl Session {
         engine_hostname(self.artifacts(FactGroup::Info).await).or_else(by_address)
     }
 
-    /// Returns a gap if the run uses only the engine's API, and reads nothing from this machine.
+    /// Whether the run uses only the engine's API, and reads nothing from this machine.
+    pub(crate) fn is_api_only(&self) -> bool {
+        self.vantage == Vantage::Api
+    }
+
+    /// Returns a gap unless the workloads can be examined, either on their node or through the API.
+    pub(crate) fn no_workloads_gap(&self) -> Option<GapReason> {
+        self.off_node_gap().filter(|_| !self.is_api_only())
+    }
+
     pub(crate) fn api_only_gap(&self) -> Option<GapReason> {
-        (self.vantage == Vantage::Api).then(|| GapReason::NotApplicable {
+        self.is_api_only().then(|| GapReason::NotApplicable {
             reason: "only the engine's API was asked".to_owned(),
         })
     }

@@ -144,6 +144,7 @@ fn is_configured_locally(endpoint: &Endpoint) -> bool {
             is_set_to_listen_on(root, "unix://", &path)
                 || is_set_to_listen_on(root, "ListenStream=", &path)
         }
+        Address::Ssh(_) => false,
         Address::Tcp(tcp) => is_set_to_listen_on(root, "tcp://", &format!(":{}", tcp.port)),
     }
 }

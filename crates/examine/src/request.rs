@@ -63,7 +63,20 @@ pub async fn collect(
     policy: &Policy,
     asked: ExtraFacts,
 ) -> Result<Bundle, ExpectedError> {
-    let mut options = options(source, asked)?;
+    collect_with(options(source, asked)?, policy).await
+}
+
+/// Like [`collect`], from this engine in place of the one that the options name.
+pub(crate) async fn collect_from(
+    endpoint: Endpoint,
+    source: &Source,
+    policy: &Policy,
+    asked: ExtraFacts,
+) -> Result<Bundle, ExpectedError> {
+    collect_with(options_for(endpoint, source, asked)?, policy).await
+}
+
+async fn collect_with(mut options: Options, policy: &Policy) -> Result<Bundle, ExpectedError> {
     options.api_only = policy.selection.coverage().api_only;
 
     let programs = policy
@@ -120,6 +133,14 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
     } else {
         endpoint(source)?
     };
+    options_for(endpoint, source, asked)
+}
+
+fn options_for(
+    endpoint: Endpoint,
+    source: &Source,
+    asked: ExtraFacts,
+) -> Result<Options, ExpectedError> {
     if !source.root.is_dir() {
         return Err(ExpectedError::usage(format!(
             "--root {} is not a directory",

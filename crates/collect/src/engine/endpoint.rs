@@ -22,6 +22,8 @@ pub struct Endpoint {
 pub(crate) enum Address {
     Unix(PathBuf),
     Tcp(Tcp),
+    /// The arguments with which ssh reaches the engine's host.
+    Ssh(Vec<String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,11 +154,21 @@ impl Endpoint {
         }
     }
 
-    /// The path of the socket, unless the endpoint uses TCP.
+    /// The engine of the host that ssh reaches with these arguments, if its account may run `docker system dial-stdio`.
+    #[doc(hidden)]
+    pub async fn over_ssh(shown: String, arguments: Vec<String>) -> Option<Self> {
+        let has_answered = super::api::dial::answers(&arguments).await;
+        has_answered.then_some(Self {
+            shown,
+            address: Address::Ssh(arguments),
+        })
+    }
+
+    /// The path of the socket, if the endpoint is one.
     pub fn local_socket(&self) -> Option<&Path> {
         match &self.address {
             Address::Unix(path) => Some(path),
-            Address::Tcp(_) => None,
+            Address::Tcp(_) | Address::Ssh(_) => None,
         }
     }
 
@@ -170,6 +182,7 @@ impl Endpoint {
     pub fn may_be_local(&self) -> bool {
         match &self.address {
             Address::Unix(_) => true,
+            Address::Ssh(_) => false,
             Address::Tcp(tcp) => {
                 tcp.host == "localhost"
                     || tcp
@@ -430,7 +443,7 @@ mod tests {
     fn tcp(endpoint: Endpoint) -> Tcp {
         match endpoint.address {
             Address::Tcp(tcp) => tcp,
-            Address::Unix(path) => panic!("{} is a socket", path.display()),
+            other => panic!("{other:?} is no TCP address"),
         }
     }
 

@@ -25,7 +25,7 @@ use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Findings, Severity};
 
 /// What a run leaves out if it asks only the engine's API.
-pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewalls, overlay traffic, daemon.json and logs were not examined; \
+pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewalls, overlay traffic, daemon.json and the engine's log were not examined; \
     they need a run on a node";
 
 const IDLE_WORKER: &str =

@@ -115,10 +115,19 @@ fn find_missing_fact(
             continue;
         }
 
-        if let ArtifactStatus::Failed {
-            why: GapReason::NotApplicable { reason },
-        } = &entry.status
-        {
+        let reason = match &entry.status {
+            ArtifactStatus::Failed {
+                why: GapReason::NotApplicable { reason },
+            } => Some(reason.as_str()),
+            // The API serves the output of tasks, and nothing from inside their containers.
+            _ if diagnosis.header.vantage == Vantage::Api
+                && matches!(need, FactGroup::Apps | FactGroup::Connections) =>
+            {
+                Some("only the engine's API was asked")
+            }
+            _ => None,
+        };
+        if let Some(reason) = reason {
             let words = selection.words().join(", ");
             let place = if is_on_node { "a manager" } else { "a node" };
             return Some(open_question(

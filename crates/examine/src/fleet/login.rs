@@ -8,7 +8,7 @@ use super::ssh::{Output, Ssh};
 use crate::request::{self, ExtraFacts};
 use std::path::Path;
 use std::time::Duration;
-use swarm_collect::EndpointError;
+use swarm_collect::{Endpoint, EndpointError};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::Vantage;
 use swarm_facts::artifact::{Artifact as _, RecordedVantage};
@@ -47,9 +47,14 @@ pub async fn collect(
         return request::collect(source, policy, asked).await;
     };
 
+    let api_only = policy.selection.coverage().api_only;
+    if api_only && let Some(endpoint) = login.dial_engine().await {
+        return request::collect_from(endpoint, source, policy, asked).await;
+    }
+
+    // An account that reaches the engine only with sudo gets a copy of this program, also for `--api-only`.
     let log_lines = None;
     let mut arguments = collect_arguments(source, &asked, log_lines);
-    let api_only = policy.selection.coverage().api_only;
     if api_only {
         arguments.push("--api-only".to_owned());
     }
@@ -118,6 +123,17 @@ impl Login {
             template: SshArguments(words),
             target,
         })
+    }
+
+    /// The host's engine, if the account reaches it as the docker command does.
+    async fn dial_engine(&self) -> Option<Endpoint> {
+        let ssh = Ssh::new(self.template.clone(), TIMEOUT, false, Vec::new()).ok()?;
+        let arguments = ssh.login_arguments(&self.target)?;
+        // Once the copy of this program has been tried, each further try would only be another login.
+        if super::pool::knows(&ssh.fill_template(&self.target)?) {
+            return None;
+        }
+        Endpoint::over_ssh(format!("ssh://{}", self.target.addr), arguments).await
     }
 
     /// The bundle that the host collects with these arguments.

@@ -75,6 +75,13 @@ pub(super) fn take_connection(destination: &[String]) -> Result<Option<Connectio
     Ok(host.idle.take())
 }
 
+/// Whether this process has already tried to run a command on the host.
+pub(super) fn knows(destination: &[String]) -> bool {
+    let pool = lock_pool();
+    pool.as_ref()
+        .is_some_and(|hosts| hosts.contains_key(destination))
+}
+
 /// Words a failure so that it can stand inside another message.
 pub(super) fn failure_clause(why: &GapReason) -> String {
     match why {

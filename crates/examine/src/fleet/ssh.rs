@@ -68,6 +68,11 @@ impl Ssh {
             .unwrap_or_default()
     }
 
+    /// The arguments with which ssh logs in on a node.
+    pub(super) fn login_arguments(&self, target: &Target) -> Option<Vec<String>> {
+        Some(self.ssh_arguments(&self.fill_template(target)?))
+    }
+
     /// The bundle that a node collects.
     pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let output = self.output(target, stage).await?;
@@ -183,7 +188,7 @@ impl Ssh {
     }
 
     /// The arguments of ssh for a node; the last one is the destination. `None` if its name or address is not safe to pass.
-    fn fill_template(&self, target: &Target) -> Option<Vec<String>> {
+    pub(super) fn fill_template(&self, target: &Target) -> Option<Vec<String>> {
         let name = target.name.as_str();
         let addr = target.addr.as_str();
 

@@ -27,6 +27,16 @@ pub fn group_errors<'a>(
     lines: impl Iterator<Item = Line<'a>>,
     now: Timestamp,
 ) -> (Vec<String>, Vec<String>) {
+    group_errors_since(None, lines, now)
+}
+
+/// Like [`group_errors`]. An error is no longer being repeated if it has not come since a server of the program has `changed`.
+#[doc(hidden)]
+pub fn group_errors_since<'a>(
+    changed: Option<Timestamp>,
+    lines: impl Iterator<Item = Line<'a>>,
+    now: Timestamp,
+) -> (Vec<String>, Vec<String>) {
     let mut groups: Vec<ErrorGroup<'_>> = Vec::new();
     let mut previous = "";
     for line in lines {
@@ -51,7 +61,10 @@ pub fn group_errors<'a>(
     }
 
     let (repeated, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| {
-        group.recent_count >= MIN_REPETITIONS && group.last_line.is_within(MAX_LAST_LINE_AGE, now)
+        let last_line = group.last_line;
+        group.recent_count >= MIN_REPETITIONS
+            && last_line.is_within(MAX_LAST_LINE_AGE, now)
+            && last_line.at.is_none_or(|at| Some(at) >= changed)
     });
     (newest_lines(&repeated), newest_lines(&others))
 }
@@ -182,6 +195,21 @@ mod tests {
                 vec!["error once".into(), "5 FATAL: no password".into()]
             )
         );
+    }
+
+    #[test]
+    fn an_error_from_before_the_change_of_a_server_counts_only_if_it_comes_again() {
+        let time = |second: u8| format!("2026-01-01T00:00:{second:02}Z");
+        let output = [0, 10, 20].map(|second| time(second) + " FATAL: no password\n");
+        let output = output.concat();
+        for (changed, is_repeated) in [(15, true), (25, false)] {
+            let (changed, now) = (time(changed).parse().ok(), time(30).parse().unwrap());
+            let (repeated, others) = group_errors_since(changed, Line::all(&output), now);
+            assert_eq!(
+                (repeated.len() == 1, others.is_empty()),
+                (is_repeated, is_repeated)
+            );
+        }
     }
 
     #[test]

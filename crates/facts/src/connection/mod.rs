@@ -23,7 +23,10 @@ pub mod traefik_rule;
 
 pub use address::typed_address;
 pub use announced::find_announced_listeners;
-pub use errors::{continuation_lines, errors_since, group_errors, has_any_error, long_messages};
+pub use errors::{
+    continuation_lines, errors_since, group_errors, group_errors_since, has_any_error,
+    long_messages,
+};
 pub use files::{FileLine, dependencies_in_files, is_settings_file, loopback_line};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};

@@ -1,5 +1,6 @@
 //! Answers of the Docker Engine API, saved unchanged.
 
+pub(super) mod dial;
 mod engine;
 mod events;
 pub(crate) mod running;

@@ -1,4 +1,4 @@
-//! Requests to the engine over a unix socket, TCP or TLS.
+//! Requests to the engine over a unix socket, TCP, TLS or ssh.
 
 use crate::engine::endpoint::{Address, Endpoint, Tcp, Tls};
 use crate::network::tls::Unverified;
@@ -140,7 +140,7 @@ impl Transport {
                     spawn_detached(move || build_tls_config(&tls)).await?,
                 )))
             }
-            Address::Tcp(_) | Address::Unix(_) => None,
+            Address::Tcp(_) | Address::Unix(_) | Address::Ssh(_) => None,
         };
         Ok(Self { endpoint, tls })
     }
@@ -160,6 +160,7 @@ impl Transport {
                     exchange(stream, request, prefix, HeaderValue::from_static("docker")).await
                 }
                 Address::Tcp(tcp) => self.send_over_tcp(tcp, request, prefix).await,
+                Address::Ssh(arguments) => super::dial::send(arguments, request, prefix).await,
             }
         })
     }
@@ -215,12 +216,12 @@ async fn connect_unix(path: &Path) -> io::Result<UnixStream> {
     }
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    mut request: BollardRequest,
+/// Puts `prefix` before the path of a request, and names its host. Returns the request in words, such as `GET /info`.
+pub(super) fn address(
+    request: &mut BollardRequest,
     prefix: &str,
     host: HeaderValue,
-) -> Result<Response<Incoming>, GapReason> {
+) -> Result<String, GapReason> {
     let path = request
         .uri()
         .path_and_query()
@@ -231,7 +232,16 @@ async fn exchange(
     *request.uri_mut() = format!("{prefix}{path}")
         .parse()
         .map_err(|error| malformed(&asked, &error))?;
+    Ok(asked)
+}
 
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    mut request: BollardRequest,
+    prefix: &str,
+    host: HeaderValue,
+) -> Result<Response<Incoming>, GapReason> {
+    let asked = address(&mut request, prefix, host)?;
     let handshake = http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(|error| request_gap(&asked, &error))?;
     // The task ends with the response, or as soon as the response is no longer awaited.
@@ -242,7 +252,7 @@ async fn exchange(
         .map_err(|error| request_gap(&asked, &error))
 }
 
-fn request_gap(asked: &str, error: &hyper::Error) -> GapReason {
+pub(super) fn request_gap(asked: &str, error: &hyper::Error) -> GapReason {
     if error.is_parse() {
         return malformed(asked, error);
     }

@@ -33,7 +33,7 @@ const AT_ONCE: usize = 8;
 
 pub(crate) async fn collect_apps(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Apps>("the containers of tasks");
-    if let Some(why) = session.off_node_gap() {
+    if let Some(why) = session.no_workloads_gap() {
         return vec![place.unavailable(why)];
     }
 
@@ -55,6 +55,15 @@ async fn examine_apps(session: &Session) -> Result<Apps, GapReason> {
     crashed.extend(remote_crashes::read_remote_crashes(session, &crashed).await);
 
     let named = session.options.apps.clone();
+    if session.is_api_only() {
+        return Ok(Apps {
+            named,
+            apps: Vec::new(),
+            exited: crashed,
+            configured: BTreeMap::new(),
+        });
+    }
+
     let known = inspected::find_known_programs(session, &named, exited).await?;
     let containers = running_containers(session).await;
     let mut examinations = Vec::new();

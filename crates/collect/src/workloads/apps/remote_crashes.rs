@@ -1,62 +1,68 @@
-//! Tasks that crashed on other nodes. A manager gets their output from there through the swarm.
+//! Tasks that ended on other nodes. A manager gets their output from there through the swarm.
 
 use super::log;
 use crate::engine::api::is_container_gone;
 use crate::{Engine, Session, join_all};
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_facts::app::Exited;
 use swarm_facts::artifact;
 use swarm_facts::service::Task;
-use swarm_facts::{SignedDuration, TaskState};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// The most tasks whose output is read.
 const MAX_TASKS: usize = 4;
-/// How often a service has to crash before the output of a task is read.
-const MIN_CRASHES: usize = 2;
-/// Older crashes are ignored.
-const MAX_CRASH_AGE: SignedDuration = SignedDuration::from_mins(15);
+/// An older exit is ignored, unless it was a failure and no task of the service has run since.
+const MAX_EXIT_AGE: SignedDuration = SignedDuration::from_mins(15);
 /// A task is left out if its node does not answer in this time.
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// Reads the last crash of each service that keeps crashing on other nodes. A worker cannot list tasks, so it finds none.
+/// Reads the last exit of each service, failures first. A worker cannot list tasks, so it finds none.
 pub(super) async fn read_remote_crashes(session: &Session, local_exits: &[Exited]) -> Vec<Exited> {
-    let tasks = session.fact::<artifact::Tasks>().await;
-    let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else {
+    let (tasks, nodes) = tokio::join!(
+        session.fact::<artifact::Tasks>(),
+        session.fact::<artifact::Nodes>()
+    );
+    let Ok(engine) = session.engine().await else {
         return Vec::new();
     };
+    let ready = nodes
+        .items()
+        .iter()
+        .filter(|node| node.state == NodeState::Ready);
+    let ready = BTreeSet::from_iter(ready.map(|node| &node.id));
 
-    let now = swarm_facts::Timestamp::now().as_second();
-    let mut crashes_by_service: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
-    for task in tasks.iter().filter(|task| crashed_recently(task, now)) {
-        // If the service has exited on this node too, its output has been read already.
-        let also_exited_here = local_exits
-            .iter()
-            .any(|exited| exited.service == task.service);
-        if !also_exited_here {
-            crashes_by_service
-                .entry(&task.service)
-                .or_default()
-                .push(task);
-        }
-    }
-
-    let reads = crashes_by_service
-        .into_values()
-        .filter(|crashes| crashes.len() >= MIN_CRASHES)
-        .filter_map(|crashes| crashes.into_iter().max_by_key(|task| task.since))
+    let reads = last_exits(tasks.items(), session.taken)
+        .into_iter()
+        .filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node)))
+        .filter(|task| local_exits.iter().all(|exited| exited.task != task.id))
         .take(MAX_TASKS)
         .map(|task| read_crash(session, engine, task));
     join_all(reads).await.into_iter().flatten().collect()
 }
 
-fn crashed_recently(task: &Task, now_seconds: i64) -> bool {
+/// The last task of each service that has ended by itself. Failures come first, and then the newest.
+fn last_exits(tasks: &[Task], now: Timestamp) -> Vec<&Task> {
+    let running = tasks.iter().filter(|task| task.state == TaskState::Running);
+    let running = BTreeSet::from_iter(running.map(|task| &task.service));
+    let is_recent = |task: &Task| {
+        task.since
+            .is_some_and(|since| now.duration_since(since) < MAX_EXIT_AGE)
+    };
+
     // A task that failed before it had a container has no output.
-    task.state == TaskState::Failed
-        && task.container.is_some()
-        && task
-            .since
-            .is_some_and(|since| now_seconds - since.as_second() < MAX_CRASH_AGE.as_secs())
+    let mut exits = Vec::from_iter(tasks.iter().filter(|task| {
+        task.container.is_some() && matches!(task.state, TaskState::Failed | TaskState::Complete)
+    }));
+    exits.sort_by_key(|task| (&task.service, Reverse(task.since)));
+    exits.dedup_by_key(|task| &task.service);
+    exits.retain(|task| {
+        is_recent(task) || (task.state == TaskState::Failed && !running.contains(&task.service))
+    });
+    exits.sort_by_key(|task| (task.state != TaskState::Failed, Reverse(task.since)));
+    exits
 }
 
 async fn read_crash(session: &Session, engine: &Engine, task: &Task) -> Option<Exited> {

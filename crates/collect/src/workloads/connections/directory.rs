@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::Timestamp;
 use swarm_facts::artifact;
 use swarm_facts::connection::routes::Labelled;
 use swarm_facts::connection::{Dependency, Origin};
@@ -80,6 +81,16 @@ impl Directory {
 
     pub(super) fn service(&self, name: &str) -> Option<&Service> {
         self.services.get(*self.positions.get(name)?)
+    }
+
+    /// When the last update of any of these servers ended or made progress. A worker does not know.
+    pub(super) fn last_change_of(&self, servers: &[Dependency]) -> Option<Timestamp> {
+        // A deployment that leaves a service as it is renews its time, but clears the status of its last update.
+        let updated = self.services.iter().filter(|it| it.update.is_some());
+        updated
+            .filter(|service| servers.iter().any(|server| service.is_called(&server.host)))
+            .filter_map(|service| service.updated)
+            .max()
     }
 
     /// The running containers of this node.

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use swarm_facts::connection::{
     Client, Dependency, Line, Origin, Proxy, add_failures, dependencies_in_files,
-    dependencies_in_settings, group_errors, has_any_error, long_messages, loopback_line,
+    dependencies_in_settings, group_errors_since, has_any_error, long_messages, loopback_line,
     quoted_setting, sockets,
 };
 use swarm_facts::host::{Listener, Protocol};
@@ -73,7 +73,7 @@ pub(crate) async fn collect_clients(session: &Session) -> Vec<Artifact> {
 }
 
 async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
-    if let Some(why) = session.off_node_gap() {
+    if let Some(why) = session.no_workloads_gap() {
         return Err(why);
     }
 
@@ -88,7 +88,10 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     }
 
     // A failing request may take seconds, in which tasks are replaced, so the cached list may be stale.
-    let listed: Vec<RunningContainer> = if may_have_failed {
+    let listed: Vec<RunningContainer> = if session.is_api_only() {
+        // No container can be entered, so each service is read like one on another node.
+        Vec::new()
+    } else if may_have_failed {
         session.engine().await?.read("/containers/json").await?
     } else {
         running::list_containers(session).await?
@@ -257,7 +260,7 @@ async fn examine(
     let taken = session.taken;
     spawn_detached(move || {
         if serves_swarm(&client) {
-            note_errors(&mut client, &output, taken);
+            note_errors(&mut client, &output, taken, &directory);
         }
         examine_inside(client, &inspected, &output, taken, &directory)
     })
@@ -339,9 +342,10 @@ fn note_dependencies(
 }
 
 /// Records the errors in the output, and whether they began with the container's start.
-fn note_errors(client: &mut Client, output: &Output, taken: Timestamp) {
+fn note_errors(client: &mut Client, output: &Output, taken: Timestamp, directory: &Directory) {
     let lines = Line::all(&output.start).chain(Line::all(&output.tail));
-    (client.repeated, client.errors) = group_errors(lines.clone(), taken);
+    let changed = directory.last_change_of(&client.dependencies);
+    (client.repeated, client.errors) = group_errors_since(changed, lines.clone(), taken);
     let startup_lines = lines.filter(|line| output::is_from_startup(line, client.started));
     client.fails_since_start = has_any_error(startup_lines, &client.repeated);
 }

@@ -1,4 +1,5 @@
-//! Services without a running container on this node. A manager gets their output and their configs through the swarm.
+//! Services without a running container on this node, or all of them if only the API is asked.
+//! A manager gets their output and their configs through the swarm.
 
 use super::directory::Directory;
 use super::files::{self, MAX_BYTES};
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
     self, Client, Line, Probe, Proxy, ServerSetting, add_failures, dependencies_in_files,
-    find_announced_listeners, group_errors, loopback_line,
+    find_announced_listeners, group_errors_since, loopback_line,
 };
 use swarm_facts::container::{Attachment, HostsFile};
 use swarm_facts::link::Outcome;
@@ -83,7 +84,7 @@ pub(super) async fn read_clients(
     let mut candidates = relevant_tasks(tasks, nodes, session.taken);
     candidates.retain(|task| services.contains_key(&task.service));
 
-    let this_node = Some(&info.swarm.node_id);
+    let this_node = Some(&info.swarm.node_id).filter(|_| !session.is_api_only());
     let mut best_tasks = Vec::new();
     let mut extra_replicas = Vec::new();
     for mut replicas in candidates.chunk_by(|task, next| task.service == next.service) {
@@ -329,7 +330,7 @@ async fn read_client(
         started: task.since,
         ..Client::default()
     };
-    let last_errors = note_errors(&mut client, task, &output, session);
+    let last_errors = note_errors(&mut client, task, &output, directory, session);
 
     // Files matter only if they may explain an error or a loopback listener, or if they configure a proxy.
     let local_ports = loopback_ports(&client.announced);
@@ -384,8 +385,15 @@ async fn read_client(
 }
 
 /// Records the errors of a running task. The last errors of a failed task are returned instead, because they only serve to find a setting.
-fn note_errors(client: &mut Client, task: &Task, output: &str, session: &Session) -> Vec<String> {
-    let (repeated, logged) = group_errors(Line::all(output), session.taken);
+fn note_errors(
+    client: &mut Client,
+    task: &Task,
+    output: &str,
+    directory: &Directory,
+    session: &Session,
+) -> Vec<String> {
+    let changed = directory.last_change_of(&client.dependencies);
+    let (repeated, logged) = group_errors_since(changed, Line::all(output), session.taken);
     if task.state != TaskState::Running {
         return logged
             .into_iter()

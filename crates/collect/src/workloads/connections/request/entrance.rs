@@ -18,6 +18,8 @@ pub(super) struct Surroundings<'a> {
     pub(super) containers: &'a [RunningContainer],
     /// A node that a manager says serves the port.
     pub(super) serving: Option<IpAddr>,
+    /// Whether requests are sent from another machine, such as the runner of a pipeline.
+    pub(super) is_off_node: bool,
 }
 
 /// Where the request enters the swarm.
@@ -42,7 +44,8 @@ impl<'a> Entrance<'a> {
             return false;
         };
         let is_in_routing_mesh = behind_mesh_port(port, host).is_some();
-        if is_in_routing_mesh {
+        let is_seen_from_outside = surroundings.is_off_node && !self.addr.is_loopback();
+        if is_in_routing_mesh || (is_seen_from_outside && [80, 443].contains(&port)) {
             return true;
         }
         if self.other_node.is_some() {
@@ -99,6 +102,7 @@ impl<'a> Entrance<'a> {
             peers,
             containers,
             serving,
+            is_off_node,
         } = surroundings;
         let host = snapshot
             .hosts
@@ -144,6 +148,11 @@ impl<'a> Entrance<'a> {
             }
         }
 
+        // Another machine may have no route to the nodes, so it asks where any client would.
+        if *is_off_node && let Some(&addr) = resolved.iter().min_by_key(|addr| addr.is_ipv6()) {
+            return enter_at(addr, Some(NodeName(addr.to_string())));
+        }
+
         // Prefer another node, because only then does the request pass the firewall and NAT as a client's request does.
         if let Some((service, port)) = publishing
             && let Some((node, addr)) = serving_nodes(
@@ -152,7 +161,7 @@ impl<'a> Entrance<'a> {
                 snapshot.nodes.items(),
                 snapshot.tasks.items(),
             )
-            .find(|(node, _)| node.id != membership.node_id)
+            .find(|(node, _)| *is_off_node || node.id != membership.node_id)
         {
             return enter_at(addr, Some(node.name.clone()));
         }

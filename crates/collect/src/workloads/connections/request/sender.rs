@@ -113,7 +113,9 @@ impl Arrival<'_> {
 impl<'s> Sender<'s> {
     pub(super) async fn new(session: &'s Session) -> Result<Self, GapReason> {
         use FactGroup::{Info, Interfaces, Networks, Nodes, Services, Sockets, Tasks};
-        if let Some(why) = session.off_node_gap() {
+        // A client that may reach only the swarm cannot be held to that from another machine.
+        let is_off_node = session.is_api_only() && !session.options.swarm_only;
+        if let Some(why) = session.off_node_gap().filter(|_| !is_off_node) {
             return Err(why);
         }
 
@@ -129,6 +131,7 @@ impl<'s> Sender<'s> {
             peers: session.peers().await,
             containers: directory.containers(),
             serving: session.options.request_at,
+            is_off_node,
         };
         Ok(Self {
             surroundings,
@@ -152,7 +155,7 @@ impl<'s> Sender<'s> {
             .surroundings
             .containers
             .iter()
-            .find(|container| container.workload() == name)
+            .find(|container| container.workload() == name && !self.surroundings.is_off_node)
         {
             // Without root the proxy cannot be entered, and the answer of the published port still counts.
             Some(container) => FrontProxy::on_this_node(self.session, container).await.ok(),
@@ -177,7 +180,10 @@ impl<'s> Sender<'s> {
 
     pub(super) async fn send(&self, asked: &Url, occasion: Occasion) -> Result<Request, GapReason> {
         let resolved = self.resolve(&asked.host, occasion).await;
-        let host_addrs = resolved.as_deref().unwrap_or_default();
+        // A route may name a host that leads to another swarm, so its request goes to a node of this one.
+        let is_only_for_nodes = self.surroundings.is_off_node && occasion == Occasion::Discovered;
+        let host_addrs = resolved.as_deref().filter(|_| !is_only_for_nodes);
+        let host_addrs = host_addrs.unwrap_or_default();
         let (url, entrance) = self.choose_entrance(asked, host_addrs)?;
 
         let deadline = Instant::now() + FRONT_LIMIT;
@@ -195,6 +201,14 @@ impl<'s> Sender<'s> {
             join_all(public_requests)
         );
         let mut arrival = arrival?;
+        let addr = arrival.entrance.addr;
+        if self.surroundings.is_off_node
+            && !host_addrs.contains(&addr)
+            && arrival.answered.exchange.reply == Reply::Unreachable
+        {
+            let what = format!("this machine does not reach {addr}, the address of a node");
+            return Err(GapReason::Unreachable { what });
+        }
         let public: Vec<PublicAnswer> = public.into_iter().flatten().collect();
 
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
