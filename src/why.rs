@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
-use swarm_diagnosis::why::{Deployment, Progress, Question, State};
+use swarm_diagnosis::why::{Deployment, Question, State};
 use swarm_examine::{asking, examination_by, masking_listed};
 use swarm_model::Interest;
 use swarm_options::{Scope, WhyArgs};
@@ -15,6 +15,8 @@ pub use swarm_diagnosis::why::{Explanation, explain};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause while no manager answers, or while each examination sends requests to the sites.
 const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// The shortest time between two lines of progress.
+const MIN_SILENCE: Duration = Duration::from_secs(5);
 
 /// An answer, and the diagnosis from which it was selected.
 pub(crate) type Answered = (Explanation, Diagnosis);
@@ -41,17 +43,21 @@ pub(crate) async fn examine_and_explain(
     Ok((answer, examination.diagnosis))
 }
 
-/// Follows a deployment until its outcome is known or the time is over, and prints its progress.
+/// Follows a deployment until its outcome is known or the time is over, and prints its progress. Each task has to run for `survival`.
 pub(crate) async fn follow_deployment(
     why: &WhyArgs,
     name: &str,
     limit: Duration,
+    survival: Duration,
     policy: Policy,
     console: &Console,
 ) -> Result<Answered, ExpectedError> {
     let save = why.save.as_deref();
     let scope = scope_with_masked_urls(why, &policy);
+    // Requests begin only once the deployment works, because earlier ones would have tested the old version.
+    let mut postponed_urls = (why.sites || !policy.urls.is_empty()).then(|| policy.urls.clone());
     let mut policy = policy.for_question(Interest::default());
+    let mut pause = POLL_INTERVAL;
     let began = Instant::now();
 
     let mut examination = examination_by(&scope, save, &policy).await?;
@@ -65,61 +71,50 @@ pub(crate) async fn follow_deployment(
         examination = examination_by(&scope, save, &policy).await?;
     }
 
-    let deployment = Deployment::find(name, &examination)?;
-    let mut printed = Vec::new();
+    let deployment = Deployment::find(name, &examination)?.surviving(survival);
+    let mut waiting = WaitingLine::default();
     loop {
-        let Progress {
-            mut answer,
-            is_final,
-        } = deployment.verdict(&examination);
-
-        // `--sites` takes effect only once the deployment works, because earlier requests would have tested the old version.
-        let has_postponed_requests = why.sites && !policy.sites;
-        if answer.state() == State::Holds && has_postponed_requests {
-            policy = policy.with_sites(true);
-            examination = examination_by(&scope, save, &policy).await?;
-            continue;
-        }
-
-        if is_final || began.elapsed() >= limit {
-            if !is_final && answer.state() == State::Unknown {
-                answer.note = Some(format!(
-                    "The outcome is still open after {} s.",
-                    limit.as_secs()
-                ));
-            }
-            return Ok((
-                answer.with_missing_nodes(&examination.diagnosis),
-                examination.diagnosis,
-            ));
-        }
-
-        printed = print_new_progress(&answer, &printed, console);
-        let pause = if policy.sites {
-            SLOW_POLL_INTERVAL
+        let progress = deployment.verdict(&examination);
+        if progress.answer.state() == State::Holds
+            && let Some(urls) = postponed_urls.take()
+        {
+            policy.urls = urls;
+            policy = policy.with_sites(why.sites);
+            pause = SLOW_POLL_INTERVAL;
+        } else if progress.is_final || began.elapsed() >= limit {
+            let answer = deployment.conclude(progress, limit, &examination);
+            return Ok((answer, examination.diagnosis));
         } else {
-            POLL_INTERVAL
-        };
-        tokio::time::sleep(pause).await;
+            waiting.print(&progress.answer, console);
+            tokio::time::sleep(pause).await;
+        }
         examination = examination_by(&scope, save, &policy).await?;
     }
 }
 
-/// Prints what the deployment waits for, except for the lines of the last round. Returns the lines of this round.
-fn print_new_progress(
-    answer: &Explanation,
-    last_round: &[String],
-    console: &Console,
-) -> Vec<String> {
-    let mut lines = Vec::new();
-    for hop in answer.hops.iter().filter(|hop| hop.state != State::Holds) {
-        let line = format!("Waiting for {}: {}", hop.what, hop.detail);
-        if !last_round.contains(&line) {
+/// The last line that said what the deployment waits for, and when it was printed.
+#[derive(Default)]
+struct WaitingLine(Option<(String, Instant)>);
+
+impl WaitingLine {
+    /// Prints the worst hop, unless that would repeat the last line or follow it at once.
+    fn print(&mut self, answer: &Explanation, console: &Console) {
+        let open = Vec::from_iter(answer.hops.iter().filter(|hop| hop.state != State::Holds));
+        let Some(worst) = open.iter().rev().max_by_key(|hop| hop.state) else {
+            return;
+        };
+        let others = match open.len() - 1 {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+
+        let line = format!("Waiting for {}{others}: {}", worst.what, worst.detail);
+        let is_due = |(last, at): &(String, Instant)| *last != line && at.elapsed() >= MIN_SILENCE;
+        if self.0.as_ref().is_none_or(is_due) {
             console.say(MessageKind::Plain, &line);
+            self.0 = Some((line, Instant::now()));
         }
-        lines.push(line);
     }
-    lines
 }
 
 /// The scope of the question, set to mask the secret parts of the configured URLs in logs.

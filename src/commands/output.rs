@@ -90,7 +90,7 @@ pub(super) fn save(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> R
     save_all(&output.reports, page, diagnosis, policy)
 }
 
-pub(super) fn save_all(
+fn save_all(
     reports: &[cli::Wanted],
     page: Page,
     diagnosis: &Diagnosis,

@@ -1,57 +1,60 @@
 //! `why`: follows one service, connection or URL, and prints where it fails.
 
 use super::{block_on_interruptibly, output, print};
-use crate::cli::{Layout, Receipts, WhyArgs, WhyCommand};
-use crate::report::{self, Format as _, Human, Json, Page};
+use crate::cli::{Format, Output, Receipts, WhyArgs, WhyCommand};
+use crate::report;
+use std::time::Instant;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_model::Findings;
-use swarm_options::{Gate, Wanted};
+use swarm_options::Gate;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
 pub(super) fn execute(command: &WhyCommand) -> Result<ExitCode, ExpectedError> {
-    let WhyCommand {
-        question,
-        coverage,
-        reports,
-    } = command;
+    let question = &command.question;
     let gate = Gate {
         config: question.config.clone(),
         rules: question.rules.clone(),
         ..Gate::default()
     };
-    let policy = Policy::of(&gate, &[])?.covering(*coverage);
+    let policy = Policy::of(&gate, &[])?.covering(command.coverage);
+    let output = Output {
+        format: command.output.format,
+        reports: command.reports.clone(),
+        verbose: command.output.verbose,
+        quiet: false,
+        color: command.output.color,
+    };
 
     match &question.subject {
         Some(subject) => {
-            block_on_interruptibly(answer_question(question, subject, reports, &policy))
+            block_on_interruptibly(answer_question(command, subject, &output, &policy))
         }
-        None => block_on_interruptibly(list_all_that_is_broken(question, reports, &policy)),
+        None => block_on_interruptibly(list_all_that_is_broken(question, &output, &policy)),
     }
 }
 
 async fn answer_question(
-    question: &WhyArgs,
+    command: &WhyCommand,
     subject: &str,
-    reports: &[Wanted],
+    output: &Output,
     policy: &Policy,
 ) -> Result<ExitCode, ExpectedError> {
-    let terminal = Terminal::stdout(question.output.color);
+    let started = Instant::now();
+    let question = &command.question;
+    let terminal = Terminal::stdout(output.color);
     let (answer, diagnosis) = match question.wait {
         Some(limit) => {
             let console = Console::new(terminal, Stream::Error);
-            crate::why::follow_deployment(question, subject, limit, policy.clone(), &console)
+            let survival = command.survive.unwrap_or_default();
+            let policy = policy.clone();
+            crate::why::follow_deployment(question, subject, limit, survival, policy, &console)
                 .await?
         }
         None => crate::why::examine_and_explain(question, subject, policy.clone()).await?,
     };
-
-    print(|out| match question.output.format {
-        Layout::Json => report::why_json(&answer, out),
-        Layout::Table => report::why(&answer, terminal, out),
-    })?;
     if let Some(interrupted) = interrupted_fixes(question, &diagnosis) {
         for finding in &interrupted.found {
             notice(&format!(
@@ -61,17 +64,34 @@ async fn answer_question(
         }
     }
 
-    if !reports.is_empty() {
-        save_reports(reports, &answer.narrow(diagnosis, policy), policy)?;
-    }
+    let narrowed = answer.narrow(diagnosis, policy);
+    let detail = report::WhyDetail {
+        ends_with_note: question.wait.is_some(),
+        evidence_as_of: output.verbose.then_some(narrowed.header.taken),
+    };
+    match output.format {
+        Format::Human => print(|out| report::why_in_detail(&answer, detail, terminal, out))?,
+        Format::Json | Format::JsonV1 => print(|out| report::why_json(&answer, out))?,
+        format => {
+            write_report(output, &narrowed, policy, started)?;
+            // These formats have no place for what was not tried.
+            answer.note.iter().for_each(|note| notice(note));
+            return Ok(match format {
+                Format::Nagios => output::exit_code(output, &narrowed, policy),
+                _ => answer.exit_code(),
+            });
+        }
+    };
+    output::save(output, &narrowed, policy).map_err(ExpectedError::usage)?;
     Ok(answer.exit_code())
 }
 
 async fn list_all_that_is_broken(
     question: &WhyArgs,
-    reports: &[Wanted],
+    output: &Output,
     policy: &Policy,
 ) -> Result<ExitCode, ExpectedError> {
+    let started = Instant::now();
     let examination =
         swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy).await?;
     let mut diagnosis = examination.diagnosis;
@@ -79,25 +99,19 @@ async fn list_all_that_is_broken(
         diagnosis.add_first(findings, policy);
     }
 
-    let page = Page {
-        terminal: Terminal::stdout(question.output.color),
-        ..Page::PLAIN
-    };
-    print(|out| match question.output.format {
-        Layout::Json => Json.render(&diagnosis, out),
-        Layout::Table => Human { page }.render(&diagnosis, out),
-    })?;
-
-    save_reports(reports, &diagnosis, policy)?;
-    Ok(diagnosis.exit_code(policy.fail_on, policy.allow_unknown))
+    write_report(output, &diagnosis, policy, started)?;
+    Ok(output::exit_code(output, &diagnosis, policy))
 }
 
-fn save_reports(
-    reports: &[Wanted],
+fn write_report(
+    output: &Output,
     diagnosis: &Diagnosis,
     policy: &Policy,
+    started: Instant,
 ) -> Result<(), ExpectedError> {
-    output::save_all(reports, Page::PLAIN, diagnosis, policy).map_err(ExpectedError::usage)
+    let may_suggest_fix = false;
+    let out = &mut std::io::stdout().lock();
+    output::write(output, diagnosis, policy, may_suggest_fix, started, out)
 }
 
 /// Finds the fixes that were left unfinished. Their receipts are files on the host, which neither a bundle nor the API shows.

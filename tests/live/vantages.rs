@@ -26,6 +26,11 @@ const SSH: Way = (
     "node3",
     "runuser -u admin -- env DOCKER_HOST=ssh://deploy@192.0.2.1 swarm-doctor",
 );
+const RESTRICTED: Way = (
+    "a key for dial-stdio",
+    "node3",
+    "runuser -u admin -- env DOCKER_HOST=ssh://restricted@192.0.2.1 swarm-doctor",
+);
 const TLS: Way = (
     "TLS",
     "node3",
@@ -49,12 +54,18 @@ const SUDO: Way = (
 );
 const RUNNER: Way = ("the runner", "node3", "swarm-doctor");
 
-const WITH_DEPLOY_CREDENTIALS: [Way; 7] = [GROUP, SOCKET, SSH, TLS, CONTEXT, TUNNEL, FORWARDED];
+const WITH_DEPLOY_CREDENTIALS: [Way; 8] = [
+    GROUP, SOCKET, SSH, RESTRICTED, TLS, CONTEXT, TUNNEL, FORWARDED,
+];
 
 const SET_UP_MANAGER: &str = r#"
 useradd -m -G docker -p '*' deploy
 cp -r /home/admin/.ssh /home/deploy/
 chown -R deploy /home/deploy
+useradd -m -G docker -p '*' restricted
+cp -r /home/admin/.ssh /home/restricted/
+sed -i 's/^/restrict,command="docker system dial-stdio" /' /home/restricted/.ssh/authorized_keys
+chown -R restricted /home/restricted
 mkdir -p /srv /etc/systemd/system/docker.service.d
 cd /srv
 new() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 400 "$@" 2>/dev/null; }
@@ -193,7 +204,7 @@ fn each_way_names_the_fault_or_says_that_it_could_not_look() {
         &lab,
         "run",
         0,
-        "overlay traffic, daemon.json and logs were not examined",
+        "overlay traffic, daemon.json and the engine's log were not examined",
     );
     expect_through_api(&lab, "run ports", 3, "run this as root on a node");
     shell(manager, &format!("iptables -D {BLOCK}"));
@@ -236,7 +247,7 @@ fn each_way_names_the_fault_or_says_that_it_could_not_look() {
         "systemctl reload docker; until docker info | grep -q 'Live Restore Enabled: true'; do sleep 1; done",
     );
     expect(&lab, ROOT, "run", 1, "live restore is on");
-    expect_through_api(&lab, "run", 1, "node1: live restore is on");
+    expect_through_api(&lab, "run", 3, "live restore is on");
 }
 
 fn preflight_sees_the_swarm(lab: &Lab) {
@@ -282,7 +293,13 @@ fn without_the_option(lab: &Lab) {
         "4789/udp on",
     );
 
-    expect(lab, GROUP, "why web --wait 1m", 3, "add --api-only");
+    expect(
+        lab,
+        GROUP,
+        "why web --wait 1m",
+        0,
+        "connections were not probed",
+    );
     expect(lab, RUNNER, "run -H tcp://127.0.0.1:2379", 1, "any tunnel");
     expect(
         lab,
@@ -363,4 +380,65 @@ fn an_engine_with_its_own_mounts_is_examined_and_repaired() {
 
     shell(manager, "systemctl stop snap.docker.dockerd");
     assert!(!expect(&lab, ROOT, "run", 1, "dockerd is not running").contains("live restore"));
+}
+
+/// The commands of the pipeline in the manual.
+fn documented_pipeline() -> String {
+    let manual = include_str!("../../docs/gates.md");
+    let commands = manual.split("```").nth(1).unwrap();
+    commands.replace("deploy@manager1", "restricted@192.0.2.1")
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn the_pipeline_of_the_manual_fails_a_broken_release_and_passes_its_repair() {
+    needs_a_lab!();
+    let lab = servers(1);
+    let runner = lab.node("node3");
+    shell(lab.node("node1"), SET_UP_MANAGER);
+    let write = |name: &str, text: String| {
+        let path = format!("/home/admin/{name}");
+        runner.write_file(&path, text).unwrap();
+    };
+    write("pipeline.sh", documented_pipeline());
+    write(
+        "swarm-doctor.toml",
+        r#"urls = ["http://192.0.2.1/"]"#.into(),
+    );
+
+    let serving = "echo shop > /tmp/index.html; exec httpd -f -h /tmp";
+    for (command, code, words) in [
+        (serving, 0, "Passed"),
+        ("exec httpd -f -h /tmp", 1, "404"),
+        (
+            "echo no such module: shop; exit 1",
+            1,
+            "no such module: shop",
+        ),
+        (serving, 0, "Passed"),
+    ] {
+        let web = serde_json::json!({
+            "image": swarm_lab::IMAGE,
+            "command": ["sh", "-c", command],
+            "stop_grace_period": "1s",
+            "ports": [{"target": 80, "published": 80, "mode": "host"}],
+            "deploy": {
+                "endpoint_mode": "dnsrr",
+                "placement": {"constraints": ["node.role==manager"]},
+                "update_config": {"failure_action": "rollback"},
+            },
+        });
+        let stack = serde_json::json!({"version": "3.8", "services": {"web": web}});
+        write("shop.yml", stack.to_string());
+
+        let script = "cd /home/admin; runuser -u admin -- sh -e pipeline.sh 2>&1";
+        let pipeline = runner.command(&["sh", "-c", script]).unwrap();
+        let output = pipeline.timeout(LIMIT).run().unwrap();
+        println!("{command}\n{}", output.stdout);
+        let text = Vec::from_iter(output.stdout.split_whitespace()).join(" ");
+        assert!(
+            output.status.code() == Some(code) && text.contains(words),
+            "{command}"
+        );
+    }
 }

@@ -52,7 +52,7 @@ pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Source};
 pub use timeline::Timeline;
 pub use values::duration;
-pub use why::{WhyArgs, WhyCommand};
+pub use why::{WhyArgs, WhyCommand, WhyOutput};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

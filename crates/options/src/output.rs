@@ -67,6 +67,7 @@ impl Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     /// Text for people
+    #[value(alias = "table")]
     Human,
     /// One line per root cause
     Short,

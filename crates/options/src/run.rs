@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Arguments of `run`.
 #[derive(Clone, Debug, Args)]
-#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "sites", "fix"])))]
+#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "fix"])))]
 pub struct Chosen {
     /// Only these topics, checks or files; `!` excludes a check
     ///

@@ -1,6 +1,6 @@
 //! Arguments of `why`.
 
-use super::{Scope, TableOutput};
+use super::{Format, Scope, TableOutput, When};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -54,14 +54,14 @@ pub struct WhyArgs {
     /// Where rules are.
     #[command(flatten)]
     pub rules: super::RuleFolders,
-    /// How the answer is written.
-    #[command(flatten)]
+    /// How the answer is written. The command line has [`WhyOutput`] in its place.
+    #[arg(skip)]
     pub output: TableOutput,
 }
 
 /// All arguments of `why`.
 #[derive(Clone, Debug, Args)]
-#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "sites"])))]
+#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes"])))]
 pub struct WhyCommand {
     /// The question, and how it is asked.
     #[command(flatten)]
@@ -69,9 +69,42 @@ pub struct WhyCommand {
     /// What has to be seen.
     #[command(flatten)]
     pub coverage: crate::Coverage,
+    /// With --wait, how long each task has to run; by default 9 s
+    #[arg(long, value_name = "DURATION", value_parser = super::values::duration, requires = "wait")]
+    pub survive: Option<std::time::Duration>,
     /// Also write the answer to a file (repeatable)
     ///
     /// Such as junit=deploy.xml or sarif=deploy.sarif. It has the findings that bear on the question, and no others.
     #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = crate::values::parse_report_file, hide_short_help = true)]
     pub reports: Vec<crate::Wanted>,
+    /// How the answer is written.
+    #[command(flatten)]
+    pub output: WhyOutput,
+}
+
+/// How the answer of `why` is written.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Output options")]
+#[doc(hidden)]
+pub struct WhyOutput {
+    /// Format of the answer
+    #[arg(
+        short = 'o',
+        long = "output",
+        value_name = "FORMAT",
+        default_value = "human"
+    )]
+    pub format: Format,
+    /// Show each cause with all its evidence
+    #[arg(short, long)]
+    pub verbose: bool,
+    /// When to use colour
+    #[arg(
+        long,
+        value_name = "WHEN",
+        default_value = "auto",
+        env = "SWARM_DOCTOR_COLOR",
+        hide_env = true
+    )]
+    pub color: When,
 }

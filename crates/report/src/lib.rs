@@ -48,6 +48,8 @@ pub use commands::show::{
 };
 pub use commands::stats::stats;
 pub use commands::timeline::{json as timeline_json, schema as timeline_schema, text as timeline};
+#[doc(hidden)]
+pub use commands::why::{Detail as WhyDetail, text_in_detail as why_in_detail};
 pub use commands::why::{json as why_json, text as why};
 pub use human::short::Short;
 pub use machine::sarif::Sarif;

@@ -43,6 +43,16 @@ const GROUPS: [Group; 6] = [
                 |answers| answers.wait_exit == 0,
                 false,
             ),
+            (
+                "the same with --api-only",
+                |answers| answers.api_exit == 0,
+                false,
+            ),
+            (
+                "one of the two does with urls",
+                |answers| listed(answers).contains(&0),
+                true,
+            ),
         ],
     },
     Group {
@@ -75,6 +85,21 @@ const GROUPS: [Group; 6] = [
                 "why --wait exits with 1",
                 |answers| answers.wait_exit == 1,
                 true,
+            ),
+            (
+                "the same with --api-only",
+                |answers| answers.api_exit == 1,
+                true,
+            ),
+            (
+                "one of the two does with urls",
+                |answers| listed(answers).contains(&1),
+                true,
+            ),
+            (
+                "one exits with 3 with urls",
+                |answers| listed(answers).contains(&3),
+                false,
             ),
             (
                 "a command exits with 3",
@@ -112,8 +137,13 @@ const GROUPS: [Group; 6] = [
     },
 ];
 
-fn exits(answers: &Answers) -> [i32; 3] {
-    [answers.run.exit, answers.url.exit, answers.wait_exit]
+fn exits(answers: &Answers) -> [i32; 4] {
+    let Answers { run, url, .. } = answers;
+    [run.exit, url.exit, answers.wait_exit, answers.api_exit]
+}
+
+fn listed(answers: &Answers) -> &[i32] {
+    answers.listed_exits.as_ref().map_or(&[], |exits| exits)
 }
 
 pub(crate) fn run(
@@ -299,15 +329,18 @@ fn describe(trial: &Trial) -> String {
     );
     lines.push(format!("run {} {}", grade(&doctor.run), doctor.run.cause));
     lines.push(format!("url {} {}", grade(&doctor.url), doctor.url.cause));
-    lines.push(format!("wait {}", doctor.wait_exit));
+    let (root, api, listed) = (doctor.wait_exit, doctor.api_exit, listed(doctor));
+    lines.push(format!("wait {root}, api {api}, with urls {listed:?}"));
     if let Some(Answers {
         run,
         url,
         wait_exit,
+        api_exit,
+        ..
     }) = &trial.baseline
     {
         lines.push(format!(
-            "baseline: run {}, url {}, wait {wait_exit}",
+            "baseline: run {}, url {}, wait {wait_exit}, api {api_exit}",
             grade(run),
             grade(url)
         ));

@@ -4,11 +4,12 @@
 
 use super::{AnswerBuilder, State, UnknownName, words};
 use crate::judge::Diagnosis;
-use swarm_facts::NodeName;
 use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::service::Service;
+use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::conditions::observe::workload;
 use swarm_model::paths::{ClientService, client_service_meant};
-use swarm_model::vitals::{Connection, Part, Vital};
+use swarm_model::vitals::{Connection, Health, Part, Vital, Vitals};
 use swarm_model::{CheckContext, Severity};
 use swarm_model::{Condition, Finding, Subject};
 
@@ -145,7 +146,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .connections()
             .filter(|(_, connection)| connection.client == client)
         {
-            let finding = self.attach_path_findings(vital, connection);
+            let finding = self
+                .attach_path_findings(vital, connection)
+                .or_else(|| self.attach_error_of_server(vital));
             let resolved = vital
                 .hops()
                 .find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
@@ -168,6 +171,31 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 (None, _) => self.show_vital(vital),
             }
         }
+    }
+
+    /// One hop for each broken connection that leads to this server.
+    pub(super) fn show_broken_clients(&mut self, server: &str) {
+        for (vital, connection) in self.vitals.connections() {
+            if connection.server != server {
+                continue;
+            }
+            let is_cut = self.vitals.broken_link_of(vital, self.ctx).is_some();
+            if (is_cut || vital.state() == State::Broken)
+                && let Some(finding) = self.attach_path_findings(vital, connection)
+            {
+                let statement = words::describe_vital(&vital.part);
+                self.show_finding(statement, Condition::Reach, &connection.client, finding);
+            }
+        }
+    }
+
+    /// A server whose tasks keep crashing may have accepted the probe between two crashes.
+    fn attach_error_of_server(&mut self, connection: &Vital) -> Option<&'v Finding> {
+        let server = server_out_of_service(connection, self.vitals, self.ctx)?;
+        let tasks = self.vitals.of_service(&server.name)?;
+        self.attach_findings(|finding| {
+            finding.severity == Severity::Error && tasks.is_explained_by(finding)
+        })
     }
 
     /// Adds the findings about a connection, or about the server at which it breaks, to the answer. Returns the worst.
@@ -206,12 +234,37 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 }
 
+/// The server of a dependency that is in use, if it has no task, or only tasks that crash.
+pub(super) fn server_out_of_service<'a>(
+    connection: &Vital,
+    vitals: &Vitals,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
+    /// A task that has run for so long keeps a server in service, even if the other replicas crash.
+    const STEADY_AGE: SignedDuration = SignedDuration::from_secs(60);
+
+    let Part::Dependency(dependency) = &connection.part else {
+        return None;
+    };
+    let health = vitals.of_service(&dependency.server)?.health;
+    if connection.is_unused || !matches!(health, Health::Starting | Health::Broken) {
+        return None;
+    }
+
+    let mut services = ctx.known_services().iter();
+    let server = services.find(|service| service.name == dependency.server && !service.job)?;
+    let state = ctx.state_of(server);
+    let mut running = state.running.iter().filter_map(|id| ctx.task(id));
+    let has_steady_task = running.any(|task| ctx.age_of(task.since) > STEADY_AGE);
+    (state.running.is_empty() || (state.is_crashing() && !has_steady_task)).then_some(server)
+}
+
 fn has_failed(vital: &Vital) -> bool {
     vital.failed_hops().next().is_some() || vital.state() == State::Broken
 }
 
 /// The error that explains why the nodes at the two ends of a connection do not reach each other.
-pub(super) fn error_on_link<'d>(
+fn error_on_link<'d>(
     connection: &Vital,
     diagnosis: &'d Diagnosis,
     ctx: &CheckContext<'_>,

@@ -1,21 +1,26 @@
-//! The verdict on a deployment, with one line of the answer (a [`Hop`]) for each service.
+//! The verdict on a deployment: what `why` says about each of its services, once waiting would change nothing.
 //!
-//! The verdict is final as soon as one service has failed for good, or once no service needs more time.
+//! That is as soon as one service has failed for good, or once no service needs more time.
 
-mod dependencies;
-mod status;
+mod lines;
+mod patience;
 
-use super::{Explanation, Hop, State, is_about};
+use super::explanation::mask_secrets;
+use super::{AnswerBuilder, Explanation, State};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
-use dependencies::warn_of_failed_connections;
-use status::ServiceStatus;
+use lines::{Line, is_failed_dependency};
+use patience::Patience;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use swarm_facts::service::Service;
-use swarm_facts::{ServiceId, SignedDuration};
-use swarm_model::conditions::observe::workload::unknown_condition;
+use swarm_facts::{ServiceId, SignedDuration, Vantage};
+use swarm_model::paths::client_services;
+use swarm_model::phrase::join_names;
+use swarm_model::requests::sent_requests;
 use swarm_model::tasks::state::changed_at;
-use swarm_model::{CheckContext, Condition, Finding};
+use swarm_model::vitals::{Health, Part};
+use swarm_model::{CheckContext, Finding, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
@@ -28,6 +33,8 @@ pub struct Deployment {
     services: BTreeSet<ServiceId>,
     /// The services of the stack that this deployment did not touch.
     left_over: Vec<String>,
+    /// How long each task has to run, beyond the time that `run` asks for.
+    survival: SignedDuration,
 }
 
 /// How far a deployment has come.
@@ -103,62 +110,35 @@ impl Deployment {
                 .into_iter()
                 .map(|service| service.name.clone())
                 .collect(),
+            survival: SignedDuration::ZERO,
         })
     }
 
-    /// Judges the deployment as it is now, and says whether waiting could change that.
+    /// Lets it pass only once each task has run for this long.
+    pub fn surviving(self, time: Duration) -> Self {
+        let survival = SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
+        Self { survival, ..self }
+    }
+
+    /// How the deployment is now, and whether waiting could change that.
     pub fn verdict(&self, examination: &Examination) -> Progress {
         let ctx = CheckContext::new(&examination.snapshot);
         let diagnosis = &examination.diagnosis;
-        let mut statuses = Vec::new();
-        for service in examination.snapshot.services.items() {
-            if self.services.contains(&service.id)
-                && let Some(status) = self.status(service, diagnosis, &ctx)
-            {
-                statuses.push((service, status));
-            }
-        }
+        let lines = self.lines(diagnosis, &ctx);
 
-        let reason_to_wait = if statuses.len() < self.services.len() {
-            Some("the managers do not list all of its services".to_owned())
-        } else {
-            diagnosis
-                .reason_swarm_is_starting()
-                .map(|gap| gap.why.to_string())
-        };
-        let has_failed = statuses
+        let is_broken = |line: &Line| line.hop.state == State::Broken;
+        let is_final = lines.iter().any(|line| line.is_final && is_broken(line))
+            || lines.iter().all(|line| line.is_final);
+        let worst = lines.iter().map(|line| line.hop.state).max();
+        let failing = lines
             .iter()
-            .any(|(_, status)| status.is_final && status.seen.state == State::Broken);
-        let has_settled =
-            reason_to_wait.is_none() && statuses.iter().all(|(_, status)| status.is_final);
+            .filter(|line| Some(line.hop.state) == worst && line.hop.state != State::Holds);
+        let related = Vec::from_iter(failing.flat_map(|line| &line.related));
+        let is_related = |cause: &&Cause| cause.findings().any(|it| related.contains(&it));
+        let causes = Vec::from_iter(diagnosis.findings.iter().filter(is_related).cloned());
 
-        let hops = self.hops(&statuses, reason_to_wait, &ctx);
-        let worst = hops
-            .iter()
-            .map(|hop| hop.state)
-            .max()
-            .unwrap_or(State::Holds);
-        let mut notes = Vec::new();
-        if !self.left_over.is_empty() {
-            notes.push(format!(
-                "Not part of this deployment: {}.",
-                self.left_over.join(", ")
-            ));
-        }
-
-        let mut causes = Vec::new();
-        if worst == State::Holds {
-            notes.extend(caveats_on_success(&statuses, diagnosis));
-        } else {
-            causes = find_causes(worst, &statuses, diagnosis);
-        }
-        if let Some(warning) = diagnosis
-            .secrets
-            .warning_for(causes.iter().flat_map(Cause::findings))
-        {
-            notes.push(format!("The {warning}."));
-        }
-
+        let mut hops = Vec::from_iter(lines.into_iter().map(|line| line.hop));
+        mask_secrets(&mut hops, &mut [], ctx.snapshot);
         let answer = Explanation {
             question: self.name.clone(),
             is_masked: false,
@@ -168,78 +148,174 @@ impl Deployment {
             elsewhere: Vec::new(),
             suspect: None,
             leads: Vec::new(),
-            note: (!notes.is_empty()).then(|| notes.join(" ")),
+            note: None,
         };
-        Progress {
-            answer,
-            is_final: has_failed || has_settled,
-        }
+        Progress { answer, is_final }
     }
 
-    /// One hop for each service, and an unknown hop if the deployment as a whole has to wait.
-    fn hops(
-        &self,
-        statuses: &[(&Service, ServiceStatus<'_>)],
-        reason_to_wait: Option<String>,
-        ctx: &CheckContext<'_>,
-    ) -> Vec<Hop> {
-        let mut observations: Vec<_> = statuses
-            .iter()
-            .map(|(service, status)| (service.name.as_str(), status.seen.clone()))
-            .collect();
-        if let Some(reason) = reason_to_wait {
-            observations.push((
-                &self.name,
-                unknown_condition(Condition::Progress, &self.name, reason, ctx),
-            ));
-        }
+    fn deployed<'a>(&self, ctx: &CheckContext<'a>) -> Vec<&'a Service> {
+        let listed = ctx.snapshot.services.items().iter();
+        listed
+            .filter(|service| self.services.contains(&service.id))
+            .collect()
+    }
 
-        let withheld = swarm_facts::hidden::withheld_on(&[ctx.snapshot]);
-        let mut hops = Vec::new();
-        for (name, mut observation) in observations {
-            observation.evidence = withheld.mask(&observation.evidence);
-            hops.push(Hop::new(name, observation));
+    /// One line for each service and each configured URL, and one more if the deployment as a whole has to wait.
+    fn lines(&self, diagnosis: &Diagnosis, ctx: &CheckContext<'_>) -> Vec<Line> {
+        let deployed = self.deployed(ctx);
+        let found = findings_about(&deployed, diagnosis);
+        let workloads = client_services(ctx, |_, _| ());
+        let mut builder = AnswerBuilder::new(ctx, &workloads, diagnosis, &found);
+        let patience = Patience::new(&deployed, self.survival, diagnosis, ctx);
+
+        let mut lines = Vec::new();
+        for service in &deployed {
+            lines.extend(builder.line_of(service, &patience));
         }
-        hops
+        let reason_to_wait = if lines.len() < self.services.len() {
+            Some("the managers do not list all of its services".to_owned())
+        } else {
+            let starting = diagnosis.reason_swarm_is_starting();
+            starting.map(|gap| gap.why.to_string())
+        };
+        lines.extend(reason_to_wait.map(|reason| Line {
+            hop: builder.open_hop(&self.name, reason),
+            is_final: false,
+            related: Vec::new(),
+        }));
+        lines.extend(builder.lines_of_urls(&patience));
+        lines
+    }
+
+    /// Ends an answer with the verdict, and with what was not tried. `waited` is the time that the user has allowed.
+    pub fn conclude(
+        &self,
+        progress: Progress,
+        waited: Duration,
+        examination: &Examination,
+    ) -> Explanation {
+        let diagnosis = &examination.diagnosis;
+        let mut answer = progress.answer.with_missing_nodes(diagnosis);
+        let name = &self.name;
+        let mut sentences = vec![match answer.state() {
+            State::Holds => format!("Passed: {name} runs as it was deployed."),
+            State::Broken => format!("Failed: the deployment of {name} does not work."),
+            State::Unknown if progress.is_final => {
+                format!("Undecided: {name} was not seen to work.")
+            }
+            State::Unknown => format!("The outcome is still open after {} s.", waited.as_secs()),
+        }];
+
+        if answer.state() == State::Holds {
+            sentences.extend(self.caveats(examination));
+        }
+        let limits_of_vantage = answer.note.take();
+        sentences.extend(limits_of_vantage.filter(|_| answer.state() != State::Broken));
+        if !self.left_over.is_empty() {
+            let names = self.left_over.join(", ");
+            sentences.push(format!("Not part of this deployment: {names}."));
+        }
+        let quoted = answer.causes.iter().flat_map(Cause::findings);
+        let warning = diagnosis.secrets.warning_for(quoted);
+        sentences.extend(warning.map(|warning| format!("The {warning}.")));
+
+        answer.note = Some(sentences.join(" "));
+        answer
+    }
+
+    /// What a deployment that has passed was not tried for, and the failed connections that it may not need.
+    fn caveats(&self, examination: &Examination) -> Vec<String> {
+        let ctx = CheckContext::new(&examination.snapshot);
+        let diagnosis = &examination.diagnosis;
+        let header = &diagnosis.header;
+        let deployed = self.deployed(&ctx);
+        let names = BTreeSet::from_iter(deployed.iter().map(|service| &service.name));
+        let dependencies = diagnosis.vitals.iter().filter(
+            |vital| matches!(&vital.part, Part::Dependency(to) if names.contains(&to.client)),
+        );
+
+        let mut caveats = Vec::new();
+        if sent_requests(&ctx).is_empty() {
+            caveats.push(
+                "No request was sent, so a site that answers with errors passes too; \
+                 list it under `urls` in the configuration, or add --sites."
+                    .to_owned(),
+            );
+        }
+        let cannot_probe = header.vantage == Vantage::Container || header.unprivileged;
+        let mut used = dependencies.clone().filter(|vital| !vital.is_unused);
+        if cannot_probe && used.any(|vital| vital.health == Health::NotTried) {
+            caveats.push("Its connections were not probed; that needs root on a node.".to_owned());
+        // If a node was to be examined and was not, --all-nodes has already been tried.
+        } else if header.other_task_nodes > 0 && diagnosis.not_examined().next().is_none() {
+            caveats.push(
+                "The tasks on other nodes were not examined from inside; --all-nodes does that."
+                    .to_owned(),
+            );
+        }
+        caveats.extend(describe_unread_output(&deployed, &ctx));
+        for vital in dependencies.filter(|vital| is_failed_dependency(vital)) {
+            caveats.push(format!("Warning: {}.", vital.evidence));
+        }
+        caveats
     }
 }
 
-/// The root causes that concern the services in this state.
-fn find_causes(
-    state: State,
-    statuses: &[(&Service, ServiceStatus<'_>)],
-    diagnosis: &Diagnosis,
-) -> Vec<Cause> {
-    let is_relevant = |finding: &Finding| {
-        statuses
-            .iter()
-            .filter(|(_, status)| status.seen.state == state)
-            .any(|(service, status)| {
-                is_about(finding, &service.name) || status.error == Some(finding)
-            })
+/// The findings that say that something does not work, except those about other deployments.
+fn findings_about(deployed: &[&Service], diagnosis: &Diagnosis) -> Vec<Finding> {
+    let own = BTreeSet::from_iter(deployed.iter().map(|service| service.name.as_str()));
+    let mut needed = own.clone();
+    for vital in diagnosis.vitals.iter() {
+        if let Part::Dependency(to) = &vital.part
+            && own.contains(to.client.as_str())
+        {
+            needed.insert(&to.server);
+        }
+    }
+
+    let is_of_others = |finding: &Finding| {
+        let blamed = Vec::from_iter(finding.places().chain(&finding.needs));
+        // It is not enough that a proxy's routes lead there, because a wrong port may be the proxy's own mistake.
+        let blames_other_backend = |backend: &Subject| {
+            let is_other = service_name(backend).is_some_and(|name| {
+                !own.contains(name) && diagnosis.vitals.of_service(name).is_some()
+            });
+            is_other && blamed.contains(&backend)
+        };
+        let named = blamed.iter().copied().chain(&finding.leads_to);
+        let services = Vec::from_iter(named.filter_map(service_name));
+
+        (!services.is_empty() && !services.iter().any(|name| needed.contains(name)))
+            || (!finding.leads_to.is_empty() && finding.leads_to.iter().all(blames_other_backend))
     };
     diagnosis
-        .findings
-        .iter()
-        .filter(|cause| cause.findings().any(is_relevant))
+        .all_findings()
+        .filter(|finding| finding.broken().next().is_some() && !is_of_others(finding))
         .cloned()
         .collect()
 }
 
-fn caveats_on_success(
-    statuses: &[(&Service, ServiceStatus<'_>)],
-    diagnosis: &Diagnosis,
-) -> Vec<String> {
-    let mut caveats = Vec::new();
-    let has_unexamined_tasks = diagnosis.header.other_task_nodes > 0;
-    // If a node was to be examined and was not, --all-nodes has already been tried.
-    let has_missed_node = diagnosis.not_examined().next().is_some();
-    if has_unexamined_tasks && !has_missed_node {
-        caveats.push(
-            "The tasks on other nodes were not examined from inside; --all-nodes does that."
-                .to_owned(),
-        );
+fn service_name(subject: &Subject) -> Option<&str> {
+    match subject {
+        Subject::Service(name) => Some(name),
+        _ => None,
     }
-    caveats.extend(warn_of_failed_connections(statuses, diagnosis));
-    caveats
+}
+
+/// Names the running services whose output was not read.
+fn describe_unread_output<'a>(deployed: &[&'a Service], ctx: &CheckContext<'a>) -> Option<String> {
+    let hosts = ctx.snapshot.hosts.iter();
+    let clients = hosts.filter_map(|host| host.clients.peek()).flatten();
+    let read = clients.filter(|client| client.unseen.is_none() && client.unread_output.is_none());
+    let read = BTreeSet::from_iter(read.map(|client| &client.service));
+
+    let unread = deployed.iter().filter(|service| {
+        !read.contains(&service.name) && !ctx.state_of(service).running.is_empty()
+    });
+    let names = Vec::from_iter(unread.map(|service| &service.name));
+    match names.len() {
+        0 => None,
+        1..=3 => Some(format!("The log of {} was not read.", join_names(&names))),
+        many => Some(format!("The logs of {many} services were not read.")),
+    }
 }

@@ -169,7 +169,7 @@ pub fn explain(
     .with_missing_nodes(diagnosis))
 }
 
-fn mask_secrets(hops: &mut [Hop], leads: &mut [String], snapshot: &Snapshot) {
+pub(super) fn mask_secrets(hops: &mut [Hop], leads: &mut [String], snapshot: &Snapshot) {
     let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
     for hop in hops {
         for text in [&mut hop.what, &mut hop.failure, &mut hop.detail] {

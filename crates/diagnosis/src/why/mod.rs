@@ -83,20 +83,8 @@ fn answer<'a>(
     diagnosis: &Diagnosis,
 ) -> Result<WhyAnswer, UnknownName> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let model = Model {
-        ctx,
-        observed: &diagnosis.observed,
-        found: &found,
-    };
     let client_services = client_services(ctx, |_, _| ());
-    let mut builder = AnswerBuilder {
-        ctx,
-        client_services: &client_services,
-        model,
-        diagnosis,
-        vitals: &diagnosis.vitals,
-        answer: WhyAnswer::default(),
-    };
+    let mut builder = AnswerBuilder::new(ctx, &client_services, diagnosis, &found);
 
     match (question, visit) {
         (Question::Name(name), _) => builder.show_named(name)?,
@@ -121,6 +109,27 @@ fn answer<'a>(
 }
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
+    /// `found` has the findings of the run that may become part of an answer.
+    fn new(
+        ctx: &'v CheckContext<'a>,
+        client_services: &'v [ClientService<'a>],
+        diagnosis: &'v Diagnosis,
+        found: &'v [Finding],
+    ) -> Self {
+        Self {
+            ctx,
+            client_services,
+            model: Model {
+                ctx,
+                observed: &diagnosis.observed,
+                found,
+            },
+            diagnosis,
+            vitals: &diagnosis.vitals,
+            answer: WhyAnswer::default(),
+        }
+    }
+
     fn show(&mut self, statement: impl Into<Statement>, seen: Observation) {
         self.answer.hops.push(Hop::new(statement, seen));
     }

@@ -3,6 +3,7 @@
 //! A hop is one thing that must hold for the answer to be "it works". A lead is a possible cause that nothing confirms.
 
 use crate::machine::json::{self, finding::JsonFinding};
+use crate::parts::evidence;
 use serde::Serialize;
 use std::io::{self, Write};
 use swarm_diagnosis::why::Explanation;
@@ -18,16 +19,41 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 /// The widest that the column of statements gets.
 const MAX_COLUMN: usize = 36;
 
+/// How the answer for people differs from the plain one.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Detail {
+    /// Whether the note is the verdict on a deployment, which comes last.
+    pub ends_with_note: bool,
+    /// The time of the run, if each cause is to be shown with its evidence.
+    pub evidence_as_of: Option<Timestamp>,
+}
+
 /// Writes the answer for people.
 pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
+    text_in_detail(answer, Detail::default(), terminal, out)
+}
+
+/// Like [`text`], with a choice of what is shown.
+pub fn text_in_detail(
+    answer: &Explanation,
+    detail: Detail,
+    terminal: Terminal,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let writer = &mut ReportWriter::new(out, terminal);
+    let note = answer.note.as_deref();
     write_hops(writer, answer)?;
-    if let Some(note) = &answer.note {
-        writer.flow(Indent(0, 2), &[Span::new(Style::Faint, note.as_str())])?;
+    if let Some(note) = note.filter(|_| !detail.ends_with_note) {
+        writer.flow(Indent(0, 2), &[Span::new(Style::Faint, note)])?;
     }
-    write_first_cause(writer, answer)?;
+    write_causes(writer, answer, detail.evidence_as_of)?;
     write_leads(writer, answer)?;
-    suggest_all_nodes(writer, answer)
+    suggest_all_nodes(writer, answer)?;
+    if let Some(verdict) = note.filter(|_| detail.ends_with_note) {
+        writer.blank()?;
+        writer.flow(Indent(0, 2), &[Span::plain(verdict)])?;
+    }
+    Ok(())
 }
 
 fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result<()> {
@@ -70,8 +96,14 @@ fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result
     Ok(())
 }
 
-fn write_first_cause(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result<()> {
-    if let Some(cause) = answer.causes.first() {
+/// Writes the first cause, or all of them if their evidence is wanted.
+fn write_causes(
+    writer: &mut ReportWriter<'_>,
+    answer: &Explanation,
+    evidence_as_of: Option<Timestamp>,
+) -> io::Result<()> {
+    let shown = evidence_as_of.map_or(1, |_| answer.causes.len());
+    for cause in answer.causes.iter().take(shown) {
         let finding = &cause.finding;
         writer.blank()?;
         writer.flow(
@@ -81,12 +113,19 @@ fn write_first_cause(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io:
                 format!("Cause: {}", finding.summary),
             )],
         )?;
+        if let Some(taken) = evidence_as_of {
+            for piece in finding.evidence() {
+                let origin = format!("{}: ", evidence::origin(piece, taken));
+                let text = Span::plain(evidence::text(piece));
+                writer.flow(Indent(2, 4), &[Span::new(Style::Faint, origin), text])?;
+            }
+        }
         if let Some(remedy) = &finding.remedy {
             crate::parts::remedy::write(writer, 0, remedy)?;
         }
     }
 
-    let more = answer.causes.len().saturating_sub(1);
+    let more = answer.causes.len().saturating_sub(shown);
     if more > 0 {
         writer.flow(
             Indent(0, 2),
@@ -111,7 +150,7 @@ fn write_leads(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Resul
         };
         let has_working_hop = answer.hops.iter().any(|hop| hop.state == State::Holds);
         let excluded = if has_working_hop {
-            "; the ticks above are ruled out"
+            "; each line with a tick was seen to work"
         } else {
             ""
         };

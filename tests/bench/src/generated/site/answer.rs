@@ -6,6 +6,7 @@ use crate::report::{KERNEL, has_word};
 use anyhow::Result;
 use serde::Serialize;
 use serde_json::Value;
+use std::panic::resume_unwind;
 use std::time::Duration;
 
 /// The folder on the manager with the texts, documents and bundles of one trial.
@@ -39,6 +40,17 @@ pub struct Answers {
     pub url: Answer,
     /// The exit code of `why --wait`.
     pub wait_exit: i32,
+    /// That of `why --wait --api-only`.
+    pub api_exit: i32,
+    /// Those of both with the page under `urls`. The baseline is not asked that.
+    pub listed_exits: Option<[i32; 2]>,
+}
+
+/// The rights with which the gate is asked.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Rights {
+    Root,
+    Api,
 }
 
 /// A right answer has one of the places and one of the words for the setting.
@@ -78,12 +90,38 @@ impl Doctor<'_> {
         Ok(self.grade(exit, &file, expected))
     }
 
-    pub(super) fn why_wait(&self, deployed: &str) -> Result<i32> {
+    /// Asks as root and through the API at the same time. With `url`, that page is under `urls`.
+    pub(super) fn why_wait(&self, deployed: &str, url: Option<&str>) -> Result<[i32; 2]> {
+        std::thread::scope(|scope| {
+            let api = scope.spawn(|| self.ask_gate(deployed, Rights::Api, url));
+            let root = self.ask_gate(deployed, Rights::Root, url)?;
+            Ok([
+                root,
+                api.join().unwrap_or_else(|panic| resume_unwind(panic))?,
+            ])
+        })
+    }
+
+    fn ask_gate(&self, deployed: &str, rights: Rights, url: Option<&str>) -> Result<i32> {
         let limit = swarm_lab::slowed(DEPLOYMENT_TIMEOUT).as_secs();
-        self.ask(&format!(
-            "why {deployed} --wait {limit}s > {}-wait.txt 2>&1",
-            self.label
-        ))
+        let mut file = format!("{}-wait-{rights:?}", self.label).to_lowercase();
+        let mut question = format!("why {deployed} --wait {limit}s");
+        if let Some(url) = url {
+            file += "-urls";
+            let manager = self.site.manager();
+            let own = manager
+                .read_file("/etc/swarm-doctor.toml")
+                .unwrap_or_default();
+            let config = format!("urls = [{url:?}]\n{}", String::from_utf8_lossy(&own));
+            manager.write_file(&format!("{ANSWERS}/{file}.toml"), config)?;
+            question += &format!(" --config {file}.toml");
+        }
+
+        let question = format!("{question} > {file}.txt 2>&1");
+        match rights {
+            Rights::Root => self.ask(&question),
+            Rights::Api => self.execute(&format!("{question} --api-only --timeout 10s")),
+        }
     }
 
     fn ask(&self, question: &str) -> Result<i32> {

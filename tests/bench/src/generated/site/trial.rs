@@ -84,7 +84,7 @@ pub(super) fn carry_out(
         let waits = Vec::from_iter(
             doctors
                 .iter()
-                .map(|doctor| scope.spawn(|| doctor.why_wait(&deployment))),
+                .map(|doctor| scope.spawn(|| doctor.why_wait(&deployment, None))),
         );
         (ask_run(site, &plan, &doctors, &expected), join_all(waits))
     });
@@ -101,6 +101,7 @@ pub(super) fn carry_out(
                 .collect(),
         )
     })?;
+    let listed_exits = doctors[0].why_wait(&deployment, Some(&url))?;
     let later_symptom = site.outside().failure(drawn, page)?;
     let outcome = match (&symptom, &later_symptom) {
         (Some(_), Some(_)) => Outcome::Broken,
@@ -109,16 +110,19 @@ pub(super) fn carry_out(
         _ => Outcome::Unsteady,
     };
 
-    let mut answers = runs
-        .into_iter()
-        .zip(urls)
-        .zip(waits)
-        .map(|((run, url), wait_exit)| Answers {
-            run,
-            url,
-            wait_exit,
-        });
-    let doctor = answers.next().context("no doctor was asked")?;
+    let mut answers =
+        runs.into_iter()
+            .zip(urls)
+            .zip(waits)
+            .map(|((run, url), [wait_exit, api_exit])| Answers {
+                run,
+                url,
+                wait_exit,
+                api_exit,
+                listed_exits: None,
+            });
+    let mut doctor = answers.next().context("no doctor was asked")?;
+    doctor.listed_exits = Some(listed_exits);
     let is_repaired = bench.as_printed
         && outcome == Outcome::Broken
         && doctor.url.type_remedy(site)

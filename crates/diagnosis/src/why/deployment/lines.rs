@@ -1,0 +1,156 @@
+//! Sums up the answer of `why SERVICE` in one line, and gives each configured URL a line.
+
+use super::patience::Patience;
+use crate::why::{AnswerBuilder, Hop, State, WhyAnswer};
+use swarm_facts::service::Service;
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::conditions::Basis;
+use swarm_model::conditions::observe::workload::{rolled_back, unknown_condition};
+use swarm_model::requests::{sent_requests, unsent_requests};
+use swarm_model::vitals::{Connection, Health, Part, Vital};
+use swarm_model::{Condition, Finding, Severity};
+
+/// What is said about one service or site.
+pub(super) struct Line {
+    pub(super) hop: Hop,
+    /// Whether waiting would change nothing.
+    pub(super) is_final: bool,
+    /// The findings that may explain it.
+    pub(super) related: Vec<Finding>,
+}
+
+impl<'a> AnswerBuilder<'a, '_> {
+    /// The service's own tasks decide first, then its first broken hop, and then anything that is still open.
+    pub(super) fn line_of(
+        &mut self,
+        service: &'a Service,
+        patience: &Patience<'a, '_>,
+    ) -> Option<Line> {
+        let name = service.name.as_str();
+        let tasks = self.vitals.of_service(name)?;
+        self.show_service(service);
+        self.show_broken_clients(name);
+        let WhyAnswer { hops, related, .. } = std::mem::take(&mut self.answer);
+
+        let vitals = Vec::from_iter(self.vitals.iter().filter(|vital| vital.belongs_to(name)));
+        let errors = Vec::from_iter(related.iter().filter(|finding| is_error(finding)));
+        // A hop may be broken by a fault of another deployment, whose error is not among the related ones.
+        let broken = hops
+            .into_iter()
+            .find(|hop| hop.state == State::Broken && !errors.is_empty());
+        let workload = self.client_service(name);
+
+        let (hop, is_final) = if let Some(rollback) = rolled_back(service, self.ctx) {
+            (Hop::new(name, rollback), true)
+        } else if matches!(tasks.health, Health::Starting | Health::Broken) {
+            let has_failed = tasks.health == Health::Broken && !patience.may_still_start(service);
+            (Hop::new(name, tasks.observation()), has_failed)
+        } else if let Some(hop) = broken {
+            let may_pass = errors.iter().all(|error| patience.may_pass(error, &vitals));
+            (sum_up(name, hop), !may_pass)
+        } else if let Some(reason) = patience.reason_to_wait(service, workload, &vitals) {
+            (self.open_hop(name, reason), false)
+        } else if let Some(vital) = vitals
+            .iter()
+            .find(|vital| self.misses_database(name, vital))
+        {
+            let hop = self.open_hop(name, vital.evidence.clone());
+            (hop, !patience.is_switching)
+        } else {
+            (Hop::new(name, tasks.observation()), true)
+        };
+        Some(Line {
+            hop,
+            is_final,
+            related,
+        })
+    }
+
+    /// Whether this is a connection from the client to a database, which fails although no error confirms that it is needed.
+    fn misses_database(&self, client: &str, vital: &Vital) -> bool {
+        let Part::Dependency(connection) = &vital.part else {
+            return false;
+        };
+        let ends = (connection.client.clone(), connection.target.clone());
+        let mut ignored = self.diagnosis.ignored.iter();
+        connection.client == client
+            && is_failed_dependency(vital)
+            && self.leads_to_database(connection)
+            && !ignored.any(|ignored| ignored.finding.connections.contains(&ends))
+    }
+
+    fn leads_to_database(&self, connection: &Connection) -> bool {
+        let server = self.client_service(&connection.server);
+        let client = self.client_service(&connection.client);
+        let mut settings = client.iter().flat_map(|client| client.dependencies.iter());
+        server.is_some_and(|server| server.service.is_some_and(|it| is_stateful(&it.image)))
+            || settings.any(|named| named.host == connection.host && named.is_inner_database())
+    }
+
+    /// A line for each URL of the configuration, unless it fails at a backend of another deployment.
+    pub(super) fn lines_of_urls(&self, patience: &Patience<'a, '_>) -> Vec<Line> {
+        let sent = sent_requests(self.ctx);
+        let mut lines = Vec::new();
+        for vital in self.vitals.iter() {
+            let Part::Site(site) = &vital.part else {
+                continue;
+            };
+            let is_discovered = sent
+                .iter()
+                .any(|sent| sent.request.digest == site.digest && sent.request.is_discovered);
+            let findings = self.diagnosis.all_findings();
+            let related = Vec::from_iter(findings.filter(|finding| vital.is_explained_by(finding)));
+            let is_elsewhere = |finding: &&Finding| {
+                !finding.leads_to.is_empty() && !self.model.found.contains(finding)
+            };
+            if !is_discovered && !related.iter().any(is_elsewhere) {
+                lines.push(Line {
+                    hop: Hop::new(site.host.as_str(), vital.observation()),
+                    is_final: vital.state() == State::Holds || !patience.is_switching,
+                    related: related.into_iter().cloned().collect(),
+                });
+            }
+        }
+
+        for (unsent, _) in unsent_requests(self.ctx) {
+            if unsent.why.is_inconclusive() {
+                let reason = format!("no request was sent: {}", unsent.why);
+                lines.push(Line {
+                    hop: self.open_hop(&unsent.site, reason),
+                    is_final: true,
+                    related: Vec::new(),
+                });
+            }
+        }
+        lines
+    }
+
+    pub(super) fn open_hop(&self, name: &str, reason: String) -> Hop {
+        let seen = unknown_condition(Condition::Progress, name, reason, self.ctx);
+        Hop::new(name, seen)
+    }
+}
+
+fn is_error(finding: &Finding) -> bool {
+    finding.severity == Severity::Error
+}
+
+/// Whether a setting names a server that does not answer, and something suggests that it is in use.
+pub(super) fn is_failed_dependency(vital: &Vital) -> bool {
+    matches!(vital.part, Part::Dependency(_))
+        && !vital.is_unused
+        && vital.failed_hops().next().is_some()
+}
+
+/// Puts a broken hop under the name of its service. The summary of a finding needs no introduction.
+fn sum_up(name: &str, mut hop: Hop) -> Hop {
+    if hop
+        .observations
+        .iter()
+        .all(|seen| seen.basis != Basis::Finding)
+    {
+        hop.detail = format!("{}: {}", hop.failure, hop.detail);
+    }
+    (hop.what, hop.failure) = (name.to_owned(), name.to_owned());
+    hop
+}
