@@ -9,7 +9,7 @@ use crate::network::probe::tcp;
 use crate::workloads::netns::connect_all;
 use crate::{io_gap, join_all};
 use nix::sched::{CloneFlags, setns};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -170,17 +170,35 @@ fn mesh_targets(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
 
     let mut targets = Vec::new();
     for port in ports {
-        let tasks = ingress
-            .servers
-            .iter()
+        let servers = ingress.servers.iter();
+        let tasks = servers
             .filter(|server| server.service == port.service)
             .flat_map(|server| &server.tasks);
-        for addr in tasks.take(MAX_CONNECTS_PER_PORT) {
+        let serving = tasks_with_port(port.published, tasks.copied().collect(), sandbox);
+        for addr in serving.iter().take(MAX_CONNECTS_PER_PORT) {
             targets.push(SocketAddr::new(*addr, port.published));
         }
     }
     targets.truncate(MAX_CONNECTS);
     targets
+}
+
+/// While an update changes the ports of a service, its old and its new tasks have different ones.
+fn tasks_with_port(port: u16, mut tasks: Vec<IpAddr>, sandbox: &Sandbox) -> Vec<IpAddr> {
+    if let Some(maps) = &sandbox.maps {
+        let backends = Vec::from_iter(maps.ports.iter().filter(|backend| backend.port == port));
+        // A port that the map has lost is tried at all tasks.
+        tasks.retain(|task| backends.is_empty() || backends.iter().any(|it| it.addr == *task));
+        return tasks;
+    }
+
+    // IPVS has a mark for each set of ports, and it is not known which is whose.
+    let backends = sandbox.backends.iter().flatten();
+    let own = backends.filter(|backend| backend.weight > 0 && tasks.contains(&backend.addr));
+    if BTreeSet::from_iter(own.map(|backend| backend.mark)).len() > 1 {
+        tasks.clear();
+    }
+    tasks
 }
 
 fn is_tcp_port_of_service(port: &MeshPort, sandbox: &Sandbox, ingress: &Network) -> bool {
@@ -200,6 +218,7 @@ fn is_tcp_port_of_service(port: &MeshPort, sandbox: &Sandbox, ingress: &Network)
 mod tests {
     use super::*;
     use swarm_facts::balancer::Rules;
+    use swarm_facts::balancer::maps::{Maps, PortBackend};
     use swarm_facts::network::VirtualServer;
 
     #[test]
@@ -240,6 +259,29 @@ mod tests {
         assert_eq!(
             mesh_targets(&sandbox, &ingress),
             [SocketAddr::from(([10, 0, 0, 5], 53))]
+        );
+    }
+
+    #[test]
+    fn an_old_task_is_not_tried_at_a_port_that_an_update_adds() {
+        let [old, new] = [5, 6].map(|host| IpAddr::from([10, 0, 0, host]));
+        let backend = |(port, addr)| PortBackend {
+            port,
+            protocol: Some(Protocol::Tcp),
+            addr,
+        };
+        let maps = Maps {
+            ports: [(80, old), (80, new), (81, new)].map(backend).into(),
+            ..Maps::default()
+        };
+        let sandbox = Sandbox {
+            maps: Some(maps),
+            ..Sandbox::default()
+        };
+        let tried = |port| tasks_with_port(port, vec![old, new], &sandbox);
+        assert_eq!(
+            [80, 81, 82].map(tried),
+            [vec![old, new], vec![new], vec![old, new]]
         );
     }
 

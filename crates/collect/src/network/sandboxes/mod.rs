@@ -218,7 +218,7 @@ fn try_balancers<'s>(
             Some(network) if network.ingress => probe.run(sandbox, path)?,
             // With direct server return, the answer does not pass the load balancer.
             Some(network) if has_table && !network.dsr => {
-                sandbox.connects_through = vip_probe::find_silent_vips(path, network)
+                sandbox.connects_through = vip_probe::find_silent_vips(sandbox, path, network)
                     .map_err(|error| io_gap(&error, "probe the VIPs"))?;
             }
             _ => {}

@@ -18,42 +18,68 @@ use swarm_facts::network::Network;
 /// Each service gets one of these.
 const UNUSED_PORTS: RangeInclusive<u16> = 2..=9;
 const MAX_ATTEMPTS_PER_VIP: usize = 4;
+/// How many containers are tried as the client.
+const MAX_CLIENTS: usize = 3;
 const MAX_CONNECTS: usize = 128;
 const MAX_CONTAINER_NAMESPACES: usize = 256;
 
-/// Connects to each VIP, and returns the connections that failed although every task of that service answers at its own
-/// address. The calling thread stays in the container's namespace.
-pub(super) fn find_silent_vips(path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
-    let port = *UNUSED_PORTS.start();
-    let servers = network.servers.iter().filter(|it| !it.tasks.is_empty());
-    // The load balancer picks a task for each connection.
-    let to_vips = servers.flat_map(|server| {
-        let attempts = server.tasks.len().min(MAX_ATTEMPTS_PER_VIP);
-        std::iter::repeat_n(SocketAddr::new(server.vip, port), attempts)
-    });
-    let to_vips = Vec::from_iter(to_vips.take(MAX_CONNECTS));
-    let has_entered = || {
-        path.parent()
-            .and_then(|all| find_container_on(network, all))
-    };
-    if to_vips.is_empty() || has_entered().is_none() {
-        return Ok(Vec::new());
-    }
-
-    let mut failed = connect_all(to_vips)?;
+/// Connects to each VIP, and returns the connections that only the load balancer can have lost: the container reaches it, and it
+/// reaches every task of that service. Either of them may have a firewall. The calling thread stays in another namespace.
+pub(super) fn find_silent_vips(
+    sandbox: &Sandbox,
+    path: &Path,
+    network: &Network,
+) -> io::Result<Vec<Connect>> {
+    let mut failed = connect_to_vips(sandbox, path, network)?;
     failed.retain(|connect| !is_answered(connect) && !connect.outcome.is_untested());
     failed.dedup_by_key(|connect| connect.addr);
+    if failed.is_empty() || !try_enter(path).unwrap_or(false) {
+        return Ok(Vec::new());
+    }
 
     let tasks_behind = |connect: &Connect| {
         let server = network.servers.iter().find(|it| it.vip == connect.addr);
         server.map_or(&[][..], |server| &server.tasks)
     };
     let to_tasks = failed.iter().flat_map(tasks_behind).take(MAX_CONNECTS);
-    let mut answered = connect_all(to_tasks.map(|task| (*task, port).into()).collect())?;
+    let mut answered = connect_all(to_tasks.copied().map(at_unused_port).collect())?;
     answered.retain(is_answered);
     let has_answered = |task: &IpAddr| answered.iter().any(|connect| connect.addr == *task);
     failed.retain(|connect| tasks_behind(connect).iter().all(has_answered));
     Ok(failed)
+}
+
+/// The connections from the first container that reaches the load balancer's own address.
+fn connect_to_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
+    let servers = &network.servers;
+    let interfaces = sandbox.interfaces.iter();
+    let own_addr = interfaces
+        .flat_map(|interface| &interface.addresses)
+        .map(|address| address.addr)
+        .find(|addr| {
+            network.subnet_of(*addr).is_some() && servers.iter().all(|it| it.vip != *addr)
+        });
+    // The load balancer picks a task for each connection.
+    let vips = servers.iter().flat_map(|server| {
+        std::iter::repeat_n(server.vip, server.tasks.len().min(MAX_ATTEMPTS_PER_VIP))
+    });
+    let vips = Vec::from_iter(vips.take(MAX_CONNECTS));
+    let Some(own_addr) = own_addr.filter(|_| !vips.is_empty()) else {
+        return Ok(Vec::new());
+    };
+
+    for _entered in enter_containers_on(network, path).take(MAX_CLIENTS) {
+        let targets = vips.iter().copied().chain([own_addr]);
+        let mut connects = connect_all(targets.map(at_unused_port).collect())?;
+        if connects.pop().as_ref().is_some_and(is_answered) {
+            return Ok(connects);
+        }
+    }
+    Ok(Vec::new())
+}
+
+fn at_unused_port(addr: IpAddr) -> SocketAddr {
+    SocketAddr::new(addr, *UNUSED_PORTS.start())
 }
 
 fn is_answered(connect: &Connect) -> bool {
@@ -72,10 +98,7 @@ pub(super) fn follow_doubtful_vips(
         addr: (server.vip, port).into(),
         backends: sandbox.possible_backends(network, server),
     }));
-    let Some(client) = path
-        .parent()
-        .and_then(|all| find_container_on(network, all))
-    else {
+    let Some(client) = enter_containers_on(network, path).next() else {
         return Ok(Vec::new());
     };
 
@@ -90,17 +113,19 @@ pub(super) fn follow_doubtful_vips(
     Ok(followed)
 }
 
-/// The engine names the namespace of a container with hex digits only.
-fn find_container_on(network: &Network, directory: &Path) -> Option<PathBuf> {
-    let entries = fs::read_dir(directory).ok()?.flatten();
+/// Enters each container on the network in turn, and yields its namespace. These lie beside that of the load `balancer`, and the
+/// engine names them with hex digits only.
+fn enter_containers_on(network: &Network, balancer: &Path) -> impl Iterator<Item = PathBuf> {
+    let directory = balancer.parent().and_then(|all| fs::read_dir(all).ok());
+    let entries = directory.into_iter().flatten().flatten();
     let containers = entries.filter(|entry| {
         let name = entry.file_name();
         name.as_encoded_bytes().iter().all(u8::is_ascii_hexdigit)
     });
-    let mut paths = containers
+    containers
         .take(MAX_CONTAINER_NAMESPACES)
-        .map(|entry| entry.path());
-    paths.find(|path| try_enter(path).unwrap_or(false) && has_address_on(network))
+        .map(|entry| entry.path())
+        .filter(|path| try_enter(path).unwrap_or(false) && has_address_on(network))
 }
 
 fn has_address_on(network: &Network) -> bool {
