@@ -30,9 +30,7 @@ pub(super) fn find_silent_vips(
     path: &Path,
     network: &Network,
 ) -> io::Result<Vec<Connect>> {
-    let mut failed = connect_to_vips(sandbox, path, network)?;
-    failed.retain(|connect| !is_answered(connect) && !connect.outcome.is_untested());
-    failed.dedup_by_key(|connect| connect.addr);
+    let mut failed = find_failed_vips(sandbox, path, network)?;
     if failed.is_empty() || !try_enter(path).unwrap_or(false) {
         return Ok(Vec::new());
     }
@@ -49,8 +47,8 @@ pub(super) fn find_silent_vips(
     Ok(failed)
 }
 
-/// The connections from the first container that reaches the load balancer's own address.
-fn connect_to_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
+/// The VIPs that fail from each container that was tried. One counts only if it reaches the load balancer's own address.
+fn find_failed_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
     let servers = &network.servers;
     let interfaces = sandbox.interfaces.iter();
     let own_addr = interfaces
@@ -63,19 +61,28 @@ fn connect_to_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Res
     let vips = servers.iter().flat_map(|server| {
         std::iter::repeat_n(server.vip, server.tasks.len().min(MAX_ATTEMPTS_PER_VIP))
     });
-    let vips = Vec::from_iter(vips.take(MAX_CONNECTS));
+    let mut vips = Vec::from_iter(vips.take(MAX_CONNECTS));
     let Some(own_addr) = own_addr.filter(|_| !vips.is_empty()) else {
         return Ok(Vec::new());
     };
 
+    let mut failed = Vec::new();
     for _entered in enter_containers_on(network, path).take(MAX_CLIENTS) {
         let targets = vips.iter().copied().chain([own_addr]);
         let mut connects = connect_all(targets.map(at_unused_port).collect())?;
-        if connects.pop().as_ref().is_some_and(is_answered) {
-            return Ok(connects);
+        if !connects.pop().as_ref().is_some_and(is_answered) {
+            continue;
+        }
+
+        failed = connects;
+        failed.retain(|connect| !is_answered(connect) && !connect.outcome.is_untested());
+        failed.dedup_by_key(|connect| connect.addr);
+        vips.retain(|vip| failed.iter().any(|connect| connect.addr == *vip));
+        if vips.is_empty() {
+            break;
         }
     }
-    Ok(Vec::new())
+    Ok(failed)
 }
 
 fn at_unused_port(addr: IpAddr) -> SocketAddr {
