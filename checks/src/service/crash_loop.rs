@@ -1,3 +1,5 @@
+mod clean_exits;
+
 use super::cause::Failure;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
@@ -23,6 +25,7 @@ check! {
     /// Swarm starts a new task after each exit, so the service is available for seconds at a time and does no
     /// lasting work. Exit code 137 together with a memory limit points to the kernel's OOM killer. The error
     /// `unhealthy container` means that the service's own health check failed and the engine killed the container.
+    /// A service that runs now is a warning if its last two tasks exited with 0 within 15 minutes.
     ///
     /// ## How to fix it
     /// Read the last lines that the program wrote. For a failing health check, compare its `start_period` with the
@@ -31,7 +34,7 @@ check! {
     /// ## When it is wrong
     /// A program that is meant to exit belongs in a job, or in a service with `--restart-condition none`. Kills from
     /// outside, such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine
-    /// or its host does not count. Clean exits at least 20 s apart do not count either if the service has no port, client
+    /// or its host does not count. Clean exits at least 20 s apart, or with a lengthened restart delay, do not count either if the service has no port, client
     /// or health check. The check assumes that such a service runs on a schedule.
     ///
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
@@ -73,6 +76,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         if let Some(crash_loop) = CrashLoop::find(service, ctx) {
             crash_loop.report(ctx, out)?;
+        } else {
+            clean_exits::report(service, ctx, out)?;
         }
     }
     Ok(())

@@ -202,7 +202,10 @@ impl<'a> Tasks<'a, '_> {
     fn version(&self, up_to_date: usize) -> Version {
         let update = self.service.update_state();
         let has_old_task = up_to_date < self.running.len();
-        let is_unfinished = has_old_task || self.running.len() < self.wanted;
+        // Swarm also pauses an update whose new task has done its work at once, as a migration may.
+        let lacks_tasks =
+            self.running.len() < self.wanted && describe_rest(self.service, self.ctx).is_none();
+        let is_unfinished = has_old_task || lacks_tasks;
         // Swarm's automatic rollback drops the previous specification, whereas a manual one keeps it.
         let was_rolled_back_by_swarm =
             update.is_rollback() && self.service.previous_image.is_none();

@@ -10,7 +10,8 @@ use crate::{Detail, Page, Terminal};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Outcome;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Step};
+use swarm_model::vitals::Part;
+use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Severity, Step, Subject};
 use swarm_terminal::text::{columns, count};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
@@ -154,7 +155,7 @@ impl Screen<'_> {
 
             write_spacing(writer, level)?;
             self.write_evidence(writer, &group.first.finding, level)?;
-            write_effect_and_remedy(writer, group.first, level)?;
+            write_effect_and_remedy(writer, group.first, diagnosis, level)?;
         }
 
         // Unless an error was found, incomplete checks may decide the exit code, so they are listed however little room there is.
@@ -278,18 +279,38 @@ fn repeats_summary(evidence: &Evidence, finding: &Finding) -> bool {
     })
 }
 
+/// The effect that takes a published port or a site down, if its own reason is known. It may be quicker to mend than the cause.
+fn find_effect_on_visitors<'a>(cause: &'a Cause, diagnosis: &Diagnosis) -> Option<&'a Finding> {
+    let serves_visitors = |name: &str| {
+        diagnosis.vitals.iter().any(|vital| match &vital.part {
+            Part::Port { workload, .. } => workload == name,
+            Part::Route(route) => route.server == name,
+            _ => false,
+        })
+    };
+    cause.consequences.iter().find(|effect| {
+        effect.severity == Severity::Error
+            && effect.known_error.is_some()
+            && effect.subject != cause.finding.subject
+            && matches!(&effect.subject, Subject::Service(name) if serves_visitors(name))
+    })
+}
+
 fn write_effect_and_remedy(
     writer: &mut ReportWriter<'_>,
     cause: &Cause,
+    diagnosis: &Diagnosis,
     level: DetailLevel,
 ) -> io::Result<()> {
     let Cause {
         finding,
         consequences,
     } = cause;
-    if let Some(worst) = consequences.first()
-        && level >= DetailLevel::Consequences
-    {
+    let on_visitors = find_effect_on_visitors(cause, diagnosis);
+    let worst = consequences
+        .first()
+        .filter(|_| level >= DetailLevel::Consequences);
+    if let Some(worst) = on_visitors.or(worst) {
         let more = if consequences.len() > 1 {
             format!(" (and {} more)", consequences.len() - 1)
         } else {
