@@ -15,6 +15,8 @@ pub use swarm_diagnosis::why::{Explanation, explain};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause while no manager answers, or while each examination sends requests to the sites.
 const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// A site that has failed has to answer in this many further examinations, because only some of its replicas may be broken.
+const SUCCESSES_AFTER_FAILURE: usize = 4;
 /// The shortest time between two lines of progress.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
@@ -53,9 +55,8 @@ pub(crate) async fn follow_deployment(
     console: &Console,
 ) -> Result<Answered, ExpectedError> {
     let save = why.save.as_deref();
-    let scope = scope_with_masked_urls(why, &policy);
-    // Requests begin only once the deployment works, because earlier ones would have tested the old version.
-    let mut postponed_urls = (why.sites || !policy.urls.is_empty()).then(|| policy.urls.clone());
+    let mut scope = scope_with_masked_urls(why, &policy);
+    let mut urls = policy.urls.clone().into_iter();
     let mut policy = policy.for_question(Interest::default());
     let mut pause = POLL_INTERVAL;
     let began = Instant::now();
@@ -71,17 +72,32 @@ pub(crate) async fn follow_deployment(
         examination = examination_by(&scope, save, &policy).await?;
     }
 
-    let deployment = Deployment::find(name, &examination)?.surviving(survival);
+    let mut deployment = Deployment::find(name, &examination)?.surviving(survival);
     let mut waiting = WaitingLine::default();
+    let mut answered_urls = Vec::new();
+    let mut missing_successes = 0;
     loop {
-        let progress = deployment.verdict(&examination);
-        if progress.answer.state() == State::Holds
-            && let Some(urls) = postponed_urls.take()
-        {
-            policy.urls = urls;
+        let mut progress = deployment.verdict(&examination);
+        let works = progress.answer.state() == State::Holds;
+        let has_time = began.elapsed() < limit;
+        if !works && scope.source.request.is_some() {
+            missing_successes = SUCCESSES_AFTER_FAILURE;
+        }
+
+        // Requests begin only once the deployment works, because earlier ones would have tested the old version.
+        // The URLs are asked one after the other, as `why URL` does.
+        if works && missing_successes > 0 && has_time {
+            missing_successes -= 1;
+        } else if works && (urls.len() > 0 || why.sites != policy.sites) {
+            answered_urls.extend(deployment.take_url_hops(&mut progress));
+            scope.source.request = urls.next();
+            if scope.source.request.is_some() {
+                deployment.expect_request();
+            }
             policy = policy.with_sites(why.sites);
             pause = SLOW_POLL_INTERVAL;
-        } else if progress.is_final || began.elapsed() >= limit {
+        } else if progress.is_final || !has_time {
+            progress.answer.hops.append(&mut answered_urls);
             let answer = deployment.conclude(progress, limit, &examination);
             return Ok((answer, examination.diagnosis));
         } else {

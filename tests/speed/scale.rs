@@ -8,12 +8,14 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Instant;
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::why::Deployment;
 use swarm_doctor::bundle::Writer;
 use swarm_doctor::examine::offline;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::rules::Catalogue;
 use swarm_facts::bundle::Bundle;
-use swarm_facts::{Snapshot, are_paired};
+use swarm_facts::{Snapshot, Vantage, are_paired};
 use swarm_model::{CheckContext, Findings};
 use swarm_support::{fixtures, folder_bundle};
 
@@ -233,6 +235,7 @@ fn with_services(count: usize) -> Bundle {
     service["Spec"]["Mode"]["Replicated"]["Replicas"] = 9.into();
     service["Spec"]["EndpointSpec"] = json!({});
     service["Endpoint"] = json!({});
+    service["Spec"]["Labels"] = json!({"com.docker.stack.namespace": "many"});
     task["Spec"] = service["Spec"]["TaskTemplate"].clone();
     task["NetworksAttachments"] = json!([]);
     // Written one by one: as values they would take more memory than the run that is measured.
@@ -293,6 +296,30 @@ fn many_services() {
         "ten times the services take {:.1} times as long",
         whole.div_duration_f64(tenth)
     );
+}
+
+/// One round of `why STACK --wait --api-only`, without the engine's time to answer.
+#[test]
+#[ignore = "a benchmark"]
+fn gate_of_many_services() {
+    let [tenth, whole] = [50, 500].map(|count| {
+        let mut bundle = with_services(count);
+        bundle.set_vantage(Vantage::Api);
+        let round = |_| {
+            let began = Instant::now();
+            let seen = Examination::of(vec![bundle.clone().into()]).unwrap();
+            let verdict = Deployment::find("many", &seen).unwrap().verdict(&seen);
+            assert_eq!(verdict.answer.hops.len(), count);
+            began.elapsed()
+        };
+        let mut rounds: Vec<_> = (0..5).map(round).collect();
+        rounds.sort();
+        let took = rounds[2];
+        println!("{count} services: {took:.2?}, {} at most", status("VmHWM:"));
+        took
+    });
+    let ratio = whole.div_duration_f64(tenth);
+    println!("ten times the services take {ratio:.1} times as long");
 }
 
 #[test]

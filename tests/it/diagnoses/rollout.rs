@@ -300,6 +300,22 @@ fn only_a_rollback_by_swarm_is_a_failure() {
 }
 
 #[test]
+fn a_list_of_tasks_that_is_late_decides_nothing() {
+    let bundle = swarm_doctor::bundle::read(&path(TWO_NODES)).unwrap();
+    let mut seen = Examination::of(vec![bundle.into()]).unwrap();
+    let name = seen.snapshot.services.items()[0].name.clone();
+    let source = seen.snapshot.tasks.get().unwrap().source.clone();
+    let why = swarm_facts::GapReason::TimedOut { after_ms: 2000 };
+    seen.snapshot.tasks = swarm_facts::Fact::Unseen(swarm_facts::Gap { source, why });
+
+    let progress = Deployment::find(&name, &seen).unwrap().verdict(&seen);
+    assert_eq!(
+        (progress.answer.state(), progress.is_final),
+        (State::Unknown, false)
+    );
+}
+
+#[test]
 fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deployment() {
     let check = "service/dependency-unreachable";
     for (name, passes) in [

@@ -6,7 +6,7 @@ mod lines;
 mod patience;
 
 use super::explanation::mask_secrets;
-use super::{AnswerBuilder, Explanation, State};
+use super::{AnswerBuilder, Explanation, Hop, State};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
 use lines::{Line, is_failed_dependency};
@@ -35,6 +35,8 @@ pub struct Deployment {
     left_over: Vec<String>,
     /// How long each task has to run, beyond the time that `run` asks for.
     survival: SignedDuration,
+    /// Whether the examinations are to request a URL.
+    expects_request: bool,
 }
 
 /// How far a deployment has come.
@@ -111,6 +113,7 @@ impl Deployment {
                 .map(|service| service.name.clone())
                 .collect(),
             survival: SignedDuration::ZERO,
+            expects_request: false,
         })
     }
 
@@ -118,6 +121,11 @@ impl Deployment {
     pub fn surviving(self, time: Duration) -> Self {
         let survival = SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
         Self { survival, ..self }
+    }
+
+    /// Says that the next examinations request a URL, so that one without a request cannot pass.
+    pub fn expect_request(&mut self) {
+        self.expects_request = true;
     }
 
     /// How the deployment is now, and whether waiting could change that.
@@ -153,6 +161,12 @@ impl Deployment {
         Progress { answer, is_final }
     }
 
+    /// Takes the lines about URLs out of an answer in which everything holds.
+    pub fn take_url_hops(&self, progress: &mut Progress) -> Vec<Hop> {
+        let hops = &mut progress.answer.hops;
+        hops.split_off(self.services.len().min(hops.len()))
+    }
+
     fn deployed<'a>(&self, ctx: &CheckContext<'a>) -> Vec<&'a Service> {
         let listed = ctx.snapshot.services.items().iter();
         listed
@@ -160,13 +174,19 @@ impl Deployment {
             .collect()
     }
 
-    /// One line for each service and each configured URL, and one more if the deployment as a whole has to wait.
+    /// One line for each service and for the URL that was asked, and one more if the deployment as a whole has to wait.
     fn lines(&self, diagnosis: &Diagnosis, ctx: &CheckContext<'_>) -> Vec<Line> {
         let deployed = self.deployed(ctx);
         let found = findings_about(&deployed, diagnosis);
         let workloads = client_services(ctx, |_, _| ());
         let mut builder = AnswerBuilder::new(ctx, &workloads, diagnosis, &found);
         let patience = Patience::new(&deployed, self.survival, diagnosis, ctx);
+
+        // A busy manager may answer the next time.
+        if let Err(gap) = ctx.snapshot.nodes.get().and(ctx.snapshot.tasks.get()) {
+            let reason = format!("the manager has not listed its tasks: {}", gap.why);
+            return vec![builder.open_line(&self.name, reason)];
+        }
 
         let mut lines = Vec::new();
         for service in &deployed {
@@ -178,12 +198,11 @@ impl Deployment {
             let starting = diagnosis.reason_swarm_is_starting();
             starting.map(|gap| gap.why.to_string())
         };
-        lines.extend(reason_to_wait.map(|reason| Line {
-            hop: builder.open_hop(&self.name, reason),
-            is_final: false,
-            related: Vec::new(),
-        }));
+        lines.extend(reason_to_wait.map(|reason| builder.open_line(&self.name, reason)));
         lines.extend(builder.lines_of_urls(&patience));
+        if self.expects_request {
+            lines.extend(builder.line_of_unsent_request());
+        }
         lines
     }
 

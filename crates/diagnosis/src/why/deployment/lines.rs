@@ -1,12 +1,13 @@
-//! Sums up the answer of `why SERVICE` in one line, and gives each configured URL a line.
+//! Sums up the answer of `why SERVICE` in one line, and gives a requested URL its line.
 
 use super::patience::Patience;
 use crate::why::{AnswerBuilder, Hop, State, WhyAnswer};
+use swarm_facts::GapReason;
 use swarm_facts::service::Service;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::conditions::Basis;
 use swarm_model::conditions::observe::workload::{rolled_back, unknown_condition};
-use swarm_model::requests::{sent_requests, unsent_requests};
+use swarm_model::requests::sent_requests;
 use swarm_model::vitals::{Connection, Health, Part, Vital};
 use swarm_model::{Condition, Finding, Severity};
 
@@ -87,7 +88,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             || settings.any(|named| named.host == connection.host && named.is_inner_database())
     }
 
-    /// A line for each URL of the configuration, unless it fails at a backend of another deployment.
+    /// A line for the URL that the user has named, unless it fails at a backend of another deployment.
     pub(super) fn lines_of_urls(&self, patience: &Patience<'a, '_>) -> Vec<Line> {
         let sent = sent_requests(self.ctx);
         let mut lines = Vec::new();
@@ -111,21 +112,31 @@ impl<'a> AnswerBuilder<'a, '_> {
                 });
             }
         }
-
-        for (unsent, _) in unsent_requests(self.ctx) {
-            if unsent.why.is_inconclusive() {
-                let reason = format!("no request was sent: {}", unsent.why);
-                lines.push(Line {
-                    hop: self.open_hop(&unsent.site, reason),
-                    is_final: true,
-                    related: Vec::new(),
-                });
-            }
-        }
         lines
     }
 
-    pub(super) fn open_hop(&self, name: &str, reason: String) -> Hop {
+    /// Says why no node has sent the request. With `--all-nodes`, one that has is enough.
+    pub(super) fn line_of_unsent_request(&self) -> Option<Line> {
+        if sent_requests(self.ctx).iter().any(|sent| sent.is_typed) {
+            return None;
+        }
+        let gap = self.ctx.snapshot.hosts.first()?.request.get().err()?;
+        Some(Line {
+            is_final: !matches!(gap.why, GapReason::TimedOut { .. }),
+            ..self.open_line("the site", format!("no request was sent: {}", gap.why))
+        })
+    }
+
+    /// A line that says what is awaited.
+    pub(super) fn open_line(&self, name: &str, reason: String) -> Line {
+        Line {
+            hop: self.open_hop(name, reason),
+            is_final: false,
+            related: Vec::new(),
+        }
+    }
+
+    fn open_hop(&self, name: &str, reason: String) -> Hop {
         let seen = unknown_condition(Condition::Progress, name, reason, self.ctx);
         Hop::new(name, seen)
     }

@@ -6,9 +6,11 @@
 use crate::judge::Diagnosis;
 use crate::why::State;
 use crate::why::connection::server_out_of_service;
+use swarm_facts::connection::request::Reply;
 use swarm_facts::service::{RestartCondition, Service};
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::paths::ClientService;
+use swarm_model::requests::sent_requests;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::{Purpose, purpose};
 use swarm_model::vitals::{Health, Part, Vital};
@@ -16,6 +18,8 @@ use swarm_model::{CheckContext, Condition, Finding};
 
 /// How long clients may take to move to new tasks. Traefik reads them every 15 s.
 const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
+/// Replaces [`SWITCH_GRACE`] while a site answers with 503, by which a program says that it is not ready yet.
+const WARM_UP_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) struct Patience<'a, 'd> {
     ctx: &'d CheckContext<'a>,
@@ -35,6 +39,14 @@ impl<'a, 'd> Patience<'a, 'd> {
         diagnosis: &'d Diagnosis,
         ctx: &'d CheckContext<'a>,
     ) -> Self {
+        let mut replies = sent_requests(ctx).into_iter();
+        let is_warming_up = replies.any(|sent| sent.request.front.reply == Reply::Status(503));
+        let grace = if is_warming_up {
+            WARM_UP_GRACE
+        } else {
+            SWITCH_GRACE
+        };
+
         let mut deployed = deployed.iter();
         Self {
             ctx,
@@ -43,7 +55,7 @@ impl<'a, 'd> Patience<'a, 'd> {
             is_unfinished: deployed
                 .clone()
                 .any(|service| is_starting(service, diagnosis)),
-            is_switching: deployed.any(|service| has_task_younger_than(SWITCH_GRACE, service, ctx)),
+            is_switching: deployed.any(|service| has_task_younger_than(grace, service, ctx)),
         }
     }
 
@@ -65,7 +77,9 @@ impl<'a, 'd> Patience<'a, 'd> {
         if error.breaks_any(&[Condition::Running, Condition::Replicas])
             && let Some(failing) = services.find(|service| error.subject == (*service).into())
         {
-            return self.may_still_start(failing);
+            let is_of_old_version = error.breaks_any(&[Condition::Running])
+                && !self.has_crashed_in_this_version(failing);
+            return is_of_old_version || self.may_still_start(failing);
         }
 
         // A server may still be opening its port.
@@ -158,11 +172,14 @@ impl<'a, 'd> Patience<'a, 'd> {
 
     /// Whether the service runs again after crashes. The error about the crashes takes a little longer to disappear.
     fn is_recovering(&self, service: &'a Service) -> bool {
-        let mut tasks = self.ctx.tasks_of(service);
-        let has_crashed =
-            tasks.any(|task| task.state == TaskState::Failed && task.template == service.template);
         let state = self.ctx.state_of(service);
-        has_crashed && matches!(state.phase, Phase::Running | Phase::JustStarted)
+        self.has_crashed_in_this_version(service)
+            && matches!(state.phase, Phase::Running | Phase::JustStarted)
+    }
+
+    fn has_crashed_in_this_version(&self, service: &'a Service) -> bool {
+        let mut tasks = self.ctx.tasks_of(service);
+        tasks.any(|task| task.state == TaskState::Failed && task.template == service.template)
     }
 
     /// Whether its tasks still pull their image or wait for their health check. The user says how long that may take.

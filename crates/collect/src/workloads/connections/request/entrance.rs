@@ -22,6 +22,12 @@ pub(super) struct Surroundings<'a> {
     pub(super) is_off_node: bool,
 }
 
+impl Surroundings<'_> {
+    pub(super) fn is_node(&self, addr: IpAddr) -> bool {
+        addr.is_loopback() || node_at(addr, &self.snapshot, self.peers).is_some()
+    }
+}
+
 /// Where the request enters the swarm.
 pub(super) struct Entrance<'a> {
     pub(super) addr: IpAddr,

@@ -1,6 +1,7 @@
 //! Sends the requests that the user asks for: that of `why URL`, the configured URLs, and `--sites`.
 //!
-//! Each goes to a published port. Only a URL on the command line also goes to an address outside the swarm.
+//! Each goes to a published port. Only the URL of a question also goes to an address outside the swarm.
+//! From another machine, a configured URL goes to the address that it names.
 
 mod entrance;
 mod front_proxy;

@@ -1,10 +1,10 @@
 //! Requests a URL at its public address, as an outside client would.
 
-use super::get::{Trail, http_get};
+use super::get::{HttpAnswer, Trail, http_get};
 use crate::network::lookup;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
-use swarm_facts::connection::request::{PublicExchange, Url};
+use swarm_facts::connection::request::{PublicExchange, Redirects, Url};
 
 pub(super) const RESOLVE_LIMIT: Duration = Duration::from_secs(2);
 
@@ -12,6 +12,21 @@ pub(super) struct PublicAnswer {
     pub(super) public: PublicExchange,
     /// The signature of the page, for comparison with the page that the swarm serves.
     pub(super) signature: String,
+}
+
+impl PublicAnswer {
+    pub(super) fn of(answered: HttpAnswer, redirects: Redirects) -> Self {
+        let public = PublicExchange {
+            exchange: answered.exchange,
+            redirects,
+            // The caller sets this when it has the swarm's page to compare with.
+            is_same_page: false,
+        };
+        Self {
+            public,
+            signature: answered.signature,
+        }
+    }
 }
 
 /// Resolves an IP address or `localhost`. Like curl and browsers, this gives `localhost` both loopback addresses.
@@ -55,16 +70,7 @@ pub(super) async fn request_at(addr: IpAddr, url: &Url, deadline: Instant) -> Op
         // A redirect must not steer the doctor to an arbitrary port of the address.
         let has_allowed_port = |next: &Url| [80, 443, url.port].contains(&next.port);
         let Some(next) = trail.next(&url, &answered).filter(has_allowed_port) else {
-            let public = PublicExchange {
-                exchange: answered.exchange,
-                redirects: trail.redirects,
-                // The caller sets this when it has the swarm's page to compare with.
-                is_same_page: false,
-            };
-            return Some(PublicAnswer {
-                public,
-                signature: answered.signature,
-            });
+            return Some(PublicAnswer::of(answered, trail.redirects));
         };
 
         trail.redirects.followed.push(answered.exchange);

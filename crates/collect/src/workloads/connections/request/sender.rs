@@ -83,6 +83,13 @@ impl Arrival<'_> {
             && public_answer.signature == self.answered.signature
     }
 
+    fn has_connected(&self) -> bool {
+        !matches!(
+            self.answered.exchange.reply,
+            Reply::Refused | Reply::Unreachable
+        )
+    }
+
     fn is_not_found(&self) -> bool {
         self.answered.exchange.reply == Reply::Status(404)
     }
@@ -201,15 +208,20 @@ impl<'s> Sender<'s> {
             join_all(public_requests)
         );
         let mut arrival = arrival?;
+        let mut public: Vec<PublicAnswer> = public.into_iter().flatten().collect();
         let addr = arrival.entrance.addr;
-        if self.surroundings.is_off_node
-            && !host_addrs.contains(&addr)
-            && arrival.answered.exchange.reply == Reply::Unreachable
-        {
-            let what = format!("this machine does not reach {addr}, the address of a node");
-            return Err(GapReason::Unreachable { what });
+        if self.surroundings.is_off_node && !arrival.has_connected() {
+            if host_addrs.contains(&addr) {
+                // If a node answers, the fault lies in front of the swarm.
+                if let Some(at_node) = self.ask_node_instead(asked, addr).await {
+                    let failed = std::mem::replace(&mut arrival, at_node);
+                    public.push(PublicAnswer::of(failed.answered, failed.redirects));
+                }
+            } else if arrival.answered.exchange.reply == Reply::Unreachable {
+                let what = format!("this machine does not reach {addr}, the address of a node");
+                return Err(GapReason::Unreachable { what });
+            }
         }
-        let public: Vec<PublicAnswer> = public.into_iter().flatten().collect();
 
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
         let mut discarded = Vec::new();
@@ -266,6 +278,17 @@ impl<'s> Sender<'s> {
             self.repeat(&mut request, &arrival.url).await;
         }
         Ok(request)
+    }
+
+    /// The answer of a node that serves the port. `None` if it takes no connection either, or if it is the one that has `failed`.
+    async fn ask_node_instead(&self, asked: &Url, failed: IpAddr) -> Option<Arrival<'s>> {
+        if self.surroundings.is_node(failed) {
+            return None;
+        }
+        let (url, entrance) = self.choose_entrance(asked, &[]).ok()?;
+        let deadline = Instant::now() + SECOND_PORT_LIMIT;
+        let arrival = self.follow_redirects(url, entrance, &[], deadline).await;
+        arrival.ok().filter(Arrival::has_connected)
     }
 
     /// Returns `None` if the host's addresses play no part in the request: `swarm_only` forbids asking DNS, or a proxy's route
