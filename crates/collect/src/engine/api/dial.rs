@@ -86,6 +86,10 @@ fn take_idle(arguments: &[String]) -> Option<Channel> {
     channels.pop()
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the user has named an engine that only ssh reaches"
+)]
 async fn open(arguments: &[String], asked: &str) -> Result<Channel, GapReason> {
     // ssh makes the socket for its owner alone, and removes it. The name cannot be guessed, so nobody else can have made it.
     static CONTROL_PATH: LazyLock<String> = LazyLock::new(|| {
