@@ -34,6 +34,8 @@ const MAX_NAMESPACES: usize = 64;
 const MASK_COLUMN: usize = 7;
 /// The most time that the engine gets to write a change to the table of a load balancer.
 const MAX_CATCH_UP: Duration = Duration::from_secs(2);
+/// How long a new load balancer may stay empty.
+const SET_UP_TIME: Duration = Duration::from_secs(15);
 
 pub(crate) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
     let directory = settings::namespace_folder(session).await;
@@ -114,7 +116,9 @@ fn read_sandboxes(
     let listed = names.len();
     for (name, path) in names {
         if try_enter(&path)? {
-            sandboxes.push((read_sandbox(name, tables)?, path));
+            let mut sandbox = read_sandbox(name, tables)?;
+            sandbox.changing |= has_no_vip(&sandbox, networks) && is_new(&path);
+            sandboxes.push((sandbox, path));
         }
     }
 
@@ -146,6 +150,19 @@ fn read_sandboxes(
         .into_iter()
         .map(|(sandbox, _)| sandbox)
         .collect::<Vec<_>>())
+}
+
+/// The engine makes a load balancer for a node's first task on an overlay, and fills it only when that task starts.
+fn has_no_vip(sandbox: &Sandbox, networks: &[Network]) -> bool {
+    let is_held = |vip| sandbox.interfaces.iter().any(|it| it.holds(vip));
+    let mut overlays = networks.iter().filter(|network| !network.ingress);
+    overlays.any(|it| sandbox.serves(it) && !it.servers.iter().any(|server| is_held(server.vip)))
+}
+
+/// The file of a namespace has the time at which it was mounted.
+fn is_new(namespace: &Path) -> bool {
+    let made = fs::metadata(namespace).and_then(|metadata| metadata.modified());
+    made.is_ok_and(|made| made.elapsed().is_ok_and(|age| age < SET_UP_TIME))
 }
 
 /// The namespaces of load balancers, sorted. Without the directory there are none.
@@ -374,6 +391,16 @@ fn has_default_route() -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_namespace_is_new_for_a_short_time() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let now = std::time::SystemTime::now();
+        for (age, expected) in [(SET_UP_TIME / 15, true), (SET_UP_TIME * 2, false)] {
+            file.as_file().set_modified(now - age).unwrap();
+            assert_eq!(is_new(file.path()), expected);
+        }
+    }
 
     #[test]
     fn only_namespaces_of_load_balancers_are_read() {
