@@ -40,7 +40,7 @@ check! {
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
     "service/crash-loop": Error, "the program of the service exits again and again";
     healthy "no service restarts its tasks in a loop";
-    needs Services, Tasks, Nodes, Apps, EngineLog, Connections;
+    needs Services, Tasks, Nodes, Apps, EngineLog, Connections, DaemonJson;
     shows Running;
     it measures;
     for each Cluster: run

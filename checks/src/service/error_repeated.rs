@@ -30,7 +30,7 @@ check! {
     /// Source: the messages of each program.
     "service/error-repeated": Warning, "a running task writes the same known error again and again";
     healthy "no examined task keeps writing a known error";
-    needs Connections, Containers, TaskNetns, Services, Tasks, Nodes, Networks, Apps;
+    needs Connections, Containers, TaskNetns, Services, Tasks, Nodes, Networks, Apps, DaemonJson;
     shows Working;
     it measures;
     for each Cluster: run

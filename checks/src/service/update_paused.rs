@@ -33,7 +33,7 @@ check! {
     /// Source: swarmkit `manager/orchestrator/update/updater.go`; moby#34245, #37493.
     "service/update-paused": Error, "an update of the service is paused or was rolled back";
     healthy "no update is paused or was rolled back";
-    needs Services, Tasks, Nodes, Apps, EngineLog;
+    needs Services, Tasks, Nodes, Apps, EngineLog, Connections;
     shows Update;
     it measures;
     for each Cluster: run

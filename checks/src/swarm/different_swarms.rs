@@ -27,7 +27,7 @@ check! {
     /// Source: swarmkit `ca/certificates.go` (the organisation of a node certificate is the swarm ID); swarmkit#2539.
     "swarm/different-swarms": Error, "the hosts are members of different swarms";
     healthy "the examined hosts are members of one swarm";
-    needs Info, Certificates, SwarmState;
+    needs Info, Certificates;
     explains Identity;
     it measures;
     for each Cluster: run

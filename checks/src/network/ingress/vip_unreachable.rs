@@ -150,7 +150,7 @@ fn find_silent_vip(container: &Container, netns: &Sourced<Netns>) -> Option<Sile
 /// services that have no task on this node.
 fn silent_in_balancers(host: &Host) -> BTreeMap<&str, SilentVip> {
     let mut silent = BTreeMap::new();
-    let Ok(sandboxes) = host.sandboxes.get() else {
+    let (Ok(sandboxes), Ok(_)) = (host.sandboxes.get(), host.networks.get()) else {
         return silent;
     };
     for balancer in LoadBalancer::seen_on(host) {

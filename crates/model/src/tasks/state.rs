@@ -272,10 +272,8 @@ impl<'a> Tasks<'a, '_> {
         }
 
         let ended = not_replaced(service, ctx);
-        let is_finished = |task: &&Task| {
-            task.state == TaskState::Complete && ended_by(task, service, ctx) != EndedBy::Shutdown
-        };
-        let has_finished = !ended.is_empty() && ended.iter().all(is_finished);
+        let has_finished =
+            !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
         match purpose(service, ctx) {
             Purpose::Run if has_finished && !has_clients(service, ctx) => Phase::Ended,
             Purpose::Run => Phase::Failed(Failure::NotReplaced),
