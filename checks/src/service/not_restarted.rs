@@ -136,8 +136,7 @@ fn report(
         .with(Evidence::value(services, policy_text))
         .on_nodes(nodes_of([task], ctx));
 
-    let may_be_job =
-        !has_clients(service, ctx) && task.state == TaskState::Complete && !ended_with_engine;
+    let may_be_job = !has_clients(service, ctx) && task.state == TaskState::Complete;
     if may_be_job {
         finding
             .severity(Severity::Warning)
