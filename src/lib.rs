@@ -43,6 +43,8 @@ pub mod pager;
 pub mod preflight;
 pub mod report;
 pub mod serve;
+mod stack;
+mod user_file;
 pub mod watch;
 pub mod what_if;
 pub mod why;

@@ -2,10 +2,10 @@
 
 use crate::cli::{self, Preflight};
 use swarm_diagnosis::Examination;
-use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::judge::{Diagnosis, ExaminedHost};
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::ExtraFacts;
-use swarm_examine::{live, members};
+use swarm_examine::{live, read_hosts};
 use swarm_terminal::error::ExpectedError;
 
 /// Examines this host or the bundles, and predicts the change.
@@ -14,7 +14,7 @@ pub(crate) async fn examine_and_predict(
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
     if !preflight.bundle.is_empty() {
-        return predict(&preflight.change, members(&preflight.bundle)?, policy);
+        return predict(&preflight.change, read_hosts(&preflight.bundle)?, policy);
     }
 
     let source = &preflight.source;
@@ -44,7 +44,7 @@ pub(crate) async fn examine_and_predict(
 /// If the change names no node of the swarm, or no version.
 pub fn predict(
     asked: &cli::Change,
-    members: Vec<Member>,
+    members: Vec<ExaminedHost>,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
     // The facts are judged without the policy, because a finding that a gate ignores can still keep an engine from starting.

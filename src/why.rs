@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
-use swarm_diagnosis::why::{Deployment, Question, State};
-use swarm_examine::{asking, examination_by, masking_listed};
+use swarm_diagnosis::why::{Deployment, Question, State, Streak};
+use swarm_examine::{examination_by, masking_listed, scope_for_question};
 use swarm_model::Interest;
 use swarm_options::{Scope, WhyArgs};
 use swarm_terminal::error::ExpectedError;
@@ -15,8 +15,6 @@ pub use swarm_diagnosis::why::{Explanation, explain};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause while no manager answers, or while each examination sends requests to the sites.
 const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(3);
-/// A site that has failed has to answer in this many further examinations, because only some of its replicas may be broken.
-const SUCCESSES_AFTER_FAILURE: usize = 4;
 /// The shortest time between two lines of progress.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
@@ -29,7 +27,7 @@ pub(crate) async fn examine_and_explain(
     policy: Policy,
 ) -> Result<Answered, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
-    let mut scope = asking(&scope_with_masked_urls(why, &policy), question.clone());
+    let mut scope = scope_for_question(&scope_with_masked_urls(why, &policy), question.clone());
     let policy = policy.for_question(question.interest());
     if why.no_request {
         scope.source.request = None;
@@ -58,7 +56,6 @@ pub(crate) async fn follow_deployment(
     let mut scope = scope_with_masked_urls(why, &policy);
     let mut urls = policy.urls.clone().into_iter();
     let mut policy = policy.for_question(Interest::default());
-    let mut pause = POLL_INTERVAL;
     let began = Instant::now();
 
     let mut examination = examination_by(&scope, save, &policy).await?;
@@ -75,33 +72,52 @@ pub(crate) async fn follow_deployment(
     let mut deployment = Deployment::find(name, &examination)?.surviving(survival);
     let mut waiting = WaitingLine::default();
     let mut answered_urls = Vec::new();
-    let mut missing_successes = 0;
+    let mut streak = Streak::default();
+    let mut failed_request = None;
+    let mut had_failed = false;
     loop {
         let mut progress = deployment.verdict(&examination);
         let works = progress.answer.state() == State::Holds;
         let has_time = began.elapsed() < limit;
+        // A probe sees a crash before the managers list it, so a failure gets its cause from a second look.
+        let has_failed = progress.is_final && progress.answer.state() == State::Broken;
+        let is_final = progress.is_final && (had_failed || !has_failed);
+        had_failed |= has_failed;
         if !works && scope.source.request.is_some() {
-            missing_successes = SUCCESSES_AFTER_FAILURE;
+            streak = Streak::after_failure();
+            let answer = deployment.conclude(deployment.verdict(&examination), limit, &examination);
+            failed_request = Some((answer, examination.diagnosis.clone()));
         }
 
         // Requests begin only once the deployment works, because earlier ones would have tested the old version.
         // The URLs are asked one after the other, as `why URL` does.
-        if works && missing_successes > 0 && has_time {
-            missing_successes -= 1;
+        if works && !streak.is_complete() && (has_time || failed_request.is_some()) {
+            // A few successes do not outweigh a failure when the time is over.
+            if !has_time && let Some(failure) = failed_request {
+                return Ok(failure);
+            }
+            streak.add_success();
         } else if works && (urls.len() > 0 || why.sites != policy.sites) {
             answered_urls.extend(deployment.take_url_hops(&mut progress));
             scope.source.request = urls.next();
             if scope.source.request.is_some() {
                 deployment.expect_request();
+                streak = Streak::for_replicas(deployment.most_replicas(&examination));
+                failed_request = None;
             }
             policy = policy.with_sites(why.sites);
-            pause = SLOW_POLL_INTERVAL;
-        } else if progress.is_final || !has_time {
+        } else if is_final || !has_time {
             progress.answer.hops.append(&mut answered_urls);
             let answer = deployment.conclude(progress, limit, &examination);
             return Ok((answer, examination.diagnosis));
         } else {
             waiting.print(&progress.answer, console);
+            let sends_requests = scope.source.request.is_some() || policy.sites;
+            let pause = if sends_requests || has_failed {
+                SLOW_POLL_INTERVAL
+            } else {
+                POLL_INTERVAL
+            };
             tokio::time::sleep(pause).await;
         }
         examination = examination_by(&scope, save, &policy).await?;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};
-use swarm_model::{Evidence, Findings, Meta, Role, Severity, Subject};
+use swarm_model::{CausalLinks, Evidence, Findings, Meta, Severity, Subject};
 
 pub static META: Meta = Meta {
     id: Cow::Borrowed("change/fix-interrupted"),
@@ -15,7 +15,7 @@ pub static META: Meta = Meta {
          The next `swarm-doctor run --fix` completes the change or rolls it back.",
     ),
     needs: Cow::Borrowed(&[]),
-    role: Role::NONE,
+    role: CausalLinks::NONE,
     caused_by: Cow::Borrowed(&[]),
     remaining: false,
 };

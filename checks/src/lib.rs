@@ -9,7 +9,7 @@
 //!
 //! To begin, read `host/loopback_down.rs` for a minimal check, and `engine/live_restore.rs` for one with several sources.
 
-#[macro_use(check, edit, remedy, step)]
+#[macro_use(check, edit, headline, remedy, step)]
 extern crate swarm_model;
 
 pub mod apps;

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};
-use swarm_model::{Evidence, Findings, Meta, Remedy, Role, Severity, Step, Subject};
+use swarm_model::{CausalLinks, Evidence, Findings, Meta, Remedy, Severity, Step, Subject};
 
 pub static META: Meta = Meta {
     id: Cow::Borrowed("change/fix-temporary"),
@@ -17,7 +17,7 @@ pub static META: Meta = Meta {
          The doctor does not know whether you have done that since.",
     ),
     needs: Cow::Borrowed(&[]),
-    role: Role::NONE,
+    role: CausalLinks::NONE,
     caused_by: Cow::Borrowed(&[]),
     remaining: false,
 };

@@ -1,4 +1,4 @@
-# Two nodes of NiFi 2.x, ZooKeeper and a proxy. ../nifi.md has the steps to deploy it.
+# Two nodes of NiFi 2.x, ZooKeeper and a proxy. ../reference/nifi.md has the steps to deploy it.
 version: "3.8"
 
 x-environment: &environment

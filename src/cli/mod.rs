@@ -155,6 +155,12 @@ pub enum Command {
         /// Answer each question of the repair with yes
         #[arg(short, long, requires = "fix")]
         yes: bool,
+        /// List the recordings
+        #[arg(long, conflicts_with_all = ["command", "fix"])]
+        list: bool,
+        /// Rules to try on the recording.
+        #[command(flatten)]
+        rules: RuleFolders,
         /// How the report is written.
         #[command(flatten)]
         output: Output,

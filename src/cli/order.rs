@@ -3,7 +3,7 @@
 use super::Cli;
 use clap::{Arg, CommandFactory as _};
 use std::cell::LazyCell;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 /// Moves the command in front of its options, and writes out short forms. Without a command, it inserts `run`.
 pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
@@ -16,8 +16,8 @@ pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     // Building the parser takes time, and most command lines do not need it here.
     let cli: LazyCell<clap::Command> = LazyCell::new(Cli::command);
     let command = match find_command(&words, &cli) {
-        Some(position) => words.remove(position),
-        None => "run".into(),
+        Some(position) if !names_file(&words[position]) => words.remove(position),
+        _ => "run".into(),
     };
 
     // Only the name of the program stays in `words`, if there is one.
@@ -58,6 +58,12 @@ fn find_command(words: &[OsString], cli: &LazyCell<clap::Command>) -> Option<usi
             1
         };
     }
+}
+
+/// No command has a dot or a slash in its name.
+fn names_file(word: &OsStr) -> bool {
+    let word = word.to_string_lossy();
+    word.contains(['.', '/']) && !word.contains("://")
 }
 
 fn is_option(word: &str) -> bool {

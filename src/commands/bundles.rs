@@ -62,12 +62,11 @@ async fn collect_one_host(
 ) -> Result<ExitCode, ExpectedError> {
     let collect = &command.collect;
 
-    // The user's rules are loaded because a bundle also keeps the answers of check programs.
     let coverage = Coverage {
         api_only: command.api_only,
         ..Coverage::default()
     };
-    let policy = Policy::of_checks(Catalogue::load(&[])?, Selection::default()).covering(coverage);
+    let policy = installed_checks()?.covering(coverage);
 
     let progress = Progress::start(true, "collecting");
     let mut bundle = fleet::collect(&collect.source, &policy, asked).await?;
@@ -89,6 +88,14 @@ async fn collect_one_host(
 
     write_bundle(&bundle, collect)?;
     Ok(ExitCode::Healthy)
+}
+
+/// The user's rules are loaded because a bundle also keeps the answers of check programs.
+fn installed_checks() -> Result<Policy, ExpectedError> {
+    Ok(Policy::of_checks(
+        Catalogue::load(&[])?,
+        Selection::default(),
+    ))
 }
 
 fn write_bundle(bundle: &Bundle, collect: &Collect) -> Result<(), ExpectedError> {
@@ -122,7 +129,13 @@ async fn collect_all_nodes(
         log_lines: collect.log_lines,
         progress: true,
     };
-    let gathered = fleet::gather(&collect.source, &collect.fleet, asked, wanted).await?;
+    let policy = installed_checks()?;
+    let additions = fleet::Additions {
+        hosts: &[],
+        policy: Some(&policy),
+    };
+    let gathered =
+        fleet::gather_with(&collect.source, &collect.fleet, asked, wanted, additions).await?;
 
     for missing in &gathered.missing {
         notice(&format!("not examined: {missing}"));

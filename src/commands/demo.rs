@@ -7,10 +7,11 @@ use crate::cli::{Demonstrated, Format, Output, Run};
 use crate::report;
 use clap::ValueEnum as _;
 use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
 use std::time::Instant;
 use swarm_bundle::embedded;
 use swarm_diagnosis::policy::Policy;
-use swarm_diagnosis::{demo, diagnose, show, why};
+use swarm_diagnosis::{demo, diagnose, diagnose_by, show, why};
 use swarm_fix::{HostRecord, Recording};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -53,10 +54,16 @@ fn files_of(demo: Demonstrated) -> Option<Files> {
 pub(super) fn demonstrate(
     demo: Option<Demonstrated>,
     question: Option<&str>,
+    rule_folders: &[PathBuf],
     output: &Output,
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(output.color);
+    let mut policy = Policy::default();
+    // The rules in /etc would otherwise change every demo.
+    if !rule_folders.is_empty() {
+        policy.catalogue = super::info::load_catalogue(rule_folders)?;
+    }
     match (demo, question) {
         (Some(Demonstrated::Why), _) => {
             let site = demo::site()?;
@@ -77,13 +84,34 @@ pub(super) fn demonstrate(
         (_, Some(question)) => Err(ExpectedError::usage(format!(
             "only `demo why` and `demo show` take a name such as {question:?}"
         ))),
-        (Some(trouble), None) => report_on(trouble, output, started),
-        (None, None) => print_default_demo(output, started),
+        (Some(trouble), None) => report_on(trouble, &policy, output, started),
+        (None, None) => print_default_demo(&policy, output, started),
     }
 }
 
-fn print_default_demo(output: &Output, started: Instant) -> Result<ExitCode, ExpectedError> {
-    let code = print_report(&demo::diagnosis()?, &Policy::default(), output, started)?;
+/// Prints each demo with what it shows.
+pub(super) fn list() -> Result<ExitCode, ExpectedError> {
+    let demos = Demonstrated::value_variants().iter();
+    print(|out| {
+        for demo in demos.filter_map(Demonstrated::to_possible_value) {
+            let help = demo.get_help().map(ToString::to_string).unwrap_or_default();
+            writeln!(out, "{:14}{help}", demo.get_name())?;
+        }
+        Ok(())
+    })
+}
+
+fn print_default_demo(
+    policy: &Policy,
+    output: &Output,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let code = print_report(
+        &diagnose_by(&demo::bundle()?, policy),
+        policy,
+        output,
+        started,
+    )?;
 
     let names = all_names();
     print_remark(
@@ -95,12 +123,13 @@ fn print_default_demo(output: &Output, started: Instant) -> Result<ExitCode, Exp
 
 fn report_on(
     trouble: Demonstrated,
+    policy: &Policy,
     output: &Output,
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let files = files_of(trouble);
     let bundle = embedded(files.as_ref().map_or(HEALTHY, |files| files.before))?;
-    let code = print_report(&diagnose(&bundle), &Policy::default(), output, started)?;
+    let code = print_report(&diagnose_by(&bundle, policy), policy, output, started)?;
 
     let mut text = "This is a recording.".to_owned();
     let has_repair = files.is_some();
@@ -124,7 +153,7 @@ pub(super) fn play_repair(
     let demo = demo.unwrap_or(Demonstrated::Ports);
     let Some(files) = files_of(demo) else {
         if demo == Demonstrated::Healthy {
-            return report_on(demo, output, started);
+            return report_on(demo, &Policy::default(), output, started);
         }
         return Err(ExpectedError::usage(format!(
             "`demo {}` has no repair; try `demo ports --fix`",
@@ -151,11 +180,25 @@ pub(super) fn play_repair(
     // Nothing is at stake, so without a terminal every question gets a yes.
     let agrees = yes || !io::stdin().is_terminal();
     let ended = block_on(swarm_fix::replay(recording, agrees, &console))?;
+    let was_applied = ended.has_verdict && ended.exit.is_none();
     let run = Run {
         output: output.clone(),
         ..Run::default()
     };
-    print_closing_report(ended, &run, &Policy::default(), started)
+    let code = print_closing_report(ended, &run, &Policy::default(), started)?;
+
+    // A declined fix has changed nothing, so the later facts do not belong to it.
+    if was_applied && output.format == Format::Human {
+        let when = match demo {
+            Demonstrated::Quorum => "After `docker node rm` for the lost manager, `run` said:",
+            _ => "Afterwards, `run` said:",
+        };
+        console.say(MessageKind::Plain, "");
+        console.say(MessageKind::Plain, when);
+        let afterwards = diagnose(&embedded(files.after)?);
+        print_report(&afterwards, &Policy::default(), output, started)?;
+    }
+    Ok(code)
 }
 
 /// Writes a remark to standard error, so that standard output has only the report. Only the full human report gets one.

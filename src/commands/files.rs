@@ -1,17 +1,15 @@
 //! `run FILE...`: finds the files among the arguments, and reports on them.
 
 use crate::cli::{Chosen, Run};
-use crate::collect::StackFile;
 use crate::error::{ExpectedError, notice};
 use crate::exit::ExitCode;
-use crate::judge::Diagnosis;
 use crate::policy::{Policy, Selection};
 use crate::rules::{Catalogue, check_id};
-use std::io;
+use crate::user_file;
 use std::path::Path;
 use std::time::Instant;
-use swarm_diagnosis::files::{self, FileKind};
-use swarm_os::input;
+use swarm_diagnosis::explain::judge_text;
+use swarm_diagnosis::files;
 
 /// The files among the arguments of `run`.
 pub(super) struct NamedFiles {
@@ -30,7 +28,7 @@ impl NamedFiles {
             .partition(|word| word.starts_with('!'));
         if !words
             .iter()
-            .any(|word| looks_like_path(word) || file_exists(word))
+            .any(|word| looks_like_path(word) || word.contains('/') || Path::new(word).exists())
         {
             return Ok(None);
         }
@@ -60,8 +58,9 @@ impl NamedFiles {
             Policy::of(&chosen.run.gate, &self.exclusions)?.for_question(Default::default());
         super::block_on_interruptibly(async {
             let mut diagnoses = Vec::new();
-            for path in &self.paths {
-                diagnoses.push(examine_file(path, read_file_or_stdin(path)?, &policy).await?);
+            for path in self.paths.iter().map(Path::new) {
+                let file = user_file::read(path)?;
+                diagnoses.push(user_file::diagnose(path, &file, &policy).await?);
             }
 
             let combined = diagnoses
@@ -87,7 +86,9 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
 
     let is_in_a_title = check_id::about(word, catalogue).next().is_some();
     if !is_in_a_title {
-        return file_exists(word) || looks_like_path(word);
+        return Path::new(word).symlink_metadata().is_ok()
+            || looks_like_path(word)
+            || is_unlike_a_check(word, catalogue);
     }
 
     // A word from the title of a check, such as `daemon.json` or `messages`, also selects checks. It names a file only if that
@@ -117,18 +118,33 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
 
 /// Whether `run` can examine this file. Only a regular file is read, because a pipe could not be read a second time.
 fn is_of_known_kind(path: &str) -> bool {
-    let is_known = |content: Vec<u8>| {
-        FileKind::recognise(Path::new(path), &content).is_some()
-            || !matches!(
-                files::examine_log(path, &content, &Policy::default()),
-                Ok(None)
-            )
+    let path = Path::new(path);
+    let Some(Ok(file)) = path.is_file().then(|| user_file::read(path)) else {
+        return false;
     };
-    Path::new(path).is_file() && read_file_or_stdin(path).is_ok_and(is_known)
+    let is_known = |text| {
+        judge_text(&file.name, text, &Policy::default()).is_ok_and(|it| it.diagnosis.is_some())
+    };
+    file.settings.is_some() || file.text.as_ref().is_some_and(is_known)
 }
 
 fn looks_like_path(word: &str) -> bool {
     word == "-" || word.starts_with('/') || (word.contains('.') && !word.contains("://"))
+}
+
+/// Whether a word has a slash, and is not even near the id of a check.
+fn is_unlike_a_check(word: &str, catalogue: &Catalogue) -> bool {
+    const MAX_TYPOS: usize = 2;
+
+    let Some((folder, _)) = word.split_once('/').filter(|_| !word.contains("://")) else {
+        return false;
+    };
+    let mut categories = catalogue
+        .metas()
+        .filter_map(|meta| meta.id.split('/').next());
+    categories.all(|category| {
+        strsim::damerau_levenshtein(category, folder) > MAX_TYPOS.min(category.len() / 3)
+    })
 }
 
 fn file_exists(path: &str) -> bool {
@@ -144,60 +160,4 @@ fn asks_for_engine(run: &Run) -> bool {
     let repeats = run.wait.is_some() || run.watch.is_some();
     let fixes = run.fix.is_some() || run.fixing.dry_run || run.fixing.emit_script.is_some();
     names_source || collects_more || repeats || fixes
-}
-
-/// Reads a file, or standard input for `-`.
-pub(super) fn read_file_or_stdin(path: &str) -> Result<Vec<u8>, ExpectedError> {
-    let (read, name) = match path {
-        "-" => (input::PASTE.read(io::stdin().lock()), "standard input"),
-        _ => (input::PASTE.bytes(Path::new(path)), path),
-    };
-    read.map_err(|error| {
-        // The only error that does not come from the system is that the text is too large.
-        let hint = if error.raw_os_error().is_none() {
-            "; pass its end, as with tail -n 20000"
-        } else {
-            ""
-        };
-        ExpectedError::usage(format!("cannot read {name}: {error}{hint}"))
-    })
-}
-
-pub(super) async fn examine_file(
-    path: &str,
-    content: Vec<u8>,
-    policy: &Policy,
-) -> Result<Diagnosis, ExpectedError> {
-    let name = if path == "-" { "standard input" } else { path };
-    let Some(kind) = FileKind::recognise(Path::new(path), &content) else {
-        return files::examine_log(name, &content, policy)?.ok_or_else(|| {
-            ExpectedError::usage(format!(
-                "{name} is not a daemon.json, a nifi.properties, a hosts file or a stack, and has no log line of dockerd \
-                 and no known error; unpack a compressed log first, and open a bundle with --bundle"
-            ))
-        });
-    };
-    if !input::CONFIGURATION.allows(content.len()) {
-        return Err(ExpectedError::usage(format!(
-            "cannot read {name}: larger than 1 MiB"
-        )));
-    }
-
-    Ok(match kind {
-        FileKind::DaemonJson => files::examine_daemon_json(name, content, policy),
-        FileKind::NifiProperties => files::examine_nifi_properties(name, &content, policy),
-        FileKind::Hosts => files::examine_hosts(name, &content, policy),
-        FileKind::Stack => {
-            let stack = StackFile {
-                path: path.into(),
-                content,
-                overrides: Vec::new(),
-                name: None,
-                offline: true,
-            };
-            let (_, diagnosis) =
-                crate::preflight::examine_stack_offline(stack, None, policy).await?;
-            diagnosis
-        }
-    })
 }

@@ -5,7 +5,7 @@ use super::runtime::block_on;
 use crate::cli::{Fix, Format, Output, Run};
 use std::time::Instant;
 use swarm_diagnosis::policy::Policy;
-use swarm_fix::{Ended, Level, Scope};
+use swarm_fix::{FixResult, Level, Scope};
 use swarm_rules::check_id;
 use swarm_terminal::MessageKind;
 use swarm_terminal::error::{ExpectedError, notice};
@@ -61,7 +61,7 @@ pub(super) async fn fix_and_report(
 
 /// Prints the verdict on each fix, the findings that are left, and the next step.
 pub(super) fn print_closing_report(
-    ended: Ended,
+    ended: FixResult,
     run: &Run,
     policy: &Policy,
     started: Instant,

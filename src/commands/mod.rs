@@ -70,6 +70,7 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
         }
         Command::History(receipts) => receipts::print_history(&receipts),
         Command::Preflight(preflight) => preflight::execute(&preflight, started),
+        Command::Demo { list: true, .. } => demo::list(),
         Command::Demo {
             command,
             fix: true,
@@ -80,9 +81,10 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
         Command::Demo {
             command,
             name,
+            rules,
             output,
             ..
-        } => demo::demonstrate(command, name.as_deref(), &output, started),
+        } => demo::demonstrate(command, name.as_deref(), &rules.rules, &output, started),
         Command::Merge(merge) => block_on_interruptibly(async { merge::execute(&merge, started) }),
         Command::Serve(serve) => serve::execute(&serve),
         Command::Matrix(matrix) => bundles::print_matrix(&matrix),

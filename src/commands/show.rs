@@ -4,7 +4,7 @@ use super::{block_on_interruptibly, print};
 use crate::cli::{SheetFormat, Show};
 use crate::report;
 use swarm_diagnosis::why::Question;
-use swarm_examine::asking;
+use swarm_examine::scope_for_question;
 use swarm_terminal::Terminal;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
@@ -12,7 +12,7 @@ use swarm_terminal::exit::ExitCode;
 pub(super) fn execute(show: &Show) -> Result<ExitCode, ExpectedError> {
     block_on_interruptibly(async {
         let scope = match &show.name {
-            Some(name) => asking(&show.scope, Question::Name(name.clone())),
+            Some(name) => scope_for_question(&show.scope, Question::Name(name.clone())),
             None => show.scope.clone(),
         };
 

@@ -5,9 +5,9 @@ use crate::cli::{self, Layout, Source};
 use crate::report;
 use jiff::tz::{Offset, TimeZone};
 use std::path::Path;
-use swarm_diagnosis::judge::Member;
+use swarm_diagnosis::judge::ExaminedHost;
 use swarm_diagnosis::policy::Policy;
-use swarm_diagnosis::timeline::{self, DAY, Hole, Timeline, window};
+use swarm_diagnosis::timeline::{self, DAY, Timeline, TimelineGap, window};
 use swarm_examine::fleet;
 use swarm_examine::request::ExtraFacts;
 use swarm_facts::{SignedDuration, Timestamp};
@@ -31,7 +31,7 @@ async fn examine_and_print(options: &cli::Timeline) -> Result<ExitCode, Expected
 
     let mut timeline = Timeline::of(&snapshots, window(options.from, options.until, now, &zone)?);
     for node in &missing {
-        timeline.holes.push(Hole {
+        timeline.holes.push(TimelineGap {
             node: None,
             at: None,
             what: format!("not examined: {node}"),
@@ -52,7 +52,7 @@ async fn examine_and_print(options: &cli::Timeline) -> Result<ExitCode, Expected
 }
 
 /// Times in a bundle or below `--root` are shown in the zone of their own host.
-fn recorded_zone(options: &cli::Timeline, members: &[Member]) -> Option<TimeZone> {
+fn recorded_zone(options: &cli::Timeline, members: &[ExaminedHost]) -> Option<TimeZone> {
     let manifest = &members.first()?.manifest;
     let is_live = options.bundle.is_empty() && manifest.root.is_none();
     if is_live {
@@ -63,7 +63,7 @@ fn recorded_zone(options: &cli::Timeline, members: &[Member]) -> Option<TimeZone
         .map(TimeZone::fixed)
 }
 
-fn has_no_log(member: &Member) -> bool {
+fn has_no_log(member: &ExaminedHost) -> bool {
     member
         .snapshot
         .hosts
@@ -73,9 +73,9 @@ fn has_no_log(member: &Member) -> bool {
 
 async fn collect_members(
     options: &cli::Timeline,
-) -> Result<(Vec<Member>, Vec<fleet::Missing>), ExpectedError> {
+) -> Result<(Vec<ExaminedHost>, Vec<fleet::Missing>), ExpectedError> {
     if !options.bundle.is_empty() {
-        return Ok((swarm_examine::members(&options.bundle)?, Vec::new()));
+        return Ok((swarm_examine::read_hosts(&options.bundle)?, Vec::new()));
     }
 
     let now = Timestamp::now();

@@ -1,10 +1,11 @@
 //! Reads the join token and the stack files that the options of a preflight name.
 
-use crate::cli;
-use std::io;
+use crate::{cli, user_file};
 use std::path::Path;
 use std::sync::OnceLock;
 use swarm_collect::{Secret, StackFile, Target};
+use swarm_diagnosis::files::{FileKind, UserFile};
+use swarm_facts::file::Coverage;
 use swarm_os::input;
 use swarm_terminal::error::ExpectedError;
 
@@ -52,8 +53,20 @@ fn extract_token(text: &str) -> String {
     token
 }
 
+/// What the files of `--stack` hold.
+pub(super) enum StackInput<'a> {
+    Stack {
+        files: StackFile,
+        notes: Vec<String>,
+        /// False if docker could not read the files as they are, because they are compressed or pasted into a text.
+        is_deployable: bool,
+    },
+    /// One file with settings of another kind, which need no swarm.
+    Other(&'a Path, UserFile),
+}
+
 /// Reads the files of `--stack`. Later files override the first.
-pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackFile>, ExpectedError> {
+pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackInput<'_>>, ExpectedError> {
     if stack.files.is_empty() {
         return Ok(None);
     }
@@ -67,13 +80,28 @@ pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackFile>, Expect
     }
 
     let mut files = Vec::new();
+    let mut notes = Vec::new();
+    let mut is_deployable = true;
     for path in &stack.files {
-        let content = if is_stdin(path) {
-            read_stdin_once()
-        } else {
-            input::STACK.bytes(path)
+        let file = read_once(path)?;
+        if stack.files.len() == 1 && is_other_kind(&file) {
+            return Ok(Some(StackInput::Other(path, file)));
+        }
+        notes.extend(file.notes);
+        // A file that is not recognised goes to the checks of stacks, which say what docker makes of it.
+        let content = match (file.settings, file.text) {
+            (Some(settings), _) => {
+                is_deployable &= settings.is_whole_file;
+                settings.bytes
+            }
+            (None, Some(text)) if text.coverage == Coverage::Whole => text.bytes,
+            (None, _) => {
+                return Err(ExpectedError::usage(format!(
+                    "{} is larger than 1 MiB",
+                    file.name
+                )));
+            }
         };
-        let content = content.map_err(|error| ExpectedError::file("read", path, &error))?;
         files.push((path.clone(), content));
     }
 
@@ -84,13 +112,24 @@ pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackFile>, Expect
     }
 
     let (path, content) = files.remove(0);
-    Ok(Some(StackFile {
+    let files = StackFile {
         path,
         content,
         overrides: files,
         name: stack.name.clone(),
         offline: stack.offline,
+    };
+    Ok(Some(StackInput::Stack {
+        files,
+        notes,
+        is_deployable,
     }))
+}
+
+/// A log is not among these: a gate that is given one in place of its stack has to fail.
+fn is_other_kind(file: &UserFile) -> bool {
+    let settings = file.settings.as_ref();
+    settings.is_some_and(|settings| settings.kind != FileKind::Stack)
 }
 
 fn is_stdin(path: &Path) -> bool {
@@ -98,11 +137,14 @@ fn is_stdin(path: &Path) -> bool {
 }
 
 /// Keeps standard input, because `--wait` and `--watch` examine the stack repeatedly.
-fn read_stdin_once() -> io::Result<Vec<u8>> {
-    static CONTENT: OnceLock<Vec<u8>> = OnceLock::new();
-    if let Some(content) = CONTENT.get() {
-        return Ok(content.clone());
+fn read_once(path: &Path) -> Result<UserFile, ExpectedError> {
+    static STDIN: OnceLock<UserFile> = OnceLock::new();
+    if !is_stdin(path) {
+        return user_file::read(path);
     }
-    let content = input::STACK.read(io::stdin())?;
-    Ok(CONTENT.get_or_init(|| content).clone())
+    if let Some(file) = STDIN.get() {
+        return Ok(file.clone());
+    }
+    let file = user_file::read(path)?;
+    Ok(STDIN.get_or_init(|| file).clone())
 }

@@ -3,20 +3,17 @@
 mod inputs;
 mod next_steps;
 
-use crate::cli::{self, Preflight};
-use crate::judge::Extent;
-use std::collections::BTreeSet;
-use std::path::Path;
-use swarm_collect::StackFile;
-use swarm_diagnosis::judge::{Cause, Diagnosis, Member, Verdict};
-use swarm_diagnosis::judged;
+use crate::cli::Preflight;
+use crate::stack::{examine_offline, judge_stack, note_unread};
+use crate::user_file;
+use inputs::StackInput;
+use swarm_diagnosis::diagnose_snapshot;
+use swarm_diagnosis::judge::{Cause, Diagnosis, ExaminedHost, Verdict};
 use swarm_diagnosis::policy::Policy;
-use swarm_examine::request::{self, ExtraFacts};
+use swarm_examine::request::ExtraFacts;
 use swarm_examine::{live, offline};
-use swarm_facts::Vantage;
-use swarm_facts::bundle::Manifest;
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{FactGroup, GapReason, Host, Snapshot};
+use swarm_facts::{FactGroup, Host, Snapshot};
 use swarm_model::{Finding, Severity, Subject};
 use swarm_terminal::error::ExpectedError;
 
@@ -27,7 +24,17 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     }
 
     let join = inputs::read_join_target(&preflight.join)?;
-    let stack = inputs::read_stack(&preflight.stack)?;
+    let (stack, notes, is_deployable) = match inputs::read_stack(&preflight.stack)? {
+        None => (None, Vec::new(), true),
+        Some(StackInput::Stack {
+            files,
+            notes,
+            is_deployable,
+        }) => (Some(files), notes, is_deployable),
+        Some(StackInput::Other(path, file)) => {
+            return user_file::diagnose(path, &file, policy).await;
+        }
+    };
     let deploy_step = stack.as_ref().map(next_steps::deploy_step);
     let asked = ExtraFacts {
         join: join.clone(),
@@ -36,6 +43,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     };
 
     let (snapshot, mut diagnosis) = examine_target(preflight, policy, asked).await?;
+    diagnosis.notes.extend(notes);
     let has_stack_file = snapshot.stack.peek().is_some();
     if has_stack_file {
         set_aside_running_services(&mut diagnosis);
@@ -45,7 +53,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     let has_error = diagnosis
         .all_findings()
         .any(|finding| finding.severity >= Severity::Error);
-    if has_error || preflight.stack.offline {
+    if has_error || preflight.stack.offline || !is_deployable {
         return Ok(diagnosis);
     }
 
@@ -111,21 +119,6 @@ fn has_finding_in(verdict: &Verdict, causes: &[Cause]) -> bool {
         .any(|finding| finding.check == verdict.check)
 }
 
-/// Notes what a stack needs and this host cannot see, such as a folder on another node.
-fn note_unread(diagnosis: &mut Diagnosis) {
-    let mut unread = BTreeSet::new();
-    for verdict in &diagnosis.verdicts {
-        for (_, gap) in &verdict.unknown {
-            if gap.source.need == FactGroup::Stack
-                && let GapReason::NotAsked { reason } = &gap.why
-            {
-                unread.insert(reason.clone());
-            }
-        }
-    }
-    diagnosis.notes.extend(unread);
-}
-
 async fn examine_target(
     preflight: &Preflight,
     policy: &Policy,
@@ -137,13 +130,13 @@ async fn examine_target(
 
     let save = preflight.save.as_deref();
     if let Some(stack) = asked.stack.as_ref().filter(|stack| stack.offline) {
-        return examine_stack_offline(stack.clone(), save, policy).await;
+        return examine_offline(stack.clone(), save, policy).await;
     }
 
     let is_for_stack = asked.stack.is_some();
-    let Member { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
+    let ExaminedHost { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
-        let mut diagnosis = judged(&snapshot, &manifest, policy);
+        let mut diagnosis = diagnose_snapshot(&snapshot, &manifest, policy);
         if is_for_stack {
             note_unread(&mut diagnosis);
         }
@@ -159,62 +152,6 @@ async fn examine_target(
             .notes
             .push("to check the files alone, without a swarm, add --offline".into());
     }
-    Ok((snapshot, diagnosis))
-}
-
-/// Runs only the checks of stack files. `selected_by` tells the reader of the report why the others are skipped.
-fn judge_stack(
-    snapshot: &Snapshot,
-    manifest: &Manifest,
-    policy: &Policy,
-    selected_by: &str,
-) -> Result<Diagnosis, ExpectedError> {
-    let only_stack = policy.clone().asking_only("stack", selected_by)?;
-    let mut diagnosis = judged(snapshot, manifest, &only_stack);
-
-    let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
-    if !rules.is_empty() {
-        diagnosis.notes.push(format!(
-            "rules judge a running swarm, so these did not run: {}",
-            rules.join(", ")
-        ));
-    }
-    Ok(diagnosis)
-}
-
-/// Examines the files of a stack without an engine.
-pub(crate) async fn examine_stack_offline(
-    stack: StackFile,
-    save: Option<&Path>,
-    policy: &Policy,
-) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let paths = stack
-        .all()
-        .map(|(path, _)| path.display().to_string())
-        .collect();
-    let asked = ExtraFacts {
-        stack: Some(stack),
-        ..ExtraFacts::default()
-    };
-    let bundle = request::collect(&cli::Source::default(), policy, asked).await?;
-    if let Some(path) = save {
-        swarm_bundle::write(&bundle, path)?;
-    }
-
-    let Member { snapshot, manifest } = Member::collected(bundle);
-    let policy = policy.clone().covering(cli::Coverage::default());
-    let mut diagnosis = judge_stack(&snapshot, &manifest, &policy, "--offline")?;
-    diagnosis.extent = Extent::Files(paths);
-    diagnosis.header.vantage = Vantage::File;
-
-    // Replace the general note about the selected checks by one that says what `--offline` leaves out.
-    diagnosis
-        .notes
-        .retain(|note| Some(note) != diagnosis.selection.as_ref());
-    diagnosis
-        .notes
-        .push("nodes, ports in use and external resources are not checked offline".into());
-    note_unread(&mut diagnosis);
     Ok((snapshot, diagnosis))
 }
 

@@ -15,7 +15,7 @@ pub(super) fn deploy_step(stack: &StackFile) -> Step {
     }
 
     let name = shell_quote(stack.name.as_deref().unwrap_or("NAME"));
-    step!("stack/deploy", Target::AnyManager).running([format!("{command} {name}")])
+    step!("stack/deploy", Target::AnyManager).with_commands([format!("{command} {name}")])
 }
 
 /// With `--join`, says how this host joins. Without it, a manager says how other hosts join.
@@ -42,7 +42,7 @@ pub(super) fn join_steps(snapshot: &Snapshot, visible_token: Option<&Secret>) ->
     if join.token.is_none() {
         steps.push(step!("join/print-token-for-role", Target::AnyManager));
     }
-    steps.push(step!("join/try-token", Target::from(&host.name)).running([command]));
+    steps.push(step!("join/try-token", Target::from(&host.name)).with_commands([command]));
     steps
 }
 

@@ -100,7 +100,7 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         diagnosis
     } else {
         let member = swarm_examine::live(&source, None, policy, asked).await?;
-        swarm_diagnosis::judged(&member.snapshot, &member.manifest, policy)
+        swarm_diagnosis::diagnose_snapshot(&member.snapshot, &member.manifest, policy)
     };
 
     if let Some(findings) = swarm_fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {

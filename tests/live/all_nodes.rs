@@ -538,3 +538,26 @@ fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
     node3.thaw_engine().unwrap();
     nothing_left(&lab);
 }
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn the_check_programs_of_the_first_node_run_too() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).workers(0).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let rule = r#"
+        id = "site/passes"
+        title = "the program fails"
+        healthy = "the program succeeds"
+        severity = "error"
+        program.command = ["/bin/true"]
+    "#;
+    let folder = "/srv/checks";
+    node.shell(r#"mkdir -p "$1""#, &[folder]).unwrap();
+    node.write_file(&format!("{folder}/passes.toml"), rule)
+        .unwrap();
+
+    let report = all_nodes(node, &["--checks", folder]);
+    assert_eq!(report.status("site/passes"), "healthy", "{}", report.stderr);
+}

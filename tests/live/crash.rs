@@ -2,6 +2,7 @@
 //! fix reaches a clean state.
 
 use crate::doctor::install;
+use crate::ingress_fix::{LOST_RACE, lost_races};
 use crate::needs_a_lab;
 use std::time::{Duration, Instant};
 use swarm_lab::{Lab, Node};
@@ -45,6 +46,28 @@ fn killed(node: &Node, how: &[&str]) -> bool {
     !output.stdout.lines().any(|line| line.starts_with("Fixed "))
 }
 
+/// Runs a fix that has to end with 0. If dockerd itself has failed to join the network, the doctor has to say so instead, and
+/// the restart that it advises has to help.
+fn fix_to_the_end(node: &Node, name: &str, earlier_races: usize) {
+    let fix = || {
+        let output = node
+            .exec(&["swarm-doctor", "run", "--fix=safe", "--yes"])
+            .unwrap();
+        (output.status.code(), output.stdout + &output.stderr)
+    };
+
+    let (mut code, mut said) = fix();
+    if code != Some(0) && lost_races(node) > earlier_races {
+        let unwrapped = Vec::from_iter(said.split_whitespace()).join(" ");
+        assert!(unwrapped.contains(LOST_RACE), "{name}: {said}");
+        println!("{name}: dockerd lost its race, and is restarted");
+        node.stop_engine().unwrap();
+        node.start_engine(&[]).unwrap();
+        (code, said) = fix();
+    }
+    assert_eq!(code, Some(0), "{name}: {said}");
+}
+
 /// For each kill: injects the fault, kills the fix, verifies the state, and verifies it again after a second fix.
 fn each_kill(node: &Node, inject: &dyn Fn(), verify: &dyn Fn(&str)) -> (u64, u64) {
     let (mut boundaries, mut moments) = (0, 0);
@@ -55,18 +78,10 @@ fn each_kill(node: &Node, inject: &dyn Fn(), verify: &dyn Fn(&str)) -> (u64, u64
     let kill = |how: &[&str], name: &str| {
         node.remove_file("/var/lib/swarm-doctor").unwrap();
         inject();
+        let earlier_races = lost_races(node);
         let was = killed(node, how);
         verify(&format!("{name}, before"));
-        let second = node
-            .exec(&["swarm-doctor", "run", "--fix=safe", "--yes"])
-            .unwrap();
-        assert_eq!(
-            second.status.code(),
-            Some(0),
-            "{name}: {}{}",
-            second.stdout,
-            second.stderr
-        );
+        fix_to_the_end(node, name, earlier_races);
         verify(name);
         let history = node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
         assert!(

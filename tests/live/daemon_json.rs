@@ -39,10 +39,12 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     );
     assert_eq!(file, valid_and_wrong);
 
-    let twice_wrong = r#"{"log-level": "loud", "nosuch-option": 1}"#;
+    // Only dockerd knows what a filter has to look like.
+    let twice_wrong = r#"{"builder": {"gc": {"policy": [{"filter": "x"}]}}, "nosuch-option": 1}"#;
     let (said, file) = fix(node, twice_wrong);
     assert!(
-        said.contains("dockerd --validate rejects the changed file") && said.contains("loud"),
+        said.contains("dockerd --validate rejects the changed file")
+            && said.contains("cannot unmarshal"),
         "{said}"
     );
     assert_eq!(file, twice_wrong);
@@ -50,4 +52,119 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     let (said, file) = fix(node, r#"{"log-level": "warn", "nosuch-option": 1}"#);
     assert!(said.contains("Fixed: "), "{said}");
     assert_eq!(file, r#"{"log-level": "warn"}"#);
+}
+
+/// Options with values that are right, and with values that people get wrong.
+const OPTIONS: [(&str, &[&str]); 20] = [
+    ("debug", &["true", r#""true""#, "{}"]),
+    ("mtu", &["1450", r#""1450""#, "-1"]),
+    (
+        "dns",
+        &[r#"["192.0.2.53"]"#, r#""192.0.2.53""#, r#"["dns.example"]"#],
+    ),
+    (
+        "dns-search",
+        &[r#"["example.org"]"#, r#"["."]"#, r#"["a b"]"#],
+    ),
+    ("labels", &[r#"["a=b"]"#, r#"["a"]"#, r#"["a=b", "a=c"]"#]),
+    ("log-level", &[r#""warn""#, r#""warning""#, r#""loud""#]),
+    ("log-opts", &[r#"{"max-file": "3"}"#, r#"{"max-file": 3}"#]),
+    ("log-opt", &[r#"{"max-file": "3"}"#]),
+    ("graph", &[r#""/srv/docker""#]),
+    ("data-root", &[r#""/srv/docker""#, "null", "[]"]),
+    (
+        "hosts",
+        &[
+            r#"["unix:///run/a.sock"]"#,
+            r#"["http://0.0.0.0:2375"]"#,
+            r#"["/run/a.sock"]"#,
+        ],
+    ),
+    (
+        "registry-mirrors",
+        &[r#"["https://mirror.example"]"#, r#"["mirror.example"]"#],
+    ),
+    (
+        "exec-opts",
+        &[
+            r#"["native.cgroupdriver=systemd"]"#,
+            r#"["cgroupdriver=systemd"]"#,
+        ],
+    ),
+    ("default-shm-size", &[r#""64M""#, "64", r#""much""#]),
+    (
+        "default-address-pools",
+        &[
+            r#"[{"base": "172.30.0.0/16", "size": 24}]"#,
+            r#"[{"base": "172.30.0.0/16", "size": "24"}]"#,
+        ],
+    ),
+    (
+        "default-ulimits",
+        &[
+            r#"{"nofile": {"Name": "nofile", "Hard": 9, "Soft": 9}}"#,
+            r#"{"nofile": {"Hard": "9"}}"#,
+        ],
+    ),
+    (
+        "runtimes",
+        &[r#"{"a": {"path": "/bin/true"}}"#, r#"{"a": "/bin/true"}"#],
+    ),
+    (
+        "proxies",
+        &[
+            r#"{"no-proxy": "a"}"#,
+            r#"{"no-proxy": ["a"]}"#,
+            r#"{"noProxy": "a"}"#,
+        ],
+    ),
+    ("firewall-backend", &[r#""iptables""#]),
+    ("swarm-raft-election-tick", &["20"]),
+];
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_generated_file_is_refused_exactly_if_dockerd_refuses_it() {
+    const FILES: usize = 80;
+
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).engines(&["forky"]).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let mut dice = fastrand::Rng::with_seed(swarm_harness::sweep::seed());
+
+    let mut refused = 0;
+    for _ in 0..FILES {
+        let count = dice.usize(1..=3);
+        let entries = dice
+            .choose_multiple(OPTIONS, count)
+            .into_iter()
+            .map(|(key, values)| {
+                let value = if dice.bool() {
+                    values[0]
+                } else {
+                    values[dice.usize(..values.len())]
+                };
+                format!("{key:?}: {value}")
+            });
+        let text = format!("{{{}}}\n", Vec::from_iter(entries).join(", "));
+        node.write_file("/tmp/daemon.json", text.as_str()).unwrap();
+
+        let dockerd = node
+            .exec(&["dockerd", "--validate", "--config-file", "/tmp/daemon.json"])
+            .unwrap();
+        let doctor = node
+            .exec(&["swarm-doctor", "run", "/tmp/daemon.json"])
+            .unwrap();
+        let said = Vec::from_iter(doctor.stdout.split_whitespace()).join(" ");
+        let names_version = said.contains("and later refuse") || said.contains("needs engine 29");
+        let is_right = if dockerd.status.success() {
+            doctor.status.success()
+        } else {
+            doctor.status.code() == Some(1) || names_version
+        };
+        assert!(is_right, "{text}{}{said}", dockerd.stderr);
+        refused += usize::from(!dockerd.status.success());
+    }
+    assert!((1..FILES).contains(&refused), "{refused} were refused");
 }

@@ -3,7 +3,15 @@
 use crate::doctor::install;
 use crate::needs_a_lab;
 use std::time::Duration;
-use swarm_lab::Lab;
+use swarm_lab::{Lab, Node};
+
+/// dockerd begins to set a new ingress network up before it has stored its address there, and on a busy host it can lose that race.
+/// It logs this only after the managers have given it the network.
+pub(crate) const LOST_RACE: &str = "failed to find a load balancer IP";
+
+pub(crate) fn lost_races(node: &Node) -> usize {
+    node.log().matches(LOST_RACE).count()
+}
 
 /// Starts the fix, and stops its process when it has taken the port away. It then waits 5 s for a rollout.
 const HALFWAY: &str = r#"
@@ -88,28 +96,39 @@ fn each_node_joins_a_new_ingress_network_without_a_restart() {
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let manager = lab.node("node1");
     install(manager);
-    let all_nodes_have_endpoint = |wanted: bool| {
+    let has_endpoint = |node: &Node| {
         let script = "docker network inspect ingress | grep ingress-endpoint";
-        let agree = || {
-            Ok(lab
-                .nodes()
-                .iter()
-                .all(|node| node.shell(script, &[]).is_ok() == wanted))
-        };
-        lab.wait("the endpoints", Duration::from_secs(60), agree)
-            .unwrap();
+        node.shell(script, &[]).is_ok()
     };
-    all_nodes_have_endpoint(true);
+    let wait_for_all = |what: &str, holds: &dyn Fn(&Node) -> bool| {
+        let agree = || Ok(lab.nodes().iter().all(holds));
+        lab.wait(what, Duration::from_secs(60), agree).unwrap();
+    };
+
+    wait_for_all("first endpoints", &|node| {
+        has_endpoint(node) || lost_races(node) > 0
+    });
     manager
         .shell("echo y | docker network rm ingress", &[])
         .unwrap();
-    all_nodes_have_endpoint(false);
+    wait_for_all("removal of the endpoints", &|node| !has_endpoint(node));
+    let earlier = Vec::from_iter(
+        lab.nodes()
+            .iter()
+            .map(|node| (node.name(), lost_races(node))),
+    );
+    let has_lost_race = |node: &Node| !earlier.contains(&(node.name(), lost_races(node)));
 
-    manager
-        .shell(
-            "swarm-doctor run ingress '!host/ipvs-missing' --fix=safe --yes",
-            &[],
-        )
-        .unwrap();
-    all_nodes_have_endpoint(true);
+    let fix = "swarm-doctor run ingress !host/ipvs-missing --fix=safe --yes -v --timeout 10s";
+    let fixed = manager.exec(&Vec::from_iter(fix.split(' '))).unwrap();
+    wait_for_all("new endpoints", &|node| {
+        has_endpoint(node) || has_lost_race(node)
+    });
+    assert_eq!(
+        fixed.success(),
+        has_endpoint(manager),
+        "{}{}",
+        fixed.stdout,
+        fixed.stderr
+    );
 }

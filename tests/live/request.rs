@@ -40,7 +40,7 @@ http { access_log /site/access.log; access_log /dev/stdout; resolver 127.0.0.11 
     set $files files;
     set $busy busy;
     location /login { return 401; } location /flaky { if ($arg_fail) { return 502; } return 200; }
-    location /moved { return 302 /redirected; }
+    location /moved { return 302 /redirected; } location /account { return 302 /signin; } location /signin { return 200; }
     location /cgi-bin/ { proxy_pass http://$api:8000; }
     location /busy/ { proxy_connect_timeout 2s; proxy_pass http://$busy:8000; }
     location /old/ { proxy_pass http://$files:81; }
@@ -207,6 +207,12 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
             "401",
             3,
             "no login was sent",
+        ),
+        (
+            "https://shop.example:8443/account",
+            "302",
+            3,
+            "that is a login page",
         ),
         (
             "https://shop.example:8443/cart",

@@ -26,6 +26,11 @@ const SSH: Way = (
     "node3",
     "runuser -u admin -- env DOCKER_HOST=ssh://deploy@192.0.2.1 swarm-doctor",
 );
+const SSH_SOCKET: Way = (
+    "ssh with the path of the socket",
+    "node3",
+    "runuser -u admin -- env DOCKER_HOST=ssh://deploy@192.0.2.1/run/docker.sock swarm-doctor",
+);
 const RESTRICTED: Way = (
     "a key for dial-stdio",
     "node3",
@@ -54,8 +59,8 @@ const SUDO: Way = (
 );
 const RUNNER: Way = ("the runner", "node3", "swarm-doctor");
 
-const WITH_DEPLOY_CREDENTIALS: [Way; 8] = [
-    GROUP, SOCKET, SSH, RESTRICTED, TLS, CONTEXT, TUNNEL, FORWARDED,
+const WITH_DEPLOY_CREDENTIALS: [Way; 9] = [
+    GROUP, SOCKET, SSH, SSH_SOCKET, RESTRICTED, TLS, CONTEXT, TUNNEL, FORWARDED,
 ];
 
 const SET_UP_MANAGER: &str = r#"
@@ -384,7 +389,7 @@ fn an_engine_with_its_own_mounts_is_examined_and_repaired() {
 
 /// The commands of the pipeline in the manual.
 fn documented_pipeline() -> String {
-    let manual = include_str!("../../docs/gates.md");
+    let manual = include_str!("../../docs/pipeline.md");
     let commands = manual.split("```").nth(1).unwrap();
     commands.replace("deploy@manager1", "restricted@192.0.2.1")
 }

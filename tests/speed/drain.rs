@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 use swarm_doctor::cli::Change;
-use swarm_doctor::examine::members;
+use swarm_doctor::examine::read_hosts;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::what_if::predict;
 use swarm_facts::service::{Service, Task};
@@ -58,7 +58,7 @@ fn the_time_of_a_drain_prediction_grows_with_the_number_of_tasks() {
     };
     for count in [1000, 5000] {
         let began = Instant::now();
-        let mut members = members(&[fixtures().join("healthy/stack-on-29/node1")]).unwrap();
+        let mut members = read_hosts(&[fixtures().join("healthy/stack-on-29/node1")]).unwrap();
         fill_first_node(&mut members[0].snapshot, count);
         let diagnosis = predict(&drain, members, &Policy::default()).unwrap();
         println!("{count} services with 9 tasks each: {:?}", began.elapsed());

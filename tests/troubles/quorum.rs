@@ -30,13 +30,29 @@ fn the_host_of_the_other_manager_is_gone() {
 
     story.node("node2").power_off().unwrap();
     wait_until_the_leader_is_lost(&story);
+    // A real fix waits for this itself, but the demo sees only the recorded entry.
+    story.until(
+        "node1",
+        "that the other host does not answer ARP",
+        "ip neigh show 192.0.2.2 | grep -e FAILED -e INCOMPLETE",
+    );
 
     story.record_as("quorum");
     story.doctor_names("node1", &CAUSE);
     story.operator_fixes("node1", "--force-new-cluster");
 
     the_swarm_takes_orders_again(&story);
-    story.doctor_no_longer_names("node1", &CAUSE);
+    story.until(
+        "node1",
+        "the removal of the lost manager",
+        "docker node rm --force node2",
+    );
+    story.until(
+        "node1",
+        "a healthy swarm",
+        "swarm-doctor run --fail-on warning",
+    );
+    story.doctor_finds_nothing("node1");
 }
 
 #[test]

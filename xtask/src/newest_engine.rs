@@ -108,7 +108,7 @@ fn ensure_known(newest: Version, known: Version) -> Result<()> {
     ensure!(
         newest <= known,
         "Docker has released engine {newest}, but our tables end at {known}. \
-         Update them from the release notes as docs/releasing.md describes, and raise {KEY} in {TABLE}"
+         Update them from the release notes as docs/dev/releasing.md describes, and raise {KEY} in {TABLE}"
     );
     Ok(())
 }

@@ -4,7 +4,7 @@ use swarm_facts::app::{App, Endpoint, HostSetting};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
 use swarm_model::remedies::app_naming::use_own_hostname;
-use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Headline};
 
 check! {
     /// A clustered application advertises an address that leads to another task, or to none.
@@ -51,10 +51,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for (member, first, rest) in affected {
         let setting = &first.host_setting.setting;
-        let summary = format!(
+        let summary = headline!(
             "{} in {} advertises {} as its {} ({}), which is {}",
             member.program.title,
-            member.name(),
+            Headline::with_ids(member.name()),
             super::host_and_port(&first.host_setting.host, first.endpoint.port),
             first.endpoint.what,
             setting,

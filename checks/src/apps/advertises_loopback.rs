@@ -3,7 +3,7 @@ use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
 use swarm_model::remedies::app_naming::use_own_hostname;
-use swarm_model::{CheckContext, CheckResult, Findings};
+use swarm_model::{CheckContext, CheckResult, Findings, Headline};
 
 check! {
     /// A clustered application advertises `localhost`.
@@ -58,10 +58,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             format!(" ({setting})")
         };
-        let summary = format!(
+        let summary = headline!(
             "{} in {} advertises {address} as its {}{why}",
             member.program.title,
-            member.name(),
+            Headline::with_ids(member.name()),
             endpoint.what
         );
         let host_settings: Vec<_> = iter::once(host_setting)

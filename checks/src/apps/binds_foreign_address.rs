@@ -1,9 +1,9 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
 use swarm_model::remedies::app_naming::{own_server_number, set_server_number, use_own_hostname};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Remedy};
 
 check! {
     /// A clustered application is configured to listen at an address that its container does not hold.
@@ -107,18 +107,19 @@ fn describe_host_in_bind_error(host: &str, line: &str) -> String {
 
 fn logged_bind_errors<'a>(member: &Member<'a>) -> impl Iterator<Item = &'a String> {
     let lines = member.app.into_iter().flat_map(|app| &app.log);
-    lines.filter(|line| shows(Kind::BindFailed, line))
+    lines.filter(|line| has_error(ErrorClass::BindFailed, line))
 }
 
-fn summarize(member: &Member<'_>, bind: &ForeignBind<'_>) -> String {
-    format!(
-        "{program} in {name} binds its {purpose} to {address} ({setting}), which is {reason}",
-        program = member.program.title,
-        name = member.name(),
-        purpose = bind.endpoint.what,
-        address = super::host_and_port(&bind.host_setting.host, bind.endpoint.port),
-        setting = bind.host_setting.setting,
-        reason = bind.reason
+fn summarize(member: &Member<'_>, bind: &ForeignBind<'_>) -> Headline {
+    let program = &member.program.title;
+    let container = Headline::with_ids(member.name());
+    let purpose = &bind.endpoint.what;
+    let address = super::host_and_port(&bind.host_setting.host, bind.endpoint.port);
+    let setting = &bind.host_setting.setting;
+    headline!(
+        "{program} in {} binds its {purpose} to {address} ({setting}), which is {}",
+        container,
+        bind.reason
     )
 }
 

@@ -5,9 +5,9 @@ use swarm_facts::host::Listener;
 use swarm_facts::{Gap, Sourced};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
-use swarm_model::paths::client_services;
+use swarm_model::paths::running_workloads;
 use swarm_model::remedies::app_naming::use_own_hostname;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Severity};
 
 check! {
     /// A clustered application listens on loopback only.
@@ -53,11 +53,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
 
         let address = super::host_and_port(&host, endpoint.port);
-        let summary = format!(
+        let summary = headline!(
             "the {} of {} in {} listens only on {address} ({})",
             endpoint.what,
             member.program.title,
-            member.name(),
+            Headline::with_ids(member.name()),
             host_setting.setting
         );
         let host_settings: Vec<&HostSetting> = iter::once(host_setting)
@@ -129,7 +129,7 @@ fn has_callers(member: &Member<'_>, endpoint: &Endpoint, ctx: &CheckContext<'_>)
             .is_some_and(|(_, port)| Some(port) == endpoint.port)
     });
     let has_client = || {
-        let clients = client_services(ctx, |_, _| ());
+        let clients = running_workloads(ctx, |_, _| ());
         let others = clients
             .iter()
             .filter(|client| client.name != member.service);

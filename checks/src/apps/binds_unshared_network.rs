@@ -7,7 +7,7 @@ use swarm_facts::{Gap, Host};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
 use swarm_model::remedies::app_address::configure_app_address;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline};
 
 check! {
     /// A clustered application listens only at its address on `docker_gwbridge` or on the ingress network.
@@ -76,7 +76,7 @@ fn find_unreachable_socket(
     member: &Member<'_>,
     app: &App,
     host: &Host,
-) -> Result<Option<(String, Evidence)>, Gap> {
+) -> Result<Option<(Headline, Evidence)>, Gap> {
     let containers = host.containers.get()?;
     let Some(container) = containers
         .iter()
@@ -109,9 +109,10 @@ fn find_unreachable_socket(
         };
 
         let at = super::host_and_port(&socket.addr.to_string(), *port);
-        let summary = format!(
+        let summary = headline!(
             "the {what} of {} in {} listens only at {at} on {network}",
-            member.program.title, app.name
+            member.program.title,
+            Headline::with_ids(&app.name)
         );
         return Ok(Some((
             summary,

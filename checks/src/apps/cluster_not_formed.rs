@@ -2,7 +2,7 @@ use super::NO_VARIABLES;
 use swarm_model::apps::app_member::app_members;
 use swarm_model::remedies::app_address::configure_app_address;
 use swarm_model::vitals::membership::{Sign, Standing, last_sign, member_standing};
-use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Headline};
 
 check! {
     /// A member of an application's cluster runs, and its own log says that it has no cluster.
@@ -58,7 +58,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         reported.push(member.service);
 
-        let summary = format!("{} in {} {}", member.program.title, app.name, sign.cause());
+        let summary = headline!(
+            "{} in {} {}",
+            member.program.title,
+            Headline::with_ids(&app.name),
+            sign.cause()
+        );
         out.report(
             member.subject(),
             summary,

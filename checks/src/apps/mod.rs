@@ -8,7 +8,7 @@ mod balancer_address;
 pub(crate) mod binds_foreign_address;
 pub(crate) mod binds_loopback;
 mod binds_unshared_network;
-mod changing_hostname;
+pub(crate) mod changing_hostname;
 mod cluster_not_formed;
 mod fixed_task_address;
 mod hostname_closes_port;

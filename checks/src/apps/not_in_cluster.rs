@@ -1,4 +1,4 @@
-use swarm_catalogue::{ErrorMatch, Kind};
+use swarm_catalogue::{ErrorClass, ErrorMatch};
 use swarm_facts::app::App;
 use swarm_model::KnownRemedy as _;
 use swarm_model::apps::app_member::{Member, app_members};
@@ -8,7 +8,7 @@ use swarm_model::vitals::membership::{
     NODE_LIST, Standing, is_new, logged_by_nifi, member_standing, probe_with_wrong_certificate,
 };
 use swarm_model::{
-    CheckContext, CheckResult, Findings, Remedy, ServiceChange, Severity, Step, Target,
+    CheckContext, CheckResult, Findings, Headline, Remedy, ServiceChange, Severity, Step, Target,
 };
 
 check! {
@@ -107,7 +107,7 @@ fn check_membership(
 }
 
 fn is_normal_message(message: &ErrorMatch, app: &App) -> bool {
-    message.is(Kind::Connected) || (is_new(app) && message.is(Kind::Joining))
+    message.is(ErrorClass::Connected) || (is_new(app) && message.is(ErrorClass::Joining))
 }
 
 fn report(
@@ -125,7 +125,7 @@ fn report(
         .as_ref()
         .map(|cause| because(&cause.cause()))
         .unwrap_or_default();
-    let summary = format!("NiFi in {} {problem}{why}", app.name);
+    let summary = headline!("NiFi in {} {problem}{why}", Headline::with_ids(&app.name));
 
     let finding = out
         .report(member.subject(), summary, member.shown(evidence))

@@ -8,8 +8,8 @@ use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::nifi;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step,
-    Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, ServiceChange, Severity,
+    Step, Target,
 };
 
 check! {
@@ -71,12 +71,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             "listens"
         };
-        let summary = format!(
+        let summary = headline!(
             "{} forwards published port {published} to port {target}, but the {} of {} in {} {listens} on {app_port}",
             member.service,
             endpoint.what,
             member.program.title,
-            member.name()
+            Headline::with_ids(member.name())
         );
         let evidence = member.shown(format!(
             "{}: its {} has the port {app_port}",
@@ -171,13 +171,9 @@ fn retarget_port(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
     }
 
     // The routing mesh would spread one login over several tasks, so bypass it.
-    step!("apps/publish-in-host-mode", Target::AnyManager, text).running(publish_in_host_mode(
-        member.service,
-        port,
-        published,
-        to,
-        all_ports,
-    ))
+    step!("apps/publish-in-host-mode", Target::AnyManager, text).with_commands(
+        publish_in_host_mode(member.service, port, published, to, all_ports),
+    )
 }
 
 /// Finds the network namespace of the member's container, if it runs on an examined node.

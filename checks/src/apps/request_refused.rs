@@ -1,7 +1,7 @@
-use swarm_catalogue::{ErrorMatch, Kind, first_sign};
+use swarm_catalogue::{ErrorClass, ErrorMatch, first_sign};
 use swarm_facts::app::{HttpProbe, Reply};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
-use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
+use swarm_model::{CheckContext, CheckResult, Findings, Headline, ServiceChange, Step, Target};
 
 check! {
     /// NiFi refuses requests for the name or port with which it is called.
@@ -57,9 +57,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             error,
             host,
         } = &refusal;
-        let summary = format!(
+        let summary = headline!(
             "NiFi in {} answers {} {} to requests for {host}",
-            member.name(),
+            Headline::with_ids(member.name()),
             reply.status,
             error.cause()
         );
@@ -94,7 +94,10 @@ fn first_refusal<'a>(member: &'a Member<'_>) -> Option<Refusal<'a>> {
 impl<'a> Refusal<'a> {
     fn find(probe: &'a HttpProbe) -> Option<Self> {
         let reply = probe.result.as_ref().ok()?;
-        let (_, error) = first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?;
+        let (_, error) = first_sign(
+            &[ErrorClass::HostRefused, ErrorClass::NameNotCertified],
+            &reply.body,
+        )?;
         // `https://nifi:8443/path` splits into `https:`, an empty part, and `nifi:8443`.
         let host_in_url = probe.url.split('/').nth(2);
         let host = probe.host.as_deref().or(host_in_url).unwrap_or_default();
@@ -114,7 +117,7 @@ impl<'a> Refusal<'a> {
 
     /// Whether the name is missing in a certificate that the user has supplied.
     fn needs_new_certificate(&self, member: &Member<'_>) -> bool {
-        self.error.is(Kind::NameNotCertified)
+        self.error.is(ErrorClass::NameNotCertified)
             && member
                 .app
                 .is_some_and(|app| app.settings.value(&["KEYSTORE_PATH"]).is_some())
@@ -164,7 +167,7 @@ impl<'a> Refusal<'a> {
         } else {
             format!("{accepted},{host}")
         };
-        let note = if self.error.is(Kind::NameNotCertified) {
+        let note = if self.error.is(ErrorClass::NameNotCertified) {
             GENERATED_CERTIFICATE_NOTE
         } else {
             ""

@@ -72,7 +72,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             Target::AnyManager,
             service = member.service
         )
-        .running(publish);
+        .with_commands(publish);
         out.report(member.subject(), summary, Evidence::value(services, shown))
             .remedy(remedy);
     }

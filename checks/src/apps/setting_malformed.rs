@@ -1,7 +1,9 @@
 use swarm_facts::app::{Malformed, NifiPurpose, Origin};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::remedies::app_address::{edit_mounted, restart_tasks_step};
-use swarm_model::{CheckContext, CheckResult, Condition, Findings, ServiceChange, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Findings, Headline, ServiceChange, Step, Target,
+};
 
 check! {
     /// A setting of a clustered application has an invalid value.
@@ -37,10 +39,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             reported.push(key);
 
             let name = &setting.name;
-            let summary = format!(
+            let summary = headline!(
                 "{} in {} {} ({setting})",
                 member.program.title,
-                member.name(),
+                Headline::with_ids(member.name()),
                 malformed.why
             );
             let steps = steps_to_correct(member, malformed, ctx);

@@ -2,7 +2,9 @@ use swarm_facts::app::{Origin, Setting};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
 use swarm_model::remedies::app_naming;
-use swarm_model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Findings, Headline, Remedy, ServiceChange, Step, Target,
+};
 
 check! {
     /// Two members of an application's cluster have the same identity.
@@ -49,15 +51,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let title = member.program.title;
         let summary = match duplicate {
             Some(duplicate) => {
-                format!(
+                headline!(
                     "{title} in {} and {} has the same {setting}",
-                    member.name(),
-                    duplicate.name()
+                    Headline::with_ids(member.name()),
+                    Headline::with_ids(duplicate.name())
                 )
             }
             None if common_hostname.is_some() || is_same_in_every_task(member, setting) => {
                 let tasks = describe_task_count(member);
-                format!(
+                headline!(
                     "{title} in {} uses the same {setting} in {tasks}",
                     member.service
                 )

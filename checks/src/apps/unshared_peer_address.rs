@@ -1,6 +1,6 @@
 use super::NO_VARIABLES;
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::app::App;
 use swarm_facts::network::Network;
 use swarm_facts::service::Task;
@@ -8,7 +8,9 @@ use swarm_facts::{Gap, Sourced, TaskState};
 use swarm_model::apps::app_member::{Member, app_members};
 use swarm_model::networks::gateway_bridge::gateway_subnet_of;
 use swarm_model::remedies::app_address::configure_app_address;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Remedy, Subject,
+};
 
 check! {
     /// A clustered application connects to a peer at an address of a network that tasks do not share.
@@ -67,11 +69,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         reported.push(subject.clone());
 
-        let summary = format!(
+        let summary = headline!(
             "{} in {} fails to connect to a peer at {} on {} because {}",
-            member.program.title, app.name, peer.addr, peer.network, peer.why
+            member.program.title,
+            Headline::with_ids(&app.name),
+            peer.addr,
+            peer.network,
+            peer.why
         );
         out.report(subject, summary, member.shown(format!("its log: {line}")))
+            .may_omit_subject()
             .with(peer.evidence)
             .confidence(Confidence::Medium)
             .remedy(advertise_shared_address(service));
@@ -96,7 +103,7 @@ fn find_unreachable_peer<'a>(
     let failure_lines: Vec<&String> = app
         .log
         .iter()
-        .filter(|line| shows(Kind::PeerUnreached, line))
+        .filter(|line| has_error(ErrorClass::PeerUnreached, line))
         .collect();
     if failure_lines.is_empty() || !member.is_clustered() {
         return Ok(None);

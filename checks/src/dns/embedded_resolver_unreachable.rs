@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 use swarm_facts::container::{Container, DnsAnswer, Netns};
 use swarm_facts::link::Outcome;
 use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, TaskState};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Headline};
 
 check! {
     /// The embedded DNS server of the engine does not answer a container.
@@ -76,7 +76,10 @@ fn report(
 ) {
     let service = &container.service_name;
     let name = &container.name;
-    let summary = format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
+    let summary = headline!(
+        "the embedded DNS server 127.0.0.11 does not answer in container {}",
+        Headline::with_ids(name)
+    );
     let questions = netns.answers.iter().filter_map(|answer| {
         let error = answer.result.as_ref().err()?;
         Some(Evidence::value(

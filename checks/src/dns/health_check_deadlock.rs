@@ -5,7 +5,7 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::{Sourced, TaskState};
 use swarm_model::UpdateOption;
 use swarm_model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::paths::startup::start_time;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
@@ -80,7 +80,7 @@ struct Waiting<'a> {
     /// The last lines of a killed container, if its node was examined.
     output: Option<(&'a Sourced<Apps>, &'a [String])>,
     /// A container that is still waiting, if its output was read.
-    client_service: Option<ClientService<'a>>,
+    client_service: Option<RunningWorkload<'a>>,
 }
 
 /// One edge of a cycle: a waiting service, and its use of the next service's name.
@@ -234,7 +234,7 @@ impl<'a> Waiting<'a> {
             task,
             killed_count: killed.len(),
             output,
-            client_service: ClientService::called(&service.name, ctx),
+            client_service: RunningWorkload::called(&service.name, ctx),
         })
     }
 
@@ -424,6 +424,7 @@ fn report(
         )
     });
     finding.remedy(
-        remedy!("dns/start-without-health-checks", Target::AnyManager, list).running(commands),
+        remedy!("dns/start-without-health-checks", Target::AnyManager, list)
+            .with_commands(commands),
     );
 }

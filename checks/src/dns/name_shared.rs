@@ -3,9 +3,9 @@ use swarm_facts::Sourced;
 use swarm_facts::connection::Origin;
 use swarm_facts::service::Service;
 use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
-use swarm_model::conditions::Role;
+use swarm_model::conditions::CausalLinks;
 use swarm_model::networks::network_names::network_name;
-use swarm_model::paths::{ClientService, Trace, readdress};
+use swarm_model::paths::{RunningWorkload, Trace, readdress};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, ServiceChange, Severity, Step, Subject,
     Target,
@@ -144,7 +144,7 @@ fn report_use_in_file_or_command<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(client_service) = ClientService::of_service(client, ctx) else {
+    let Some(client_service) = RunningWorkload::of_service(client, ctx) else {
         return false;
     };
     let Some(dependency) = client_service
@@ -220,7 +220,7 @@ fn report(
         finding.remedy(use_full_name(clash, client));
     } else {
         // No service is known to use the name, so this finding does not explain any other.
-        finding.role = Role::NONE;
+        finding.role = CausalLinks::NONE;
         finding.remedy(remedy!(
             "dns/use-full-names",
             Target::AnyManager,

@@ -167,7 +167,7 @@ fn create_common_network(client: &Service, server: &Service) -> Remedy {
         )
     });
     let names = both.map(|service| service.name.as_str()).join(" and ");
-    remedy!("dns/create-common-network", Target::AnyManager, names).running(
+    remedy!("dns/create-common-network", Target::AnyManager, names).with_commands(
         std::iter::once(
             format!(
                 "docker network create --driver overlay {}",

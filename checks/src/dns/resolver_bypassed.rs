@@ -2,7 +2,9 @@ use std::collections::BTreeSet;
 use swarm_facts::Host;
 use swarm_facts::container::{Container, ResolvConf};
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Headline, Remedy, Subject, Target,
+};
 
 check! {
     /// A container on an overlay does not use the embedded DNS server of the engine.
@@ -58,14 +60,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let servers = conf.servers.join(", ");
-        let mut summary = format!(
+        let summary = headline!(
             "service names do not resolve in {} because it uses the DNS server {servers} instead of 127.0.0.11",
-            container.name
+            Headline::with_ids(&container.name)
         );
         let invalid_ndots = refused_ndots(conf);
-        if invalid_ndots.is_some() {
-            summary.push_str("; ndots is not a valid number");
-        }
 
         let finding = out.report(
             subject,
@@ -73,10 +72,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Evidence::value(conf, format!("nameserver {servers}")),
         );
         if invalid_ndots.is_some() {
-            finding.with(Evidence::value(
-                conf,
-                format!("options {}", conf.options.join(" ")),
-            ));
+            finding
+                .also_say("ndots is not a valid number")
+                .with(Evidence::value(
+                    conf,
+                    format!("options {}", conf.options.join(" ")),
+                ));
         }
         finding
             .on_nodes([host.name.clone()])

@@ -43,7 +43,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         };
 
         let service = &container.service_name;
-        let summary = format!(
+        let summary = headline!(
             "containers on {} look up {service}.{domain} before {service} ({option}), so a host or wildcard record in {domain} hides the service",
             host.name
         );

@@ -1,7 +1,9 @@
 use std::collections::BTreeSet;
 use swarm_facts::Host;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Headline, Severity, Subject, Target,
+};
 
 check! {
     /// A DNS server configured with `dns:` does not answer from inside a container.
@@ -54,10 +56,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         } else {
             "; another configured server answers"
         };
-        let summary = format!(
+        let summary = headline!(
             "DNS server {} configured for {service} does not answer from inside container {}{rest}",
             addrs.join(", "),
-            container.name,
+            Headline::with_ids(&container.name)
         );
 
         let question = format!("DNS question to {addr}:53/udp from inside the container: {error}");

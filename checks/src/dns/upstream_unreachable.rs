@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use swarm_catalogue::{ErrorMatch, Kind, match_signature};
+use swarm_catalogue::{ErrorClass, ErrorMatch, match_signature};
 use swarm_facts::container::Container;
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
@@ -115,7 +115,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ServerOrigin::EngineDefault => "; /etc/resolv.conf has no usable server",
         ServerOrigin::Configured => "",
     };
-    let summary = format!(
+    let summary = headline!(
         "DNS server{plural} {} did not answer {count} queries on {} in 10 min, such as {}: {}{note}",
         joined(&servers),
         host.name,
@@ -193,7 +193,7 @@ fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
 
     let servers: Vec<IpAddr> = netns.upstream.iter().map(|server| server.addr).collect();
     let names = joined(servers.iter());
-    let summary = format!(
+    let summary = headline!(
         "containers on {} cannot resolve external names because no DNS server answers them ({names})",
         host.name
     );
@@ -238,7 +238,12 @@ fn check_dropped_queries(
         .within(now, freshness::RECENT.as_secs())
         .filter(|line| line.program == Program::Engine);
     let dropped: Vec<(&Line, ErrorMatch)> = engine_lines
-        .filter_map(|line| Some((line, match_signature(Kind::QueriesDropped, &line.message)?)))
+        .filter_map(|line| {
+            Some((
+                line,
+                match_signature(ErrorClass::QueriesDropped, &line.message)?,
+            ))
+        })
         .collect();
     let Some((last, drop_message)) = dropped
         .last()
@@ -254,7 +259,7 @@ fn check_dropped_queries(
 
     let containers = host.containers.listed()?;
     let asking = describe_client(drop_message, containers);
-    let summary = format!(
+    let summary = headline!(
         "the embedded DNS server on {} drops queries from {asking} because more than {} are waiting for an upstream server",
         host.name,
         drop_message.filled("{limit}")
@@ -362,9 +367,10 @@ fn report_forwarding_loop(
         )
     };
 
-    let summary = format!(
+    let summary = headline!(
         "the embedded DNS server on {} forwards queries to itself (such as {}) because {EMBEDDED} is in {place}",
-        host.name, failures.name
+        host.name,
+        failures.name
     );
     let commands = services
         .iter()
@@ -377,7 +383,7 @@ fn report_forwarding_loop(
                 embedded = EMBEDDED,
                 place
             )
-            .running(commands),
+            .with_commands(commands),
         );
     Ok(())
 }
@@ -389,7 +395,7 @@ fn configure_server(host: &Host, servers: &[IpAddr], origin: ServerOrigin) -> Re
     } else {
         step!("dns/check-server", host, names)
     };
-    let check = check.running(servers.iter().map(|server| try_port(server, 53)));
+    let check = check.with_commands(servers.iter().map(|server| try_port(server, 53)));
 
     remedy!("dns/configure-server", host).then(if origin == ServerOrigin::EngineDefault {
         [step!("dns/name-own-servers", host), check]
@@ -439,7 +445,7 @@ fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Fa
 /// `[resolver] failed to query external DNS server` has the server and the question in fields; engines before 26.0
 /// have them in the message.
 fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
-    let old_format = match_signature(Kind::UpstreamFailed, &line.message);
+    let old_format = match_signature(ErrorClass::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
         // The fields look like `udp:203.0.113.53:53` and `;example.com. IN A`.
         let server = line.fields.get("dns-server")?;
@@ -475,7 +481,7 @@ fn last_error_part(error: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::{Kind, client_of, is_external, last_error_part, match_signature};
+    use super::{ErrorClass, client_of, is_external, last_error_part, match_signature};
 
     #[test]
     fn names_that_may_be_services_are_not_external() {
@@ -505,7 +511,7 @@ mod tests {
             ),
             ("[resolver] more than 1024 concurrent queries", "1024", None),
         ] {
-            let drop_message = match_signature(Kind::QueriesDropped, message).unwrap();
+            let drop_message = match_signature(ErrorClass::QueriesDropped, message).unwrap();
             assert_eq!(
                 (
                     drop_message.value("limit").unwrap(),

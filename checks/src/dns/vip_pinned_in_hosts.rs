@@ -2,7 +2,7 @@ mod hostname_remedy;
 mod other_services;
 mod removal;
 
-use hostname_remedy::{Intent, unique_hostname};
+use hostname_remedy::{Intent, is_relied_on, unique_hostname};
 use removal::remove_pin;
 use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
@@ -10,7 +10,9 @@ use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Severity, Subject,
+};
 
 check! {
     /// A container's /etc/hosts maps a service name to a different address than DNS does.
@@ -64,11 +66,11 @@ impl Entry<'_> {
         has_own_address && is_from_hostname(self.name, &self.container.hostname)
     }
 
-    fn describe_mismatch(&self, in_dns: &[IpAddr]) -> String {
+    fn describe_mismatch(&self, in_dns: &[IpAddr]) -> Headline {
         let name = self.name;
-        format!(
+        headline!(
             "/etc/hosts in container {} maps {name} to {}, but other containers resolve it to {}",
-            self.container.name,
+            Headline::with_ids(&self.container.name),
             self.line.addr,
             joined(in_dns)
         )
@@ -172,6 +174,11 @@ fn report_own_name(
     out: &mut Findings<'_>,
 ) {
     let service_name = &entry.container.service_name;
+    let intent = Intent::from_replicas(count_replicas(entry.container, service));
+    if entry.is_hostname() && is_relied_on(service_name, intent, ctx) {
+        return;
+    }
+
     let subject = Subject::Service(service_name.clone());
     let finding = out.report(subject, entry.describe_mismatch(vips), entry.evidence());
 
@@ -190,7 +197,6 @@ fn report_own_name(
         return;
     }
 
-    let intent = Intent::from_replicas(count_replicas(entry.container, service));
     if intent == Intent::MaybeDeliberate {
         finding.severity(Severity::Info);
     }
@@ -247,7 +253,8 @@ fn check_services_on_other_nodes(
             .any(|container| container.service == service.id);
         let vips = vips_in_dns(service, networks);
         let has_vip_to_hide = !service.dnsrr && !vips.is_empty();
-        if runs_here || !has_vip_to_hide {
+        let intent = Intent::from_replicas(service.replicas);
+        if runs_here || !has_vip_to_hide || is_relied_on(&service.name, intent, ctx) {
             continue;
         }
 
@@ -259,7 +266,6 @@ fn check_services_on_other_nodes(
         let configured = format!("hostname {hostname}, VIP {vips}");
         let finding = out.report(service, summary, Evidence::value(services, configured));
 
-        let intent = Intent::from_replicas(service.replicas);
         let remedy = unique_hostname(&service.name, Some(service), intent, ctx);
         finding.confidence(Confidence::Medium).remedy(remedy);
         if intent == Intent::MaybeDeliberate {

@@ -1,4 +1,4 @@
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::{ApiClient, PROGRAMS};
@@ -96,7 +96,7 @@ fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mu
             .repeated
             .chunks(1)
             .filter_map(|line| explain_last_lines(line, Writer::Running, ctx.errors));
-        let Some(cause) = causes.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
+        let Some(cause) = causes.find(|cause| cause.error.is(ErrorClass::ApiTooOld)) else {
             continue;
         };
 
@@ -212,7 +212,7 @@ fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
         _ => ServiceChange::variable("DOCKER_API_VERSION", "1.44"),
     };
     Step::manual(&host.name, Effect::RestartsTasks, update, None)
-        .running([update_command([change], &service.name)])
+        .with_commands([update_command([change], &service.name)])
 }
 
 /// Whether a service mounts the engine's socket without pinning API 1.44 or later.

@@ -1,6 +1,6 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
-use swarm_catalogue::{ErrorMatch, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, has_error};
 use swarm_facts::engine::{EngineProcess, Process};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log, Program};
@@ -152,8 +152,8 @@ fn is_recent(line: &Line, ctx: &CheckContext<'_>) -> bool {
 }
 
 fn is_connection_error(line: &Line) -> bool {
-    shows(Kind::ContainerdUnreached, &line.message)
-        || shows(Kind::ContainerdUnreached, line.error())
+    has_error(ErrorClass::ContainerdUnreached, &line.message)
+        || has_error(ErrorClass::ContainerdUnreached, line.error())
 }
 
 fn fix_and_restart(host: &Host, cause: &ErrorMatch) -> Remedy {
@@ -173,6 +173,6 @@ fn stop_by_systemd(log: &Log) -> Option<&Line> {
         .rev()
         .take_while(|line| !line.is_engine_ready() && !line.is_engine_start());
     since_ready.find(|line| {
-        line.program == Program::Systemd && shows(Kind::ContainerdStops, &line.message)
+        line.program == Program::Systemd && has_error(ErrorClass::ContainerdStops, &line.message)
     })
 }

@@ -3,7 +3,7 @@ use super::exit_reason::{exit_reason, is_oom_kill, is_panic, time_between};
 use super::panic::{panicking_package, stack_frames};
 use crate::host::out_of_memory::raise_unit_limit;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{ErrorMatch, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, has_error};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
 use swarm_model::KnownRemedy as _;
@@ -104,7 +104,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .known_error(&exhaustion);
     // A finding about the host's lack of resources may then be the cause of this one.
     if is_oom_kill(reason) {
-        finding.rests_on(Condition::Resources);
+        finding.may_be_caused_by(Condition::Resources);
     }
     finding.remedy(choose_remedy(cause, reason, log, host));
     Ok(())
@@ -124,7 +124,9 @@ fn is_recent_crash(line: &Line, now: Timestamp) -> bool {
     let is_recent = line
         .at
         .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
-    is_recent && line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message)
+    is_recent
+        && line.program == Program::Systemd
+        && has_error(ErrorClass::UnexpectedExit, &line.message)
 }
 
 fn is_near(line: &Line, exit: &Line) -> bool {

@@ -1,3 +1,4 @@
+mod by_version;
 mod refusal;
 
 use super::directives::{DIRECTIVES, directive, flattened};
@@ -5,7 +6,7 @@ use super::exit_reason::{exit_message, is_outdated};
 use super::incompatible_option::option_change;
 use refusal::{Reason, Refusal, find_refusals};
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_catalogue::{ErrorClass, has_error, match_signature};
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, Sourced};
@@ -16,7 +17,7 @@ check! {
     ///
     /// ## Why it matters
     /// dockerd exits at startup with "unable to configure the Docker daemon with file" if a key is unknown, a value has the
-    /// wrong type, or an option is set both in the file and as a flag. An engine that was running when the file was changed
+    /// wrong type or form, or an option is set both in the file and as a flag. An engine that was running when the file was changed
     /// keeps running, and fails at its next start.
     ///
     /// ## How to fix it
@@ -94,6 +95,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     // `swarm-doctor run FILE` asks only about the file, so there is no engine to consult.
     if host.vantage() == swarm_facts::Vantage::File {
+        by_version::report(config, daemon_json, file, host, out);
         return Ok(());
     }
 
@@ -194,7 +196,7 @@ fn report_refusals(
 fn refusal_in_log(host: &Host) -> Option<LoggedRefusal<'_>> {
     let log = host.log.get().ok()?;
     let line = exit_message(log)?;
-    shows(Kind::ConfigRefused, &line.message).then_some((log, line))
+    has_error(ErrorClass::ConfigRefused, &line.message).then_some((log, line))
 }
 
 fn describe_refusals(refusals: &[Refusal], file: &DaemonJson) -> String {
@@ -240,13 +242,13 @@ fn report_exit(
         .split_once(&format!("{}: ", file.path))
         .map_or(line.message.as_str(), |(_, message)| message)
         .trim_start_matches("failed to start daemon: ");
-    let advice = match_signature(Kind::AlsoFlag, message)
+    let advice = match_signature(ErrorClass::AlsoFlag, message)
         .map_or("correct what the message of dockerd names", |known| {
             &known.row.remedy
         });
 
     let summary = format!("dockerd exited because of {}: {message}", file.path);
-    let remedy = if shows(Kind::LiveRestoreFlag, message) {
+    let remedy = if has_error(ErrorClass::LiveRestoreFlag, message) {
         // The file cannot turn the option off, so the flag has to go.
         let remove_flag = option_change(host, true, "live-restore", "false");
         remedy!("engine/turn-off-live-restore", host)

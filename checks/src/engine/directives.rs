@@ -1,5 +1,6 @@
 //! The options of daemon.json, which dockerd calls directives. The table is `daemon-json.toml`.
 
+use super::value_form::{Shape, json_pointer};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ pub(super) static DIRECTIVES: LazyLock<Directives> =
 
 /// A key of daemon.json.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Directive {
     /// The name of the equivalent flag, if it differs from the key.
     pub(super) flag: Option<String>,
@@ -28,6 +29,21 @@ pub(super) struct Directive {
     pub(super) since: Option<EngineVersion>,
     /// The first major version that no longer has the option.
     pub(super) until: Option<u16>,
+    /// The option that has replaced it.
+    pub(super) successor: Option<String>,
+    #[serde(default)]
+    pub(super) is_in_group: bool,
+    pub(super) shape: Option<Shape>,
+    /// The values that a text may have, besides none. Empty if it may have any.
+    #[serde(default)]
+    pub(super) words: Vec<String>,
+    #[serde(default)]
+    pub(super) any_case: bool,
+    /// Further values that the releases before `checked_since` accept.
+    #[serde(default)]
+    pub(super) older_words: Vec<String>,
+    /// The first release that refuses a value of another shape.
+    pub(super) checked_since: Option<EngineVersion>,
 }
 
 impl Directive {
@@ -69,13 +85,19 @@ pub(super) enum ValueType {
     Any,
 }
 
-/// Whether the option's value is an object. dockerd treats any other object as a group of options.
+/// Whether the option's value is an object.
 fn takes_object(key: &str) -> bool {
     directive(key).is_some_and(|option| {
         matches!(
             option.kind,
             ValueType::Object | ValueType::TextMap | ValueType::Switches
         )
+    })
+}
+
+fn has_type(key: &str) -> bool {
+    directive(key).is_some_and(|option| {
+        takes_object(key) || (option.kind != ValueType::Any && option.is_in_every_version())
     })
 }
 
@@ -91,6 +113,31 @@ pub fn is_daemon_option(key: &str) -> bool {
             .values()
             .any(|value| value.flag.as_deref() == Some(key))
 }
+
+/// Whether at least half of the keys are options, even if they are misspelled or inside a group.
+pub fn has_mostly_daemon_options(object: &serde_json::Map<String, Value>) -> bool {
+    let is_option = |key: &str| {
+        is_daemon_option(key)
+            || closest_option(key).is_some_and(|option| option.len() > SHORT_OPTION)
+    };
+    let is_known = |(key, value): &(&String, &Value)| {
+        let group = value.as_object().filter(|group| !group.is_empty());
+        is_option(key) || group.is_some_and(|group| group.keys().all(|key| is_daemon_option(key)))
+    };
+    object.iter().filter(is_known).count() * 2 >= object.len()
+}
+
+/// Says which engine a daemon.json needs, if it has an option that older ones refuse.
+pub fn note_on_new_options(config: &serde_json::Map<String, Value>) -> Option<String> {
+    let keys = flattened(config).into_iter();
+    let (since, key) = keys
+        .filter_map(|(key, _)| Some((directive(key)?.since?, key)))
+        .max()?;
+    Some(format!("\"{key}\" needs engine {since} or later"))
+}
+
+/// Many ordinary words resemble an option of at most this length.
+const SHORT_OPTION: usize = 8;
 
 /// The option that `key` is probably a misspelling of.
 pub(super) fn closest_option(key: &str) -> Option<&'static str> {
@@ -126,7 +173,7 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
     let mut keys = Vec::new();
     for (key, value) in map {
         match value {
-            Value::Object(group) if !takes_object(key) && !is_misspelt(key, group) => {
+            Value::Object(group) if !has_type(key) && !is_misspelt(key, group) => {
                 keys.extend(group.iter().map(|(key, value)| (key.as_str(), value)));
             }
             _ => keys.push((key.as_str(), value)),
@@ -237,11 +284,6 @@ fn unquote_boolean(value: &Value) -> Option<Value> {
 
 fn quote_scalar(value: &Value) -> Option<Value> {
     (value.is_number() || value.is_boolean()).then(|| value.to_string().into())
-}
-
-/// The JSON pointer to a key, with `~` and `/` escaped as RFC 6901 requires.
-pub(super) fn json_pointer(key: &str) -> String {
-    format!("/{}", key.replace('~', "~0").replace('/', "~1"))
 }
 
 /// The edit distance of two words, in bytes.

@@ -1,7 +1,7 @@
 //! Why dockerd or its containerd exits at startup, by the last log lines.
 
 use super::panic::{is_database_panic, panicking_package};
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::CheckContext;
@@ -43,7 +43,7 @@ pub(super) fn containerd_cause(
     let row = ErrorSource::ContainerdExit
         .rows()
         .iter()
-        .find(|row| row.kind == Some(Kind::DamagedDatabase))?;
+        .find(|row| row.kind == Some(ErrorClass::DamagedDatabase))?;
     Some(fill_in_host_details(
         ErrorMatch::of(row, &exit.message),
         host,

@@ -1,6 +1,6 @@
 //! Finds out why dockerd is not running, from the logs of the engine, systemd and the kernel.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::members::state_files::is_exhaustion;
@@ -46,10 +46,10 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
             }
             // Earlier lines are about an earlier run of dockerd.
             Program::Engine if line.is_engine_ready() || line.is_engine_start() => break,
-            Program::Systemd if shows(Kind::UnitRefused, &line.message) => {
+            Program::Systemd if has_error(ErrorClass::UnitRefused, &line.message) => {
                 return Some(ExitReason::Failed(line));
             }
-            Program::Systemd if shows(Kind::DependencyFailed, &line.message) => {
+            Program::Systemd if has_error(ErrorClass::DependencyFailed, &line.message) => {
                 return Some(ExitReason::Failed(
                     find_failed_unit(log, line).unwrap_or(line),
                 ));
@@ -113,7 +113,7 @@ fn find_fatal_signal(log: &Log) -> Option<&Line> {
         .take_while(|line| !line.is_engine_start());
     since_start
         .filter(|line| line.program == Program::Systemd)
-        .find(|line| shows(Kind::Killed, &line.message))
+        .find(|line| has_error(ErrorClass::Killed, &line.message))
 }
 
 /// The line with which systemd ended a start that took too long, if that caused the stop signal.
@@ -155,9 +155,11 @@ fn find_failed_unit<'a>(log: &'a Log, dependency: &Line) -> Option<&'a Line> {
 
 /// Whether a unit failed by itself, and not because a unit that it depends on failed.
 fn is_unit_failure(line: &Line) -> bool {
-    let is_failure =
-        shows(Kind::UnitFailed, &line.message) || shows(Kind::UnitRefused, &line.message);
-    line.program == Program::Systemd && is_failure && !shows(Kind::DependencyFailed, &line.message)
+    let is_failure = has_error(ErrorClass::UnitFailed, &line.message)
+        || has_error(ErrorClass::UnitRefused, &line.message);
+    line.program == Program::Systemd
+        && is_failure
+        && !has_error(ErrorClass::DependencyFailed, &line.message)
 }
 
 /// Finds the last message of a containerd that exited and has not come back, or else systemd's timeout for its start.
@@ -239,15 +241,19 @@ pub(super) fn own_containerd_crash<'a>(log: &'a Log, exit: &Line) -> Option<&'a 
 /// Whether a line is the message with which containerd, or the loader of its program, exits.
 fn is_containerd_exit(line: &Line) -> bool {
     line.program == Program::Containerd
-        && (is_fatal(line) || shows_any(&[Kind::ContainerdExit, Kind::LoaderError], &line.message))
+        && (is_fatal(line)
+            || shows_any(
+                &[ErrorClass::ContainerdExit, ErrorClass::LoaderError],
+                &line.message,
+            ))
 }
 
 fn is_fatal(line: &Line) -> bool {
     matches!(line.level, Level::Fatal | Level::Panic)
 }
 
-fn shows_any(kinds: &[Kind], text: &str) -> bool {
-    kinds.iter().any(|kind| shows(*kind, text))
+fn shows_any(kinds: &[ErrorClass], text: &str) -> bool {
+    kinds.iter().any(|kind| has_error(*kind, text))
 }
 
 /// The message with which dockerd exited, if it did.
@@ -278,14 +284,16 @@ pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
     });
     is_changed_since
         && shows_any(
-            &[Kind::ConfigRefused, Kind::SettingsRefused],
+            &[ErrorClass::ConfigRefused, ErrorClass::SettingsRefused],
             &refusal.text(),
         )
 }
 
 /// Whether a line is the first one of a Go panic or of a fatal error of the Go runtime.
 pub(super) fn is_panic(line: &Line) -> bool {
-    line.program == Program::Engine && shows(Kind::Panic, &line.message) && !is_exhaustion(line)
+    line.program == Program::Engine
+        && has_error(ErrorClass::Panic, &line.message)
+        && !is_exhaustion(line)
 }
 
 /// Whether a line shows that the kernel killed dockerd because memory was exhausted.
@@ -297,7 +305,11 @@ pub(super) fn is_oom_kill(line: &Line) -> bool {
 
 /// Whether a line is the message with which dockerd exits. Newer engines write it without a level.
 pub(super) fn is_exit_message(line: &Line) -> bool {
-    let kinds = [Kind::EngineExit, Kind::LoaderError, Kind::Exhaustion];
+    let kinds = [
+        ErrorClass::EngineExit,
+        ErrorClass::LoaderError,
+        ErrorClass::Exhaustion,
+    ];
     is_fatal(line) || (line.level == Level::Unknown && shows_any(&kinds, &line.message))
 }
 

@@ -1,7 +1,7 @@
 //! Error lines of dockerd that need no separate finding: those of healthy engines, and those that another check
 //! judges.
 
-use swarm_catalogue::{ErrorSource, Kind, KnownErrors};
+use swarm_catalogue::{ErrorClass, ErrorSource, KnownErrors};
 use swarm_facts::log::Line;
 use swarm_model::tasks::missing_image::is_missing_image;
 
@@ -50,9 +50,9 @@ fn look_up_in_catalogue(line: &Line, errors: KnownErrors) -> Option<Known> {
         .matching(ErrorSource::EngineLog, &line.text())
         .next()?;
     match row.kind {
-        Some(Kind::Routine) => Some(Known::Routine),
-        Some(Kind::RoutineUnlessRepeated) => Some(Known::RoutineUnlessRepeated),
-        Some(Kind::Refusal) => Some(Known::Refusal),
+        Some(ErrorClass::Routine) => Some(Known::Routine),
+        Some(ErrorClass::RoutineUnlessRepeated) => Some(Known::RoutineUnlessRepeated),
+        Some(ErrorClass::Refusal) => Some(Known::Refusal),
         _ => row.check.as_deref().map(Known::JudgedBy),
     }
 }

@@ -1,6 +1,6 @@
 use swarm_facts::{Host, Snapshot};
-use swarm_model::engine::regression_scope::{Concern, report_concerns};
-use swarm_model::engine::regressions::{Condition, REGRESSIONS};
+use swarm_model::engine::regression_scope::{RegressionMatch, report_concerns};
+use swarm_model::engine::regressions::{REGRESSIONS, Trigger};
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
 check! {
@@ -12,7 +12,7 @@ check! {
     /// names the version. `posture/known-regression` lists those that have no symptom yet.
     ///
     /// ## How to fix it
-    /// Upgrade to the version named, one node at a time and managers last.
+    /// Upgrade to the version named, one node at a time: the managers, with the leader last, and then the workers.
     ///
     /// ## When it is wrong
     /// This finding can be wrong if a distribution applied the fix to its own build of the version.
@@ -25,7 +25,7 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    report_concerns(Condition::is_certain, host, ctx.snapshot, out)
+    report_concerns(Trigger::is_certain, host, ctx.snapshot, out)
 }
 
 /// Returns the regression checks if a regression can explain the findings of `check`, so that their facts are collected too.
@@ -46,7 +46,7 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
     // A regression that causes a panic is recognised by its stack trace instead, in the checks that report crashes.
     for regression in REGRESSIONS
         .iter()
-        .filter(|regression| regression.condition != Condition::Panic)
+        .filter(|regression| regression.condition != Trigger::Panic)
     {
         let is_effect =
             |finding: &Finding| regression.seen_by.iter().any(|id| *id == finding.check);
@@ -55,8 +55,8 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
         }
 
         for host in &snapshot.hosts {
-            // A `Concern` is a regression that applies to a host. Skip hosts to which it does not apply, or whose facts are missing.
-            let Ok(Some(concern)) = Concern::of(regression, host, snapshot) else {
+            // A `RegressionMatch` is a regression that applies to a host. Skip hosts to which it does not apply, or whose facts are missing.
+            let Ok(Some(concern)) = RegressionMatch::of(regression, host, snapshot) else {
                 continue;
             };
 
@@ -84,7 +84,7 @@ fn is_announcement(finding: &Finding, node: &Subject, regression: &str) -> bool 
 }
 
 /// Adds the regression to the evidence. If it is the probable cause, the upgrade goes before the finding's own remedy.
-fn add_regression(effect: &mut Finding, concern: &Concern, host: &Host) {
+fn add_regression(effect: &mut Finding, concern: &RegressionMatch, host: &Host) {
     let evidence = concern.as_explanation();
     if effect.evidence().contains(&evidence) {
         return;

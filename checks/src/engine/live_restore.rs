@@ -3,7 +3,7 @@ use super::incompatible_option::{
     is_swarm_member, option_change, quote_option, with_change_and_load,
 };
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Vantage;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Gap, Host};
@@ -178,7 +178,7 @@ fn find_in_log(host: &Host) -> Result<Option<Setting>, Gap> {
     }
 
     // On a node, daemon.json did not have the option, so it must be a flag. For a log file alone, daemon.json is the best guess.
-    let origin = if examines_file && !shows(Kind::LiveRestoreFlag, &line.message) {
+    let origin = if examines_file && !has_error(ErrorClass::LiveRestoreFlag, &line.message) {
         Origin::DaemonJson
     } else {
         Origin::Flag
@@ -193,7 +193,7 @@ fn find_in_log(host: &Host) -> Result<Option<Setting>, Gap> {
 fn find_refused_start(log: &Log) -> Option<&Line> {
     let last_start = log.lines.iter().rfind(|line| {
         line.message.contains("incompatible with swarm mode")
-            || shows(Kind::LiveRestoreFlag, &line.message)
+            || has_error(ErrorClass::LiveRestoreFlag, &line.message)
             || line.is_engine_ready()
     })?;
     last_start.message.contains(OPTION).then_some(last_start)

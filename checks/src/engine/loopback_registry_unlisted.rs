@@ -37,9 +37,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let registries = join_names(&registries);
     let version = host.version.get()?;
-    let summary = format!(
+    let summary = headline!(
         "{} cannot pull from {registries} over plain HTTP, because {KEY} is set and engine {} no longer adds loopback addresses to it",
-        host.name, version.engine
+        host.name,
+        version.engine
     );
     let in_use = format!("images of services come from {registries}");
     out.report(host, summary, Evidence::value(services, in_use))

@@ -46,7 +46,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     let pid = process.pid;
     let total = mib(memory.total_bytes);
-    let summary = format!(
+    let summary = headline!(
         "dockerd (pid {pid}) on {} uses {} MiB of {total} MiB memory",
         host.name,
         mib(used)

@@ -1,6 +1,6 @@
 //! The engine and its configuration.
 
-mod api_exposed;
+pub(crate) mod api_exposed;
 mod api_version_too_old;
 mod containerd_unresponsive;
 mod crashed;
@@ -27,14 +27,16 @@ mod unexplained_errors;
 mod unit_refused;
 mod unjudged_lines;
 mod unreachable;
+mod value_form;
 mod version_skew;
 
 use swarm_model::BuiltIn;
 
-pub use directives::is_daemon_option;
+pub use directives::{has_mostly_daemon_options, is_daemon_option, note_on_new_options};
 pub use exit_reason::log_shows_failed_engine;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{name_in_effects, regressions_behind};
+pub use unreachable::lacks_docker;
 
 /// The checks that can judge a daemon.json without its host.
 pub const OF_DAEMON_JSON: &[&BuiltIn] = &[

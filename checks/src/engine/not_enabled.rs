@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_model::engine_history::idle_since_boot;
 use swarm_model::phrase::format_minute;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step,
+    CausalLinks, CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step,
 };
 
 check! {
@@ -76,12 +76,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let summary = format!(
-        "{node} will stay Down after a reboot until you start dockerd, because {unit} is not enabled"
+    let summary = headline!(
+        "{} will stay Down after a reboot until you start dockerd, because {unit} is not enabled",
+        node
     );
     let finding = out.report(host, summary, evidence);
     // Nothing breaks before the next boot, so this finding explains no other.
-    finding.role = Role::NONE;
+    finding.role = CausalLinks::NONE;
     finding
         .confidence(Confidence::Medium)
         .remedy(remedy!("engine/enable-unit", host, unit).then([enable]));

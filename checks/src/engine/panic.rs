@@ -1,6 +1,6 @@
 //! Where in dockerd or containerd a Go panic happened.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::Line;
 
 /// How many lines after a panic are searched for its stack trace.
@@ -40,7 +40,7 @@ pub(super) fn panicking_package<'a>(lines: &'a [Line], panic: &Line) -> Option<&
 pub(super) fn is_database_panic(panic: &Line, package: Option<&str>) -> bool {
     match package {
         Some(package) => package.split('/').any(|part| part.ends_with("bolt")),
-        None => shows(Kind::DamagedDatabase, &panic.message),
+        None => has_error(ErrorClass::DamagedDatabase, &panic.message),
     }
 }
 
@@ -49,7 +49,7 @@ fn package_of_frame(frame: &str) -> Option<&str> {
     let path = frame
         .rsplit_once("/vendor/")
         .map_or(frame, |(_, path)| path);
-    if shows(Kind::RuntimeFrame, frame) {
+    if has_error(ErrorClass::RuntimeFrame, frame) {
         return None;
     }
 

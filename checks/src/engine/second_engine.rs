@@ -106,13 +106,12 @@ fn find_running(
         return None;
     };
 
-    let mut summary = format!(
-        "two engines run on this host: dockerd (pid {}) and {second_name}",
-        running.pid
+    let in_use = info.map(|info| format!("; docker talks to the one in {}", info.data_root));
+    let summary = format!(
+        "two engines run on this host: dockerd (pid {}) and {second_name}{}",
+        running.pid,
+        in_use.unwrap_or_default()
     );
-    if let Some(info) = info {
-        summary += &format!("; docker talks to the one in {}", info.data_root);
-    }
     Some(SecondEngine {
         summary,
         evidence,

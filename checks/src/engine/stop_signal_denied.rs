@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_catalogue::{ErrorClass, has_error, match_signature};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::freshness;
@@ -43,7 +43,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
         match line.program {
-            Program::Kernel if shows(Kind::SignalDenied, &line.message) => denials.push(line),
+            Program::Kernel if has_error(ErrorClass::SignalDenied, &line.message) => {
+                denials.push(line)
+            }
             Program::Engine if is_denied_stop(line) => failed_stops.push(line),
             _ => {}
         }
@@ -53,7 +55,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     // The kernel's line names the AppArmor profile of the sender as `peer`.
-    let denial = match_signature(Kind::SignalDenied, &last.message);
+    let denial = match_signature(ErrorClass::SignalDenied, &last.message);
     let peer = denial.as_ref().and_then(|denial| denial.value("peer"));
     let signals = counted(
         if denials.is_empty() {
@@ -67,8 +69,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .map(|peer| format!(" from the profile {peer}"))
         .unwrap_or_default();
     let node = &host.name;
-    let summary = format!(
-        "containers do not stop properly because AppArmor on {node} denied {signals}{from_profile} in the last hour"
+    let summary = headline!(
+        "containers do not stop properly because AppArmor on {} denied {signals}{from_profile} in the last hour",
+        node
     );
 
     let finding = out.report(host, summary, Evidence::log(log, last));
@@ -89,5 +92,5 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_denied_stop(line: &Line) -> bool {
-    line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message)
+    line.error().contains("permission denied") && has_error(ErrorClass::StopFailed, &line.message)
 }

@@ -48,7 +48,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         Some(_) => "the swarm component is still pending at startup",
         None => "the node may stay Down after a restart of dockerd",
     };
-    let summary = format!(
+    let summary = headline!(
         "{effect} because tasks.db on {} has grown to {size} MiB",
         host.name
     );

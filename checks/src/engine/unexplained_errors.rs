@@ -2,7 +2,7 @@ use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, classify_error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use swarm_catalogue::{ErrorSource, Kind, Row, shows};
+use swarm_catalogue::{ErrorClass, ErrorSource, Row, has_error};
 use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
@@ -215,7 +215,7 @@ fn is_application_error(finding: &Finding) -> bool {
 }
 
 fn is_task_exit(line: &Line) -> bool {
-    line.is_task_failure() && shows(Kind::ProgramEnded, line.error())
+    line.is_task_failure() && has_error(ErrorClass::ProgramEnded, line.error())
 }
 
 fn is_routine_unless_repeated(line: &Line, ctx: &CheckContext<'_>) -> bool {
@@ -249,12 +249,12 @@ fn dials_same_port(line: &Line, probe: &Probe) -> bool {
 }
 
 fn is_task_error(line: &Line) -> bool {
-    line.is_task_failure() || shows(Kind::InvalidTask, &line.message)
+    line.is_task_failure() || has_error(ErrorClass::InvalidTask, &line.message)
 }
 
 /// Whether an error is about a connection to another node. A rejected task failed to reach something other than a node.
 fn is_connection_error(line: &Line) -> bool {
-    !is_task_error(line) && shows(Kind::Connection, &line.text())
+    !is_task_error(line) && has_error(ErrorClass::Connection, &line.text())
 }
 
 /// Whether dockerd logged an error, or a warning that describes a failure.
@@ -263,7 +263,7 @@ fn is_error(line: &Line) -> bool {
         return false;
     }
     line.level >= Level::Error
-        || (line.level == Level::Warning && shows(Kind::Failure, &line.text()))
+        || (line.level == Level::Warning && has_error(ErrorClass::Failure, &line.text()))
 }
 
 /// Finds the line ranges of failed starts. `engine/unreachable` reports these while the engine is down, and a later start

@@ -151,13 +151,7 @@ fn report_no_connection(
         Ok(engine) if engine.running().is_some() => {
             report_missing_endpoint(host, &gap, engine, out)
         }
-        Ok(engine)
-            if engine.program.is_none()
-                && engine.socket.is_none()
-                && !is_installed_as_snap(host) =>
-        {
-            report_not_installed(host, &gap, engine, out)
-        }
+        Ok(engine) if lacks_docker(host) => report_not_installed(host, &gap, engine, out),
         Ok(engine) => report_not_running(host, &gap, Some(engine), ctx, out),
         // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
         Err(Gap {
@@ -167,6 +161,18 @@ fn report_no_connection(
         Err(_) => report_not_running(host, &gap, None, ctx, out),
     }
     Ok(())
+}
+
+/// Whether no engine answers, and the host has no dockerd, no socket and no snap.
+pub fn lacks_docker(host: &Host) -> bool {
+    let is_unreachable = host
+        .ping
+        .get()
+        .is_err_and(|gap| matches!(gap.why, GapReason::Unreachable { .. }));
+    let has_no_trace = |engine: &swarm_facts::engine::EngineProcess| {
+        engine.running().is_none() && engine.program.is_none() && engine.socket.is_none()
+    };
+    is_unreachable && host.engine.peek().is_some_and(has_no_trace) && !is_installed_as_snap(host)
 }
 
 fn is_installed_as_snap(host: &Host) -> bool {

@@ -17,7 +17,7 @@ check! {
     /// ListServiceStatuses".
     ///
     /// ## How to fix it
-    /// Upgrade the oldest nodes, one release at a time: workers first, then one manager after the other.
+    /// Upgrade the oldest nodes, one release and one node at a time: the managers, with the leader last, and then the workers.
     ///
     /// ## When it is wrong
     /// You can ignore this finding during an upgrade.

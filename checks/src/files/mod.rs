@@ -1,10 +1,12 @@
 //! Checks of single files, without the container that would use them. The findings have the ids of the checks that find
 //! the same faults in a running swarm.
 
+mod daemon_json;
 mod hosts;
 mod nifi;
 
-pub use hosts::check_hosts;
+pub use daemon_json::check_daemon_json;
+pub use hosts::{check_hosts, note_on_possible_vips};
 pub use nifi::check_nifi_properties;
 
 use swarm_facts::{Sourced, Text};
@@ -18,5 +20,6 @@ fn subject(file: &File) -> Subject {
 }
 
 fn quote(file: &File, line: u32) -> Evidence {
-    Evidence::line(file, line, file.line(line).unwrap_or_default().trim())
+    let text = file.line(line).unwrap_or_default().trim();
+    Evidence::line(file, line, text.replace('\t', " "))
 }

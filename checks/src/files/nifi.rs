@@ -3,14 +3,12 @@
 use super::{File, quote, subject};
 use crate::apps::{
     advertises_loopback, advertises_wildcard, binds_foreign_address, binds_loopback,
-    setting_malformed,
+    changing_hostname, setting_malformed,
 };
 use std::net::IpAddr;
 use swarm_facts::app::{Config, HostSetting, Origin, Program, Setting, Settings};
+use swarm_facts::host_name::{is_container_id, is_loopback};
 use swarm_model::{BuiltIn, Evidence, Findings, Severity};
-
-const USE_HOSTNAME: &str =
-    "set it to the task's hostname, which must be unique and differ from the name of its service";
 
 /// An address with which NiFi cannot work in a task.
 struct WrongAddress {
@@ -27,7 +25,7 @@ enum Usage {
     Advertised,
 }
 
-static WRONG_ADDRESSES: [WrongAddress; 4] = [
+static WRONG_ADDRESSES: [WrongAddress; 5] = [
     WrongAddress {
         check: &binds_loopback::CHECK,
         severity: Severity::Error,
@@ -56,6 +54,14 @@ static WRONG_ADDRESSES: [WrongAddress; 4] = [
         usage: Usage::Bound,
         matches: is_fixed_address,
         effect: "but no task can bind a VIP, and each new task gets another address",
+    },
+    // The image writes this name into the file at each start, so the file may be a copy from a container that works.
+    WrongAddress {
+        check: &changing_hostname::CHECK,
+        severity: Severity::Warning,
+        usage: Usage::Bound,
+        matches: is_container_id,
+        effect: "which is a container ID that no new task has",
     },
 ];
 
@@ -113,9 +119,22 @@ impl WrongAddress {
                 format!("({})", setting.name)
             };
             let summary = format!("NiFi {verb} {host} {reason}, {}", self.effect);
-            report(file, setting, summary, USE_HOSTNAME, &mut out).severity(self.severity);
+            let edit = advise_host(setting, config);
+            report(file, setting, summary, &edit, &mut out).severity(self.severity);
         }
         out
+    }
+}
+
+/// A cluster advertises what it binds, so only a single NiFi can listen on all addresses.
+fn advise_host(setting: &Setting, config: &Config) -> String {
+    let name = &setting.name;
+    if config.clustered {
+        format!(
+            "write {name}=HOSTNAME with the task's hostname, which must be unique and differ from the name of its service"
+        )
+    } else {
+        format!("write {name}=0.0.0.0")
     }
 }
 
@@ -136,10 +155,6 @@ fn report<'f>(
         name = setting.name,
         edit
     ))
-}
-
-fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host.parse().is_ok_and(|addr: IpAddr| addr.is_loopback())
 }
 
 fn is_wildcard(host: &str) -> bool {

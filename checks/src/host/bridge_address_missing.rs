@@ -58,7 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if !has_address && !subnets.is_empty() {
         report_missing_address(host, network, bridge, interfaces, out);
     } else if let Some(file) = &bridge.network_file {
-        let summary = format!(
+        let summary = headline!(
             "systemd-networkd on {} manages {GATEWAY} ({file}), so a reload can remove the bridge's address or disable forwarding",
             host.name
         );
@@ -80,7 +80,7 @@ fn report_missing_address(
     interfaces: &Sourced<Vec<Interface>>,
     out: &mut Findings<'_>,
 ) {
-    let summary = format!(
+    let summary = headline!(
         "outgoing task traffic and published ports fail because {GATEWAY} on {} has no address in {}",
         host.name,
         network.subnets.join(", ")

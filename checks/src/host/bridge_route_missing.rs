@@ -49,7 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The engine may not have added the route yet if it has only just created the network.
     ensure_set_up(network, networks, ctx)?;
 
-    let summary = format!(
+    let summary = headline!(
         "outgoing task traffic and published ports fail because {} has no route to {subnet} on {GATEWAY}",
         host.name
     );

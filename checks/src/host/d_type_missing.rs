@@ -32,9 +32,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
 
-    let summary = format!(
+    let summary = headline!(
         "the file system of {} on {} has no d_type support",
-        info.data_root, host.name
+        info.data_root,
+        host.name
     );
     out.report(host, summary, Evidence::value(info, warning))
         .remedy(remedy!(

@@ -44,9 +44,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
 
-    let summary = format!(
+    let summary = headline!(
         "{} cannot reach other subnets because its default route points to {}, a container's interface",
-        host.name, veth.name
+        host.name,
+        veth.name
     );
     out.report(
         host,

@@ -1,5 +1,5 @@
 use super::kernel_log::recent_kernel_lines;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::counted;
@@ -41,7 +41,7 @@ const MAX_FURTHER_LINES: usize = 3;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let errors: Vec<_> = recent_kernel_lines(log, ctx, freshness::DAMAGE)
-        .filter(|line| shows(Kind::DiskError, &line.message))
+        .filter(|line| has_error(ErrorClass::DiskError, &line.message))
         .collect();
     let hung: Vec<_> = recent_kernel_lines(log, ctx, freshness::DAMAGE)
         .filter(|line| line.message.contains("blocked for more than"))
@@ -69,7 +69,7 @@ fn report_errors(
     let on_device = parse_device(first)
         .map(|device| format!(" on {device}"))
         .unwrap_or_default();
-    let summary = format!(
+    let summary = headline!(
         "the kernel of {} logged {}{on_device} in the last 24 hours",
         host.name,
         counted(errors.len(), "disk error")
@@ -101,7 +101,7 @@ fn report_hung_processes(host: &Host, log: &Sourced<Log>, hung: &[&Line], out: &
     };
 
     let blocked = describe_blocked(first, hung.len());
-    let summary = format!(
+    let summary = headline!(
         "{blocked} blocked for minutes on {}, which usually means a stalled disk",
         host.name
     );
@@ -117,7 +117,7 @@ fn report_hung_processes(host: &Host, log: &Sourced<Log>, hung: &[&Line], out: &
         .severity(Severity::Warning)
         .confidence(Confidence::Medium)
         .remedy(check_disks(host));
-    finding.rests_on(Condition::DiskIo);
+    finding.may_be_caused_by(Condition::DiskIo);
 }
 
 /// Reads the device from `dev sda`, `(device sda1)` or `XFS (dm-0)`.

@@ -1,5 +1,5 @@
 use std::collections::BTreeSet;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::host::{Bulk, ContainerLog, Disk};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host};
@@ -82,7 +82,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .is_some_and(|bytes| bytes > disk.size_bytes / 4);
     // A tasks.db that takes a quarter of the disk can explain why it is full, but not why it is read-only.
     if has_large_task_database && !disk.read_only {
-        finding.rests_on(Condition::TaskDatabase);
+        finding.may_be_caused_by(Condition::TaskDatabase);
     }
     if let Ok(log) = host.log.get()
         && let Some(line) = find_write_error(log)
@@ -191,7 +191,8 @@ fn with_step_to_make_room(mut remedy: Remedy, host: &Host, disk: &Disk) -> Remed
         let logs = disk.largest_logs.iter().filter(|log| log.bytes > 0).take(1);
         remedy.steps.insert(
             0,
-            step!("host/make-room", host).running(logs.map(|log| truncate_command(log, disk))),
+            step!("host/make-room", host)
+                .with_commands(logs.map(|log| truncate_command(log, disk))),
         );
     }
     remedy
@@ -220,11 +221,13 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     };
 
     let mut steps = vec![
-        step!("host/empty-log", host).running(logs.iter().map(|log| truncate_command(log, disk))),
+        step!("host/empty-log", host)
+            .with_commands(logs.iter().map(|log| truncate_command(log, disk))),
     ];
     if !services.is_empty() {
         steps.push(
-            step!("host/limit-log-size", Target::AnyManager).running(services.iter().map(limit)),
+            step!("host/limit-log-size", Target::AnyManager)
+                .with_commands(services.iter().map(limit)),
         );
     }
     remedy!("host/empty-largest-log", host, path = disk.path).then(steps)
@@ -397,7 +400,7 @@ fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)
 fn find_write_error(log: &Log) -> Option<&Line> {
     log.lines
         .iter()
-        .rfind(|line| shows(Kind::WriteRefused, &line.text()))
+        .rfind(|line| has_error(ErrorClass::WriteRefused, &line.text()))
 }
 
 #[cfg(test)]

@@ -83,8 +83,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let node = host.name.clone();
-    let summary = format!(
-        "dockerd's firewall rules are missing on {node}: {}",
+    let summary = headline!(
+        "dockerd's firewall rules are missing on {}: {}",
+        node,
         missing_rules.join(", ")
     );
     let finding = out.report(

@@ -65,7 +65,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .iter()
             .filter(|opening| lost.iter().any(|flow| allows(opening, *flow)));
         let options = Vec::from_iter(unsaved.map(as_option));
-        let summary = format!(
+        let summary = headline!(
             "firewalld on {} will close {} at its next reload or reboot, because --permanent was left out",
             host.name,
             join_names(&lost)
@@ -80,7 +80,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         finding.flows = lost;
         finding
             .of_object(zone)
-            .remedy(remedy!("host/save-firewalld-ports", host).running([command]));
+            .remedy(remedy!("host/save-firewalld-ports", host).with_commands([command]));
     }
     Ok(())
 }

@@ -44,7 +44,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
 
-    let summary = format!(
+    let summary = headline!(
         "overlay tasks on {} fail after a restart of dockerd, because {GATEWAY} is in the firewalld zone {zone}",
         host.name
     );

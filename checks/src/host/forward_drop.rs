@@ -14,7 +14,7 @@ use swarm_model::networks::gateway_bridge::{GATEWAY, working_gateway_bridge};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::StatedLoss;
 use swarm_model::{
-    CheckContext, CheckResult, Effect, Evidence, Findings, Remedy, Severity, Subject,
+    CheckContext, CheckResult, Effect, Evidence, Findings, Headline, Remedy, Severity, Subject,
 };
 
 check! {
@@ -130,7 +130,12 @@ fn report_outgoing_block(
     let traffic = describe_traffic(packet);
     let owner = RuleOwner::on(host, location);
     let rule = render_rule(location);
-    let summary = format!("{} on {} {verb} {traffic}: {rule}", owner.name(), host.name);
+    let summary = headline!(
+        "{} on {} {verb} {traffic}: {}",
+        owner.name(),
+        host.name,
+        Headline::with_ids(&rule)
+    );
     let shown = Evidence::value(firewall, format!("{traffic}: {rule}"));
     let remedy = obstacle.let_out(packet.flow);
 
@@ -184,9 +189,10 @@ fn report_drop_on_bridge(
 
     let traffic = describe_traffic(packet);
     let rule = render_rule(&location);
-    let summary = format!(
-        "a table of the family bridge on {} drops {traffic}: {rule}",
-        host.name
+    let summary = headline!(
+        "a table of the family bridge on {} drops {traffic}: {}",
+        host.name,
+        Headline::with_ids(&rule)
     );
     let obstacle = Obstacle {
         host,
@@ -267,11 +273,12 @@ fn report_single_tasks(
         {
             let owner = RuleOwner::on(host, &location);
             let rule = render_rule(&location);
-            let summary = format!(
-                "{} on {} blocks traffic between task {} ({addr}) and the outside: {rule}",
+            let summary = headline!(
+                "{} on {} blocks traffic between task {} ({addr}) and the outside: {}",
                 owner.name(),
                 host.name,
-                container.name
+                Headline::with_ids(&container.name),
+                Headline::with_ids(&rule)
             );
             // The operator may cut off a task on purpose, but a ban by fail2ban or CrowdSec is automatic.
             let severity = if matches!(owner, RuleOwner::Ban(_)) {
@@ -375,11 +382,16 @@ fn report_block(
         "drops"
     };
     let summary = if lacks_engine_rule {
-        format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
+        headline!(
+            "dockerd's firewall rule for the published port {listed} is missing on {}",
+            node
+        )
     } else {
-        format!(
-            "{} on {node} {verb} packets to the published port {listed}: {rule}",
-            owner.name()
+        headline!(
+            "{} on {} {verb} packets to the published port {listed}: {}",
+            owner.name(),
+            node,
+            Headline::with_ids(&rule)
         )
     };
 
@@ -391,7 +403,7 @@ fn report_block(
     let remedy = if lacks_engine_rule {
         publish_again(ports, host)
     } else if diverts {
-        remedy!("host/remove-redirect", host).running([removal_command(&location, firewall)])
+        remedy!("host/remove-redirect", host).with_commands([removal_command(&location, firewall)])
     } else {
         obstacle.let_in(ports)
     };

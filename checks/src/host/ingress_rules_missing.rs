@@ -1,7 +1,7 @@
 use super::firewall::mesh::{MeshPath, Obstacle};
 use std::collections::BTreeSet;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::balancer::Sandbox;
 use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::{Listener, Owner};
@@ -15,7 +15,7 @@ use swarm_model::networks::backend::{Balancing, writes_no_rules};
 use swarm_model::networks::mesh_ports::ingress_sandbox;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{
     CheckContext, CheckResult, Effect, Evidence, Findings, Flow, Remedy, Severity, Step,
 };
@@ -138,7 +138,7 @@ fn are_being_published(ports: &[&PortInMesh<'_>], host: &Host) -> Result<bool, G
     Ok(ports.iter().all(|port| port.is_unpublished(host))
         && !lines
             .iter()
-            .any(|line| shows(Kind::RuleForPort, &line.message)))
+            .any(|line| has_error(ErrorClass::RuleForPort, &line.message)))
 }
 
 fn report(
@@ -156,7 +156,7 @@ fn report(
         .map(|port| (port.published, port.to_string()))
         .collect();
     let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
-    let summary = format!(
+    let summary = headline!(
         "{} on {} because {}",
         describe_broken_ports(&names),
         host.name,
@@ -187,12 +187,12 @@ fn report(
             port: port.published,
         };
         finding.infers(match cause {
-            Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
+            Cause::Rules(Obstacle::Dropped(_)) => InferredFailure::Mesh {
                 node,
                 port: Some(flow),
             },
             // With any other cause the packets miss the mesh, but something else may answer them.
-            _ => Outage::MeshBypassed { node, port: flow },
+            _ => InferredFailure::MeshBypassed { node, port: flow },
         });
     }
 
@@ -346,7 +346,7 @@ impl Cause<'_> {
             }
             Self::Rules(Obstacle::Diverted(location, _)) if !is_engine_rule(location) => {
                 remedy!("host/remove-diverting-rule", host)
-                    .running([removal_command(location, rules)])
+                    .with_commands([removal_command(location, rules)])
             }
             Self::Rules(Obstacle::Dropped(_)) if engine == Some(VERSION_WITH_WRONG_RULE_ORDER) => {
                 let text = "upgrade the engine to 28.0.1 or later";

@@ -1,6 +1,6 @@
 use super::kernel_log::{contains, line_shows};
 use super::packages::missing_module_steps;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Host;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Level, Line};
@@ -103,21 +103,20 @@ fn summarize(line: &Line, failure: &Failure, encrypted_networks: &[&str]) -> Str
     } else {
         failure.effect
     };
-    let summary = format!(
-        "kernel module {} is not available: {effect}",
+    let networks = match encrypted_networks {
+        [] => String::new(),
+        names => format!(" ({})", names.join(", ")),
+    };
+    format!(
+        "kernel module {} is not available: {effect}{networks}",
         failure.module
-    );
-    if encrypted_networks.is_empty() {
-        summary
-    } else {
-        format!("{summary} ({})", encrypted_networks.join(", "))
-    }
+    )
 }
 
 fn parse_failure(line: &Line) -> Option<Failure> {
     if line.level < Level::Warning {
         None
-    } else if line_shows(line, Kind::IpsecMissing) {
+    } else if line_shows(line, ErrorClass::IpsecMissing) {
         Some(Failure {
             module: "xfrm_user",
             effect: TASKS_REJECTED,
@@ -129,7 +128,7 @@ fn parse_failure(line: &Line) -> Option<Failure> {
             effect: "packets of encrypted networks leave this node unencrypted",
             rejects_tasks: false,
         })
-    } else if shows(Kind::EspMissing, &line.text()) {
+    } else if has_error(ErrorClass::EspMissing, &line.text()) {
         Some(Failure {
             module: "esp4",
             effect: "encrypted networks do not work between nodes",
@@ -143,7 +142,8 @@ fn parse_failure(line: &Line) -> Option<Failure> {
 /// The module of the iptables match that could not be loaded.
 fn missing_match_module(line: &Line) -> Option<&'static str> {
     // The rule can also fail for other reasons, as when another program holds the lock of iptables.
-    let lacks_extension = line_shows(line, Kind::NoExtension) || line_shows(line, Kind::NoChain);
+    let lacks_extension =
+        line_shows(line, ErrorClass::NoExtension) || line_shows(line, ErrorClass::NoChain);
     if !lacks_extension {
         None
     } else if mentions_extension(line, "u32") {

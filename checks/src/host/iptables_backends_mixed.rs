@@ -32,7 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "Docker's rules on {} are in both iptables backends ({} chains in legacy, {} in nft)",
         host.name,
         legacy.len(),

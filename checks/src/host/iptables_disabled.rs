@@ -49,7 +49,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .running()
         .and_then(|process| process.flag("iptables"));
     let node = || host.name.clone();
-    let summary = format!(
+    let summary = headline!(
         "published ports and outgoing task traffic fail because dockerd on {} runs with iptables disabled and {GATEWAY} has no NAT rule",
         host.name
     );

@@ -46,9 +46,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     ensure_ipvs_is_used(host)?;
 
-    let summary = format!(
+    let summary = headline!(
         "new connections through VIPs and published ports of {} may stall for 1 s because IPVS conn_reuse_mode is enabled on kernel {}",
-        host.name, os.kernel
+        host.name,
+        os.kernel
     );
     let shown = format!(
         "net.ipv4.vs.conn_reuse_mode is not 0 in {}",
@@ -62,7 +63,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     });
     out.report(host, summary, Evidence::value(sandboxes, shown))
         .with(Evidence::value(os, format!("kernel {}", os.kernel)))
-        .remedy(remedy!("host/switch-connection-reuse-off", host).running(commands));
+        .remedy(remedy!("host/switch-connection-reuse-off", host).with_commands(commands));
     Ok(())
 }
 

@@ -1,12 +1,12 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Host;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Level, Line};
 use swarm_model::engine::ipvs_family::unknown_family;
 use swarm_model::networks::backend::{Balancing, ensure_ipvs_is_used};
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
@@ -53,8 +53,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if unknown_family(log).is_some() {
         return Ok(());
     }
-    let failed =
-        |line: &&Line| line.level >= Level::Warning && shows(Kind::VipFailed, &line.message);
+    let failed = |line: &&Line| {
+        line.level >= Level::Warning && has_error(ErrorClass::VipFailed, &line.message)
+    };
     let Some(last_failure) = lines.iter().rfind(failed) else {
         return Ok(());
     };
@@ -63,9 +64,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     host.os.get()?;
     let cause = find_cause(host, lines, last_failure);
 
-    let summary = format!(
+    let summary = headline!(
         "VIPs and published ports do not work on {} because {}",
-        host.name, cause.reason
+        host.name,
+        cause.reason
     );
     let remedy = remedy!("host/install-ipvs-kernel", host)
         .then(cause.steps)
@@ -75,7 +77,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if !is_already_quoted {
         finding.with(Evidence::log(log, last_failure));
     }
-    finding.infers(Outage::of_mesh(&host.name)).remedy(remedy);
+    finding
+        .infers(InferredFailure::of_mesh(&host.name))
+        .remedy(remedy);
     Ok(())
 }
 
@@ -116,5 +120,7 @@ fn find_cause<'a>(host: &Host, lines: &'a [Line], last_failure: &'a Line) -> Cau
 /// because "No chain/target/match" is logged for other rules too.
 fn shows_missing_match(line: &Line) -> bool {
     let about_ipvs = contains(line, "-m ipvs") || contains(line, "sbox");
-    about_ipvs && (shows(Kind::NoIpvsMatch, &line.text()) || shows(Kind::NoChain, &line.text()))
+    about_ipvs
+        && (has_error(ErrorClass::NoIpvsMatch, &line.text())
+            || has_error(ErrorClass::NoChain, &line.text()))
 }

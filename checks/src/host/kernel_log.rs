@@ -1,6 +1,6 @@
 //! Recent lines of the kernel and the engine.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::SignedDuration;
 use swarm_facts::log::{Line, Log, Program, has_part};
 use swarm_model::CheckContext;
@@ -25,6 +25,6 @@ pub(super) fn contains(line: &Line, text: &str) -> bool {
 }
 
 /// Whether a line or its error field is a sign of this kind.
-pub(super) fn line_shows(line: &Line, kind: Kind) -> bool {
-    shows(kind, &line.message) || shows(kind, line.error())
+pub(super) fn line_shows(line: &Line, kind: ErrorClass) -> bool {
+    has_error(kind, &line.message) || has_error(kind, line.error())
 }

@@ -1,5 +1,5 @@
 use super::kernel_log::line_shows;
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_facts::Host;
 use swarm_facts::host::{ModuleState, Modules};
 use swarm_facts::join_progress::since_start;
@@ -87,7 +87,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The warning becomes an error once the engine has failed for lack of a module.
     if let Some(line) = since_start(log)
         .iter()
-        .rfind(|line| line_shows(line, Kind::ModuleNeeded))
+        .rfind(|line| line_shows(line, ErrorClass::ModuleNeeded))
     {
         finding
             .with(Evidence::log(log, line))

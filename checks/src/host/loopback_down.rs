@@ -32,7 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let is_node = interfaces.iter().any(|interface| interface.up);
 
     if is_loopback_down && is_node {
-        let summary = format!(
+        let summary = headline!(
             "{} cannot connect to its own addresses because interface lo is down",
             host.name
         );

@@ -57,7 +57,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
 
     let names = joined(complaints.keys());
-    let summary = format!(
+    let summary = headline!(
         "{KEY} is {value} on {}, but {names} needs {REQUIRED}",
         host.name
     );

@@ -46,7 +46,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
-        let summary = format!(
+        let summary = headline!(
             "{} ignores memory limits because the memory controller of its kernel is off",
             host.name
         );

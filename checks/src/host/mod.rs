@@ -22,7 +22,7 @@ mod ingress_rules_missing;
 mod ip_forward_off;
 mod ipsec_modules_missing;
 mod iptables_backends_mixed;
-mod iptables_disabled;
+pub(crate) mod iptables_disabled;
 mod ipvs_connection_reuse;
 mod ipvs_incomplete;
 mod ipvs_missing;

@@ -1,5 +1,5 @@
 use super::kernel_log::{contains, recent_kernel_lines};
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::Log;
 use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
@@ -113,7 +113,7 @@ fn read_limit(host: &Host, name: &str) -> Option<u64> {
 /// Quotes the last recent overflow that the kernel logged, and the last entry that the engine could not add.
 fn find_logged_overflows(log: &Sourced<Log>, ctx: &CheckContext<'_>) -> Vec<Evidence> {
     let overflow = recent_kernel_lines(log, ctx, MAX_LINE_AGE)
-        .find(|line| shows(Kind::NeighboursFull, &line.message));
+        .find(|line| has_error(ErrorClass::NeighboursFull, &line.message));
     let now = log.now(ctx.snapshot.taken);
     let refused = log.lines.iter().rfind(|line| {
         line.at
@@ -153,7 +153,7 @@ fn steps_to_raise_limits(host: &Host) -> Vec<Step> {
             .iter()
             .rev()
             .map(|(name, to)| format!("sysctl -w net.ipv4.neigh.default.{name}={to}"));
-        steps.push(step!("host/set-neighbour-limits-on-host", host).running(commands));
+        steps.push(step!("host/set-neighbour-limits-on-host", host).with_commands(commands));
     }
     steps
 }

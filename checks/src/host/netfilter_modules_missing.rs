@@ -1,6 +1,6 @@
 use super::kernel_log::{contains, line_shows};
 use super::packages::missing_module_steps;
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
@@ -31,9 +31,17 @@ check! {
 
 /// For each backend of iptables: the log message that says it is missing, its kernel module, and the iptables program of
 /// the other backend.
-const BACKENDS: [(Kind, &str, &str); 2] = [
-    (Kind::NoLegacyTables, "ip_tables", "/usr/sbin/iptables-nft"),
-    (Kind::NoNftables, "nf_tables", "/usr/sbin/iptables-legacy"),
+const BACKENDS: [(ErrorClass, &str, &str); 2] = [
+    (
+        ErrorClass::NoLegacyTables,
+        "ip_tables",
+        "/usr/sbin/iptables-nft",
+    ),
+    (
+        ErrorClass::NoNftables,
+        "nf_tables",
+        "/usr/sbin/iptables-legacy",
+    ),
 ];
 
 struct MissingModule<'a> {

@@ -48,8 +48,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let node = &host.name;
-        let summary = format!(
-            "processes that use NFS shares hang because the NFS server {server} does not answer {node}"
+        let summary = headline!(
+            "processes that use NFS shares hang because the NFS server {server} does not answer {}",
+            node
         );
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/restore-nfs-server", host, server));

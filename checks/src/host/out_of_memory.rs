@@ -3,7 +3,9 @@ use std::collections::BTreeMap;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, freshness};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Headline, Remedy, Severity, freshness,
+};
 
 check! {
     /// The out-of-memory (OOM) killer of the kernel killed dockerd, containerd or another process on this node.
@@ -186,23 +188,26 @@ fn count_by_name<'a>(names: impl Iterator<Item = &'a str>) -> String {
     )
 }
 
-fn summarize(newest: &Killed<'_>, names: &str, host: &Host) -> String {
+fn summarize(newest: &Killed<'_>, names: &str, host: &Host) -> Headline {
     match newest.kind() {
-        KillKind::Engine if newest.by_limit => format!(
+        KillKind::Engine if newest.by_limit => headline!(
             "the OOM killer killed {} on {} at the memory limit of its unit",
-            newest.name, host.name
+            newest.name,
+            host.name
         ),
         KillKind::Engine => {
-            format!(
+            headline!(
                 "the OOM killer killed {} (pid {}) on {}",
-                newest.name, newest.pid, host.name
+                newest.name,
+                newest.pid,
+                host.name
             )
         }
-        KillKind::ContainerLimit => format!(
+        KillKind::ContainerLimit => headline!(
             "the OOM killer killed {names} on {} for exceeding a container's memory limit",
             host.name
         ),
-        KillKind::HostOutOfMemory => format!(
+        KillKind::HostOutOfMemory => headline!(
             "the OOM killer killed {names} because {} ran out of memory",
             host.name
         ),

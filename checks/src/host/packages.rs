@@ -119,7 +119,7 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     } else {
         step!("host/install-remaining-modules", host)
     };
-    let mut steps = vec![install.running(package.command)];
+    let mut steps = vec![install.with_commands(package.command)];
     if !package.needs_reboot {
         steps.push(Step::LoadModule {
             node: host.name.clone().into(),

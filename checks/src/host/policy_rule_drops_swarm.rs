@@ -33,9 +33,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
         let priority = rule.priority;
         let kind = rule.kind.as_str();
-        let summary = format!(
+        let summary = headline!(
             "policy rule {priority} on {} ({kind}) keeps {} from leaving the node",
-            host.name, first.port
+            host.name,
+            first.port
         );
         let shown = format!("ip rule {priority}: {kind} for {}", first.port);
 

@@ -65,7 +65,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .iter()
             .map(|(port, service)| format!("{port} of {service}")),
     );
-    let summary = format!(
+    let summary = headline!(
         "an outgoing connection can take published port {listed} because {RANGE} on {} is {start} to {end}",
         host.name
     );

@@ -3,7 +3,7 @@ use swarm_facts::host::{Route, Sysctls};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, NodeName, peers_of};
 use swarm_model::phrase::joined;
-use swarm_model::vitals::{Channel, Outage};
+use swarm_model::vitals::{Channel, InferredFailure};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
 
 check! {
@@ -94,7 +94,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             routes,
             format!("route to {names}: {return_interface}"),
         ))
-        .infers(Outage::Link {
+        .infers(InferredFailure::Link {
             node: host.name.clone(),
             peers: Vec::from_iter(affected),
             channel: Channel::GossipTcp,

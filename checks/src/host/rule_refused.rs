@@ -1,7 +1,7 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
 use std::collections::BTreeMap;
-use swarm_catalogue::{Kind, first_sign, shows};
+use swarm_catalogue::{ErrorClass, first_sign, has_error};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Program};
 use swarm_facts::{Host, SignedDuration};
@@ -52,7 +52,7 @@ enum Effect {
 /// A rule that was refused.
 struct Refused {
     effect: Effect,
-    reason: Kind,
+    reason: ErrorClass,
     iptables_error: String,
     /// The kernel module of the target of the rule.
     module: Option<&'static str>,
@@ -66,29 +66,29 @@ impl Refused {
         }
         let text = line.text();
         // `RuleElsewhere` covers failed deletions, and the rules for IPVS and IPsec, which have their own checks.
-        if line.program != Program::Engine || shows(Kind::RuleElsewhere, &text) {
+        if line.program != Program::Engine || has_error(ErrorClass::RuleElsewhere, &text) {
             return None;
         }
 
         let purposes = [
-            Kind::RuleForNames,
-            Kind::RuleForPort,
-            Kind::RuleForVip,
-            Kind::RuleForTask,
+            ErrorClass::RuleForNames,
+            ErrorClass::RuleForPort,
+            ErrorClass::RuleForVip,
+            ErrorClass::RuleForTask,
         ];
         let effect = match first_sign(&purposes, &text)? {
-            (Kind::RuleForNames, _) => Effect::Names,
-            (Kind::RuleForPort, rule) => Effect::Port(rule.value("port")?.to_owned()),
-            (Kind::RuleForVip, _) => Effect::Vip,
+            (ErrorClass::RuleForNames, _) => Effect::Names,
+            (ErrorClass::RuleForPort, rule) => Effect::Port(rule.value("port")?.to_owned()),
+            (ErrorClass::RuleForVip, _) => Effect::Vip,
             // Only `RuleForTask` is left.
             _ => Effect::Redirect,
         };
 
         let reasons = [
-            Kind::NoChain,
-            Kind::NoExtension,
-            Kind::IptablesLocked,
-            Kind::IptablesDenied,
+            ErrorClass::NoChain,
+            ErrorClass::NoExtension,
+            ErrorClass::IptablesLocked,
+            ErrorClass::IptablesDenied,
         ];
         let (reason, found) = first_sign(&reasons, &text)?;
 
@@ -141,7 +141,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
 
     let effects: Vec<String> = found.keys().map(describe).collect();
-    let summary = format!(
+    let summary = headline!(
         "{} because iptables on {} refuses dockerd's rules ({})",
         effects.join(" and "),
         host.name,
@@ -171,14 +171,14 @@ fn remedy(host: &Host, refused: &Refused) -> Remedy {
     match (refused.reason, refused.module) {
         // The namespace of a container has no chains of its own that could be missing, so "No chain/target/match"
         // means that the module of the target is missing.
-        (Kind::NoExtension | Kind::NoChain, Some(module)) if is_rule_in_container => {
+        (ErrorClass::NoExtension | ErrorClass::NoChain, Some(module)) if is_rule_in_container => {
             remedy!("host/load-module-and-restart", host, module)
                 .then(missing_module_steps(host, module))
                 .then([Step::restart_engine(host)])
         }
-        (Kind::NoExtension, _) => remedy!("host/install-iptables-extension", host),
-        (Kind::NoChain, _) => remedy!("host/create-chains", host),
-        (Kind::IptablesLocked, _) => remedy!("host/release-iptables-lock", host),
+        (ErrorClass::NoExtension, _) => remedy!("host/install-iptables-extension", host),
+        (ErrorClass::NoChain, _) => remedy!("host/create-chains", host),
+        (ErrorClass::IptablesLocked, _) => remedy!("host/release-iptables-lock", host),
         // Only `IptablesDenied` is left.
         _ => remedy!("host/allow-firewall-changes", host),
     }
@@ -190,7 +190,7 @@ mod tests {
     use swarm_facts::parse::log::{Reading, read};
 
     /// Parses a message of the engine, and returns the effect and the reason of the refusal.
-    fn refusal_in(message: &str) -> Option<(Effect, Kind)> {
+    fn refusal_in(message: &str) -> Option<(Effect, ErrorClass)> {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
         let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={message:?}\n");
         let log = read(
@@ -213,16 +213,22 @@ mod tests {
                     8080 -j DNAT --to-destination 172.18.0.2:8080: iptables: No chain/target/match by that name.\n (exit status 1))";
         assert_eq!(
             refusal_in(port),
-            Some((Effect::Port("8080".into()), Kind::NoChain))
+            Some((Effect::Port("8080".into()), ErrorClass::NoChain))
         );
         let mark = "set up rule failed, [-t mangle -A OUTPUT -d 10.0.1.2/32 -j MARK --set-mark 259]:  (iptables failed: iptables \
                     --wait -t mangle -A OUTPUT -d 10.0.1.2/32 -j MARK --set-mark 259: iptables v1.8.4 (legacy): unknown option \
                     \"--set-mark\"\n (exit status 2))";
-        assert_eq!(refusal_in(mark), Some((Effect::Vip, Kind::NoExtension)));
+        assert_eq!(
+            refusal_in(mark),
+            Some((Effect::Vip, ErrorClass::NoExtension))
+        );
         let resolver = "Resolver Start failed for container 805e6cdd9e3d, \"setting up DNAT/SNAT rules failed: (iptables failed: \
                         iptables --wait -t nat -I DOCKER_OUTPUT -d 127.0.0.11 -p udp --dport 53 -j DNAT --to-destination \
                         127.0.0.11:37001: iptables: No chain/target/match by that name.\\n (exit status 1))\"";
-        assert_eq!(refusal_in(resolver), Some((Effect::Names, Kind::NoChain)));
+        assert_eq!(
+            refusal_in(resolver),
+            Some((Effect::Names, ErrorClass::NoChain))
+        );
     }
 
     #[test]

@@ -57,7 +57,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         (true, _) => "VIPs and published ports",
         (false, _) => "VIPs",
     };
-    let summary = format!(
+    let summary = headline!(
         "{affected} do not work because net.ipv4.ip_forward is 0 in the namespace {} of {}",
         disabled.join(", "),
         host.name
@@ -74,7 +74,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     out.report(host, summary, Evidence::value(sandboxes, shown))
         .remedy(
             remedy!("host/enable-sandbox-forwarding", host)
-                .running(enable_now)
+                .with_commands(enable_now)
                 .then([make_permanent]),
         );
     Ok(())

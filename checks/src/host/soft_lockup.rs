@@ -1,5 +1,5 @@
 use super::kernel_log::recent_kernel_lines;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Host;
 use swarm_facts::log::Line;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
@@ -37,7 +37,7 @@ const MAX_OLDER_SHOWN: usize = 2;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
-        .filter(|line| shows(Kind::CpuStuck, &line.message))
+        .filter(|line| has_error(ErrorClass::CpuStuck, &line.message))
         .collect();
     let [newest, older @ ..] = lines.as_slice() else {
         return Ok(());
@@ -52,8 +52,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter_map(|line| parse_stall_seconds(&line.message))
         .max()
         .unwrap_or(MIN_STALL_SECS);
-    let summary = format!(
-        "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
+    let summary = headline!(
+        "CPUs on {} stalled {} in the last hour, for up to {longest} s (soft lockup)",
+        node,
         swarm_model::phrase::times(lines.len())
     );
 

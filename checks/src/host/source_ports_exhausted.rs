@@ -45,7 +45,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let ports = sysctls.and_then(|sysctls| EphemeralPorts::find(sysctls));
     let (cause, remedy) = explain_shortage(host, ports);
 
-    let summary = format!(
+    let summary = headline!(
         "{} cannot get a source port for new connections because {cause}",
         host.name
     );

@@ -54,8 +54,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .split("waiting for ")
         .nth(1)
         .and_then(|rest| rest.split(' ').next());
-    let summary = format!(
-        "containers cannot start or stop on {node} because the kernel has been trying to remove interface {} for {} min",
+    let summary = headline!(
+        "containers cannot start or stop on {} because the kernel has been trying to remove interface {} for {} min",
+        node,
         interface.unwrap_or("of a container"),
         duration.as_mins()
     );

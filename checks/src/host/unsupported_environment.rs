@@ -64,7 +64,7 @@ fn report_desktop_members(
         let is_desktop = node.name.as_str() == "docker-desktop" && !has_open_port(node, probes);
         // A node that was examined itself is covered by `report_own_environment`.
         if is_desktop && !was_examined(node, ctx) {
-            let summary = format!(
+            let summary = headline!(
                 "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
                 node.name
             );
@@ -109,9 +109,10 @@ fn report_podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "Podman {} answers on {} instead of dockerd, and has no swarm mode",
-        version.engine, host.name
+        version.engine,
+        host.name
     );
     let evidence = Evidence::value(version, format!("Components: {}", version.program));
     out.report(host, summary, evidence)
@@ -182,7 +183,7 @@ fn report_rootless<'f>(
     info: &Sourced<Info>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let summary = format!(
+    let summary = headline!(
         "dockerd on {} runs in rootless mode, which does not support overlay networks",
         host.name
     );
@@ -200,7 +201,7 @@ fn report_hidden_vm<'f>(
     evidence: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let summary = format!(
+    let summary = headline!(
         "overlay networks do not work between nodes because dockerd on {} runs in the VM of {name}, which other nodes cannot reach",
         host.name
     );
@@ -209,7 +210,7 @@ fn report_hidden_vm<'f>(
 }
 
 fn report_userns(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) {
-    let summary = format!(
+    let summary = headline!(
         "overlay networks may not work between nodes because dockerd on {} runs with userns-remap",
         host.name
     );
@@ -224,7 +225,7 @@ fn report_userns(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) {
 }
 
 fn report_system_container(host: &Host, kind: &str, evidence: Evidence, out: &mut Findings<'_>) {
-    let summary = format!(
+    let summary = headline!(
         "dockerd on {} runs in an {kind} container, so the container's host must provide kernel modules and settings",
         host.name
     );
@@ -234,7 +235,7 @@ fn report_system_container(host: &Host, kind: &str, evidence: Evidence, out: &mu
 }
 
 fn report_snap(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) {
-    let summary = format!(
+    let summary = headline!(
         "tasks cannot mount host paths outside the home directories because dockerd on {} is a snap",
         host.name
     );

@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_model::links::reachability::{describe_outcome, ensure_tested};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline};
 
 check! {
     /// The manager accepts the join, and its gossip port is not reachable.
@@ -43,9 +43,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "7946/tcp of {} is {}",
-        manager.addr.ip(),
+        Headline::name(manager.addr.ip()),
         describe_outcome(&manager.gossip)
     );
     let shown = format!(

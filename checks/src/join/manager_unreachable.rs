@@ -6,7 +6,7 @@ use swarm_model::links::reachability::{describe_outcome, ensure_tested};
 use swarm_model::members::join_failure::desktop_manager;
 use swarm_model::remedies::join_token::name_a_manager;
 use swarm_model::remedies::retry_join::retry_join;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Remedy, Target};
 
 check! {
     /// The manager to join is not reachable.
@@ -59,7 +59,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if manager.gossip != Outcome::Open
         && let Some(failure) = desktop_manager(manager.addr)
     {
-        let summary = format!("{port}/tcp is not reachable, and {}", failure.story);
+        let summary = headline!(
+            "{port}/tcp of {} is not reachable; {}",
+            Headline::name(manager.addr.ip()),
+            failure.story
+        );
         let unknown_state = None;
         let no_manager_addr = None;
         out.report(
@@ -73,7 +77,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
 
     let (why, remedy) = explain_closed_port(host, manager);
-    let summary = format!("{port}/tcp of {} is {why}", manager.addr.ip());
+    let summary = headline!(
+        "{port}/tcp of {} is {why}",
+        Headline::name(manager.addr.ip())
+    );
     out.report(
         super::link_to_manager(host, join),
         summary,
@@ -87,7 +94,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// The returned text completes the sentence "2377/tcp of ADDRESS is ...".
 fn explain_closed_port(host: &Host, manager: &Manager) -> (&'static str, Remedy) {
     let port = manager.addr.port();
-    let gossip_answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });
+    let gossip_answers = manager.gossip.is_answered();
     let has_route = manager.from.is_some();
     match (&manager.port, &manager.gossip) {
         (Outcome::Unreachable { .. }, _) if !has_route => (

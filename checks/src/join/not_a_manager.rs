@@ -66,19 +66,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         },
     };
 
-    let (summary, remedy) = match endpoint.port() {
-        2375 | 2376 => (
-            format!("{summary}; this is the port of the Docker API"),
-            use_manager_port(host, endpoint.ip()),
-        ),
-        _ => (summary, name_a_manager()),
-    };
-    out.report(
+    let finding = out.report(
         super::link_to_manager(host, join),
         summary,
         Evidence::value(join, shown),
-    )
-    .remedy(remedy);
+    );
+    match endpoint.port() {
+        2375 | 2376 => finding
+            .also_say("this is the port of the Docker API")
+            .remedy(use_manager_port(host, endpoint.ip())),
+        _ => finding.remedy(name_a_manager()),
+    };
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 use crate::vital::report_broken_vital;
 use swarm_facts::Host;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -32,7 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|vital| vital.health == Health::Broken)
     {
-        if let Part::Link { to, .. } = &vital.part {
+        if let Component::Link { to, .. } = &vital.part {
             report_broken_vital(vital, out).remedy(remedy!(
                 "network/capture-on-both",
                 to,

@@ -34,7 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         let Some(pools) = pools else { continue };
 
-        let summary = format!(
+        let summary = headline!(
             "overlay networks take their subnets from 10.0.0.0/8, not from daemon.json of {}",
             host.name
         );

@@ -45,7 +45,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             joined(ports.iter().map(|port| port.published))
         );
         out.report(service, summary, Evidence::value(services, shown))
-            .remedy(remedy!("posture/pass-client-address", Target::AnyManager).running(commands));
+            .remedy(
+                remedy!("posture/pass-client-address", Target::AnyManager).with_commands(commands),
+            );
     }
     Ok(())
 }

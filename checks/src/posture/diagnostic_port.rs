@@ -33,7 +33,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .and_then(|file| file.key("network-diagnostic-port"));
     let port = key.and_then(|port| port.as_u64()).unwrap_or(0);
     if port != 0 {
-        let summary = format!(
+        let summary = headline!(
             "the gossip diagnostic server on {} listens on port {port}",
             host.name
         );

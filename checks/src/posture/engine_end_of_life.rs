@@ -9,7 +9,7 @@ check! {
     /// Known vulnerabilities of the engine, runc and containerd stay open, and fixes for swarm go to newer releases only.
     ///
     /// ## How to fix it
-    /// Drain, upgrade and reactivate one node at a time. Upgrade the managers last.
+    /// Drain, upgrade and reactivate one node at a time: the managers, with the leader last, and then the workers.
     ///
     /// ## When it is wrong
     /// You can ignore this finding if a distribution maintains the package. Versions of Debian (`+dfsg`) are not reported.

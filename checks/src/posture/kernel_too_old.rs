@@ -34,7 +34,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .next()
         .and_then(|number| number.parse::<u32>().ok());
     if major.is_some_and(|major| major < 4) {
-        let summary = format!("{} runs Linux {}", host.name, os.kernel);
+        let summary = headline!("{} runs Linux {}", host.name, os.kernel);
         out.report(
             host,
             summary,

@@ -10,7 +10,7 @@ check! {
     /// affect you. If another check finds the symptom, its finding names the version.
     ///
     /// ## How to fix it
-    /// Upgrade to the version named, one node at a time and managers last.
+    /// Upgrade to the version named, one node at a time: the managers, with the leader last, and then the workers.
     ///
     /// ## When it is wrong
     /// You can ignore this finding if a distribution applied the fix to its own build of the version.

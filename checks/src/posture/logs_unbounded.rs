@@ -35,7 +35,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let summary = format!("container logs on {} have no size limit", host.name);
+    let summary = headline!("container logs on {} have no size limit", host.name);
     let evidence = Evidence::absent(file, "log-opts with max-size");
     out.report(host, summary, evidence)
         .remedy(remedy!("posture/limit-logs", host));

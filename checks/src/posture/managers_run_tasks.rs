@@ -54,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             ""
         };
-        let summary = format!(
+        let summary = headline!(
             "manager {} runs tasks of {}{note}",
             manager.name,
             swarm_model::phrase::counted(hosted.len(), "service")
@@ -72,7 +72,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .take(MAX_SERVICES_LISTED)
             .map(constrain_to_workers);
         out.report(manager, summary, Evidence::value(tasks, names.join(", ")))
-            .remedy(remedy!("posture/move-tasks-to-workers", Target::AnyManager).running(commands));
+            .remedy(
+                remedy!("posture/move-tasks-to-workers", Target::AnyManager)
+                    .with_commands(commands),
+            );
     }
     Ok(())
 }

@@ -35,7 +35,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .as_ref()
         .and_then(|file| file.key("mtu")?.as_u64());
     if let Some(mtu) = mtu.filter(|mtu| *mtu < DEFAULT_MTU) {
-        let summary = format!(
+        let summary = headline!(
             "\"mtu\": {mtu} on {} does not apply to overlay networks",
             host.name
         );

@@ -30,9 +30,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
 
-        let summary = format!(
+        let summary = headline!(
             "{} is Ready, but its availability is {}",
-            node.name, node.availability
+            node.name,
+            node.availability
         );
         let shown = format!("{}: Spec.Availability {}", node.name, node.availability);
         out.report(node, summary, Evidence::value(nodes, shown))

@@ -47,7 +47,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let Some(ufw) = ufw else { return Ok(()) };
 
-    let summary = format!(
+    let summary = headline!(
         "published ports on {} bypass the rules of ufw: {}",
         host.name,
         ports.join(", ")

@@ -81,5 +81,5 @@ fn encrypt(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
         ..network.clone()
     };
     remedy!("posture/encrypt-overlay", Target::AnyManager)
-        .running(create_again_in_use(&[encrypted], ctx))
+        .with_commands(create_again_in_use(&[encrypted], ctx))
 }

@@ -4,7 +4,7 @@ use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 use swarm_model::paths::Platform;
 use swarm_model::phrase::join_names;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Role, Severity, Subject,
+    CausalLinks, CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity, Subject,
 };
 
 check! {
@@ -190,7 +190,7 @@ fn report_stopped(
             Severity::Warning
         });
         // The container publishes no port, so it cannot be the cause of another finding about a closed port.
-        finding.role = Role::NONE;
+        finding.role = CausalLinks::NONE;
     }
     finding.remedy(if container.has_failed() {
         remedy!("paths/repair-container", host, name)

@@ -1,6 +1,6 @@
 use super::tasks::start_error::start_step;
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, first_sign};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, first_sign};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::service::Service;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
@@ -148,10 +148,8 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
         name_or_id
     };
 
-    // If the step offers no command, refer the user to a manager: only a manager knows the image.
-    let ask_manager = step
-        .commands()
-        .is_empty()
+    // Only a manager knows the image that a command needs, and the name that belongs to an ID.
+    let ask_manager = (is_id || step.commands().is_empty())
         .then(|| step!("shared/ask-manager", Target::AnyManager));
 
     let reason_quotes_error = known
@@ -162,7 +160,7 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
     } else {
         because(&reason)
     };
-    let summary = format!("{} cannot start {service}{why}", host.name);
+    let summary = headline!("{} cannot start {service}{why}", host.name);
 
     let finding = out.report(
         Subject::Node(host.name.clone()),
@@ -220,7 +218,7 @@ fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Opti
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
         "fatal task error"
-            if swarm_catalogue::shows(swarm_catalogue::Kind::StartCancelled, error) =>
+            if swarm_catalogue::has_error(swarm_catalogue::ErrorClass::StartCancelled, error) =>
         {
             None
         }
@@ -259,10 +257,10 @@ fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Opti
 /// A missing image is left out here, because the earlier line "pulling image failed" has already counted it.
 fn is_unrelated_to_start(error: &str) -> bool {
     let endings_after_start = [
-        Kind::ProgramEnded,
-        Kind::Unhealthy,
-        Kind::ContainerGone,
-        Kind::NetworkGone,
+        ErrorClass::ProgramEnded,
+        ErrorClass::Unhealthy,
+        ErrorClass::ContainerGone,
+        ErrorClass::NetworkGone,
     ];
     is_missing_image(error) || first_sign(&endings_after_start, error).is_some()
 }

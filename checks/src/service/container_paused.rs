@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Subject};
 
 check! {
     /// The container of a task is paused, or a signal has stopped its program.
@@ -63,13 +63,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             )
         };
 
-        let summary = format!(
-            "container {name} on {} {state}, but swarm still counts its task as running",
+        let summary = headline!(
+            "container {} on {} {state}, but swarm still counts its task as running",
+            Headline::with_ids(name),
             host.name
         );
         out.report(Subject::Service(service.clone()), summary, evidence)
             .on_nodes([host.name.clone()])
-            .remedy(remedy!("service/unpause", host, name).running([command]));
+            .remedy(remedy!("service/unpause", host, name).with_commands([command]));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 mod clean_exits;
 
 use super::cause::Failure;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
 use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::phrase::{join_names, times};
@@ -391,9 +391,10 @@ fn find_looping_exits<'a>(
         .max()
         .unwrap_or(0);
     let recovery_secs = longest_secs + longest_secs / 2 + RECOVERY_MARGIN_SECS;
-    let has_recovered = slot
-        .running()
-        .is_some_and(|task| seconds_since(task.since, ctx) > recovery_secs);
+    let has_recovered = slot.running().is_some_and(|task| {
+        // The crashes of another version say nothing about this one.
+        newest.template != task.template || seconds_since(task.since, ctx) > recovery_secs
+    });
     if has_recovered { None } else { Some(exits) }
 }
 
@@ -438,7 +439,8 @@ fn is_ended_by_health_check_or_oom(service: &Service, task: &Task, ctx: &CheckCo
 fn exited_unexpectedly(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     let has_to_run =
         || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
-    shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && has_to_run())
+    has_error(ErrorClass::ProgramEnded, &task.error)
+        || (task.state == TaskState::Complete && has_to_run())
 }
 
 /// A memory limit in MiB that is worth a try: twice the old one, and enough for most runtimes.

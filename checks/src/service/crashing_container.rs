@@ -1,6 +1,6 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::claim::Writer;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::KnownRemedy as _;
@@ -146,7 +146,8 @@ fn report(
     let service = find_service_name(id, host, container.map(|(_, exited)| exited.name.as_str()));
 
     // The last lines of a killed program do not say why it ended. 137 is the exit code after SIGKILL.
-    let is_killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
+    let is_killed =
+        has_error(ErrorClass::Unhealthy, last.error()) || last.error().contains("(137)");
     let crashed_container = if is_killed { None } else { container };
     let cause = crashed_container
         .and_then(|(_, exited)| explain_last_lines(&exited.lines, Writer::Exited, ctx.errors));
@@ -159,7 +160,7 @@ fn report(
     // The error reads like `task: non-zero exit (1)`.
     let how = last.error().trim_start_matches("task: ");
     let tally = Clause::Tally(format!("{how}, {count} times in 10 minutes"));
-    let summary = format!("{service} crashes on {}", host.name);
+    let summary = headline!("{service} crashes on {}", host.name);
 
     let finding = out.report(
         Subject::Node(host.name.clone()),
@@ -172,11 +173,42 @@ fn report(
         .also_affects(Subject::Service(service.clone()));
     finding.logged_service = Some(id.into());
     finding.known_error(cause.as_ref().map(|cause| &cause.error));
+    if let Some(server) = cause
+        .as_ref()
+        .and_then(|cause| find_named_server(cause, id, host))
+    {
+        finding.needs_service(server);
+    }
     for line in last_lines(container, cause.as_ref()) {
         finding.with(line);
     }
 
     finding.remedy(choose_remedy(cause, &service, id, host));
+}
+
+/// Another service on this node that the error names. In a stack, `shop_db` is also called `db`.
+fn find_named_server<'a>(
+    cause: &Explained<'_>,
+    client_id: &str,
+    host: &'a Host,
+) -> Option<&'a str> {
+    let named = cause.claim().unconfirmed();
+    let is_named = |name: &&str| {
+        *name == named
+            || name
+                .split_once('_')
+                .is_some_and(|(_, short)| short == named)
+    };
+    let others = host
+        .containers
+        .items()
+        .iter()
+        .filter(|container| container.service.as_str() != client_id);
+    let names: BTreeSet<&str> = others
+        .map(|container| container.service_name.as_str())
+        .filter(is_named)
+        .collect();
+    swarm_facts::only(names)
 }
 
 fn choose_remedy(cause: Option<Explained<'_>>, service: &str, id: &str, host: &Host) -> Remedy {
@@ -199,7 +231,8 @@ fn choose_remedy(cause: Option<Explained<'_>>, service: &str, id: &str, host: &H
 /// Whether the engine reports the end of a program, or that a health check ended it.
 fn is_exit(line: &Line) -> bool {
     line.is_task_failure()
-        && (shows(Kind::ProgramEnded, line.error()) || shows(Kind::Unhealthy, line.error()))
+        && (has_error(ErrorClass::ProgramEnded, line.error())
+            || has_error(ErrorClass::Unhealthy, line.error()))
 }
 
 fn find_service_name(id: &str, host: &Host, exited_name: Option<&str>) -> String {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Trace, client_services, report_path_failure};
-use swarm_model::vitals::Part;
+use swarm_model::paths::{PathFailure, Trace, report_path_failure, running_workloads};
+use swarm_model::vitals::Component;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
 check! {
@@ -45,7 +45,7 @@ check! {
 
 /// Traces each failing connection to its first broken hop. Connections that fail for one reason share a finding.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     super::gaps::ensure_manager_lists_were_read(ctx)?;
     for host in &ctx.snapshot.hosts {
         report_unread_facts(host, out);
@@ -55,7 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut finding_indexes: BTreeMap<_, usize> = BTreeMap::new();
     for connection in ctx.connection_vitals() {
         // A connection that could not be judged leaves the state of its server unknown.
-        if let (Some(gap), Part::Route(to) | Part::Dependency(to)) =
+        if let (Some(gap), Component::Route(to) | Component::Dependency(to)) =
             (connection.vital.gap(), &connection.vital.part)
         {
             out.inconclusive(Subject::workload(&to.server), gap);

@@ -1,10 +1,10 @@
 use super::cause::{self, Relayed, known_cause, remedy_for, without_time};
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::{Client, Failure};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::listening::sockets;
-use swarm_model::paths::{ClientService, Trace, client_services};
+use swarm_model::paths::{RunningWorkload, Trace, running_workloads};
 use swarm_model::tasks::exit_output::{Explained, is_error};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Finding, Findings, Severity, Subject, Target,
@@ -37,12 +37,12 @@ check! {
 }
 
 /// A service and the task whose output represents it.
-type LoggingTask<'a, 'c> = (&'c ClientService<'a>, &'a Client);
+type LoggingTask<'a, 'c> = (&'c RunningWorkload<'a>, &'a Client);
 
 /// A line of a task's output that matches the catalogue of known errors.
 struct KnownError<'a, 'c> {
     /// The service or plain container that wrote the line. Every examined workload is called a client, even a server.
-    client_service: &'c ClientService<'a>,
+    client_service: &'c RunningWorkload<'a>,
     /// The container that wrote the line.
     client: &'a Client,
     cause: Explained<'a>,
@@ -52,7 +52,7 @@ struct KnownError<'a, 'c> {
 /// Reports known errors first. A server's error also explains the errors of its clients. Then reports the services that are
 /// left and repeat an unknown error, except databases, which also log the mistakes of their clients.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     let tasks = tasks_with_errors(&client_services);
     let repeating_tasks: Vec<_> = tasks
         .iter()
@@ -65,7 +65,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(error) = KnownError::find(client_service, client, ctx) else {
             continue;
         };
-        if !error.is_repeated && error.cause.error.is(Kind::RequestLimit) {
+        if !error.is_repeated && error.cause.error.is(ErrorClass::RequestLimit) {
             error.report_rejected_request(ctx, out);
         } else {
             explained_services.extend(error.report(&repeating_tasks, ctx, out));
@@ -81,7 +81,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// Picks one task of each service, and prefers one that repeats its error.
-fn tasks_with_errors<'a, 'c>(client_services: &'c [ClientService<'a>]) -> Vec<LoggingTask<'a, 'c>> {
+fn tasks_with_errors<'a, 'c>(
+    client_services: &'c [RunningWorkload<'a>],
+) -> Vec<LoggingTask<'a, 'c>> {
     let mut tasks: Vec<_> = client_services
         .iter()
         .filter_map(|client_service| Some((client_service, client_service.log_source?.0)))
@@ -96,7 +98,7 @@ fn tasks_with_errors<'a, 'c>(client_services: &'c [ClientService<'a>]) -> Vec<Lo
 impl<'a, 'c> KnownError<'a, 'c> {
     /// Finds an error that the task repeats, or else one that matters even if it was written once.
     fn find(
-        client_service: &'c ClientService<'a>,
+        client_service: &'c RunningWorkload<'a>,
         client: &'a Client,
         ctx: &CheckContext<'_>,
     ) -> Option<Self> {
@@ -119,8 +121,8 @@ impl<'a, 'c> KnownError<'a, 'c> {
             .filter_map(|line| known_cause(std::slice::from_ref(line), client_service, ctx))
             .find(|cause| {
                 is_about_own_resources(cause)
-                    || cause.error.is(Kind::Lasting)
-                    || cause.error.is(Kind::RequestLimit)
+                    || cause.error.is(ErrorClass::Lasting)
+                    || cause.error.is(ErrorClass::RequestLimit)
             })?;
         Some(Self {
             client_service,
@@ -212,7 +214,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
         ctx: &CheckContext<'a>,
     ) -> Vec<LoggingTask<'a, 'c>> {
         // After such an error the program keeps running without the part that failed, so its clients' errors are not linked to it.
-        if self.cause.error.is(Kind::Lasting) {
+        if self.cause.error.is(ErrorClass::Lasting) {
             return Vec::new();
         }
 
@@ -231,11 +233,11 @@ impl<'a, 'c> KnownError<'a, 'c> {
         failing_clients: &[LoggingTask<'_, '_>],
     ) -> Option<(&'static str, String)> {
         let logged = format!("{}: {}", self.client.name, self.cause.line);
-        if self.cause.error.is(Kind::Lasting) {
+        if self.cause.error.is(ErrorClass::Lasting) {
             Some(("has logged an error", logged))
         } else if self.is_repeated {
             Some(("keeps failing", quote_repeated_lines(self.client)))
-        } else if self.cause.error.is(Kind::PrivateFile) {
+        } else if self.cause.error.is(ErrorClass::PrivateFile) {
             Some(("runs without a file that it refuses", logged))
         } else if !failing_clients.is_empty() {
             Some(("runs, but its clients fail", logged))
@@ -247,12 +249,15 @@ impl<'a, 'c> KnownError<'a, 'c> {
     /// An error that may concern only single requests stays a warning.
     fn adjust_severity(&self, finding: &mut Finding, has_reason: bool) {
         let error = &self.cause.error;
-        let is_login_broken = has_reason && error.is(Kind::RefusedLogin);
+        let is_login_broken = has_reason && error.is(ErrorClass::RefusedLogin);
         // `row` is the error's entry in the catalogue.
         let shows_broken_condition = error.row.condition.is_some();
-        if error.is(Kind::PrivateFile) || is_login_broken || shows_broken_condition {
+        if error.is(ErrorClass::PrivateFile) || is_login_broken || shows_broken_condition {
             finding.severity(Severity::Error);
-        } else if self.cause.is_general() && error.row.check.is_some() && !error.is(Kind::Lasting) {
+        } else if self.cause.is_general()
+            && error.row.check.is_some()
+            && !error.is(ErrorClass::Lasting)
+        {
             // The catalogue names another check for this error, and that check has the facts to judge it.
             finding.severity(Severity::Info);
         }
@@ -263,7 +268,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
 fn link_to_server(
     finding: &mut Finding,
     relayed: &Relayed<'_>,
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
 ) {
     if !relayed.is_newer_than(client_service) || !relayed.is_certain() {
         return;
@@ -281,18 +286,18 @@ fn is_about_own_resources(cause: &Explained<'_>) -> bool {
     matches!(
         cause.error.row.kind,
         Some(
-            Kind::OwnResource
-                | Kind::Underscore
-                | Kind::PrivateFile
-                | Kind::ReadOnly
-                | Kind::NoSpace
+            ErrorClass::OwnResource
+                | ErrorClass::Underscore
+                | ErrorClass::PrivateFile
+                | ErrorClass::ReadOnly
+                | ErrorClass::NoSpace
         )
     )
 }
 
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
 fn report_unknown_error<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
@@ -341,7 +346,7 @@ fn report_unknown_error<'a>(
 }
 
 fn report_early_start(
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     client: &Client,
     server: &str,
     failure: &Failure,
@@ -366,7 +371,7 @@ fn report_early_start(
 
 /// Finds a database that the task could not reach at startup. A program that retries logs more failures, and does not count.
 fn find_database_missed_at_start<'a, 'c>(
-    client_service: &'c ClientService<'a>,
+    client_service: &'c RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
     /// A failure counts as one at startup if it came this soon after the task started.
@@ -415,7 +420,7 @@ fn quote_repeated_lines(client: &Client) -> String {
 }
 
 /// Whether the service is a database server. The image alone does not show that: it may run a client, which listens on no port.
-fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
+fn is_database(client_service: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> bool {
     let mut containers = ctx
         .snapshot
         .hosts
@@ -440,7 +445,7 @@ fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bo
     }
 }
 
-fn reaches_server<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
+fn reaches_server<'a>(client: &RunningWorkload<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
     let mut traces = client
         .dependencies
         .iter()

@@ -4,7 +4,7 @@ use swarm_facts::connection::{Error, has_failure, host_and_port};
 use swarm_facts::host::Listener;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, TaskState};
-use swarm_model::conditions::{Condition, Role};
+use swarm_model::conditions::{CausalLinks, Condition};
 use swarm_model::paths::listening::{self, ListenerMismatch, find_listener_mismatch};
 use swarm_model::tasks::exit_output::{failed_health_check, is_error};
 use swarm_model::tasks::health_output::{Cause, health_command_line};
@@ -413,9 +413,9 @@ fn report(
 
     if kind != ExplanationKind::Mistake {
         // The cause is unknown, so the finding is only a symptom, which another finding may explain.
-        finding.role = Role {
+        finding.role = CausalLinks {
             shows: &[Condition::Healthy],
-            ..Role::NONE
+            ..CausalLinks::NONE
         };
         let has_done_harm = failing.was_stopped() || failing.is_service_down(ctx);
         if !has_done_harm {

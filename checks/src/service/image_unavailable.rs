@@ -427,5 +427,5 @@ fn copy_over_ssh(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckConte
             shell_quote(image)
         )
     };
-    remedy!("service/copy-image", from, image, to = join_names(to)).running(targets.map(load))
+    remedy!("service/copy-image", from, image, to = join_names(to)).with_commands(targets.map(load))
 }

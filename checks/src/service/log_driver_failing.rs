@@ -50,7 +50,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
 
-        let summary = format!(
+        let summary = headline!(
             "the log driver {driver} on {} could not deliver {count} messages: {error}",
             host.name
         );

@@ -1,6 +1,6 @@
 use super::cause::Failure;
 use swarm_facts::connection::Client;
-use swarm_model::paths::{ClientService, client_services};
+use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
@@ -31,7 +31,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A service may have several entries. Keep one for each swarm service that has not opened its port.
-    let mut client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let mut client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     client_services
         .retain(|client_service| !client_service.is_plain() && client_service.fails_to_listen(ctx));
     client_services.sort_by_key(|client_service| client_service.name);
@@ -52,12 +52,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 fn report_halted_program<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let ClientService { name, service, .. } = *client_service;
+    let RunningWorkload { name, service, .. } = *client_service;
     let Some(failure) = Failure::of_halt(client_service, client, ctx) else {
         return;
     };

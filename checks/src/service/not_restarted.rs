@@ -3,7 +3,7 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
-use swarm_model::tasks::ending::{EndedBy, ended_by};
+use swarm_model::tasks::ending::{EndedBy, ended_by, has_outlived_start};
 use swarm_model::tasks::purpose::{Purpose, has_clients, purpose, was_meant_to_go_on};
 use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, wanted_slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
@@ -136,7 +136,10 @@ fn report(
         .with(Evidence::value(services, policy_text))
         .on_nodes(nodes_of([task], ctx));
 
-    let may_be_job = !has_clients(service, ctx) && task.state == TaskState::Complete;
+    // A task that ran for only seconds may have finished just as its engine went down.
+    let was_cut_short = ended_with_engine && has_outlived_start(task);
+    let may_be_job =
+        !has_clients(service, ctx) && task.state == TaskState::Complete && !was_cut_short;
     if may_be_job {
         finding
             .severity(Severity::Warning)

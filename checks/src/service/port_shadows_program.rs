@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use swarm_facts::host::{Listener, Owner, Protocol};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::{Gap, Host};
-use swarm_model::networks::mesh_ports::{Certainty, PortHolder, PortInMesh, mesh_ports};
+use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, ProtocolCertainty, mesh_ports};
 use swarm_model::port_option::{free_port, publish_add_value_at, replace_port_commands};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target,
@@ -97,7 +97,7 @@ fn is_hidden_by(port: &PortInMesh<'_>, listener: &Listener) -> bool {
     // The protocol of a published port is read from the engine's own socket, and is only assumed if there is no such socket.
     // In that case the engine has lost the port to this program, so their protocols are the same.
     let has_same_protocol =
-        listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
+        listener.protocol == port.protocol || port.certainty == ProtocolCertainty::Assumed;
     listener.port == port.published && has_same_protocol && is_public_program(listener)
 }
 
@@ -120,7 +120,7 @@ fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Reme
         Target::AnyManager,
         service = port.service
     )
-    .running(commands)
+    .with_commands(commands)
 }
 
 /// The sockets cannot be read without root, but the engine logs the ports on which it failed to listen.

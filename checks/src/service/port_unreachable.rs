@@ -5,14 +5,14 @@ use swarm_facts::connection::PortProbe;
 use swarm_facts::link::Outcome;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Host, Sourced};
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch, listen_everywhere};
 use swarm_model::paths::startup::SET_UP_TIME;
 use swarm_model::phrase::join_names;
-use swarm_model::vitals::{Health, Part, PortFailure, TriedPort};
+use swarm_model::vitals::{Component, Health, PortFailure, TriedPort};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Flow, Role,
-    ServiceChange, Severity, Step, Subject, Target,
+    CausalLinks, CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings,
+    Flow, ServiceChange, Severity, Step, Subject, Target,
 };
 
 check! {
@@ -94,7 +94,7 @@ fn is_closed_target_port(failure: &PortFailure) -> bool {
 
 /// Whether a plain container has had time to start, and listens behind the probed port.
 fn is_plain_container_listening(probe: &PortProbe, ctx: &CheckContext<'_>) -> bool {
-    let workload = ClientService::called(&probe.service, ctx).filter(ClientService::is_plain);
+    let workload = RunningWorkload::called(&probe.service, ctx).filter(RunningWorkload::is_plain);
     let Some((client, _)) = workload.and_then(|workload| workload.container) else {
         return false;
     };
@@ -147,7 +147,7 @@ fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
         summary,
         Evidence::value(probes, format!("{addr}: {outcome}")),
     );
-    finding.role = Role::showing(&[Condition::Entrance]);
+    finding.role = CausalLinks::showing(&[Condition::Entrance]);
     rule.complete(finding.on_nodes([host.name.clone()]).about(Flow::tcp(port)));
 }
 
@@ -183,18 +183,18 @@ fn report(
         service
             .ports
             .iter()
-            .map(|port| Part::tcp_port(name, port.published)),
+            .map(|port| Component::tcp_port(name, port.published)),
     );
 
     // The managers list a node as Ready for some seconds after its engine has stopped, so another node may simply be down.
     let prober = ctx.snapshot.hosts.first();
     let fails_only_on_other_nodes = prober.is_some_and(|prober| !nodes.contains(&&prober.name));
     if fails_only_on_other_nodes {
-        finding.rests_on(Condition::Peer);
+        finding.may_be_caused_by(Condition::Peer);
     }
     if !port.ingress {
         // A port in host mode does not use the routing mesh, so a fault of the mesh cannot be the cause.
-        finding.role = Role::showing(&[Condition::Entrance]);
+        finding.role = CausalLinks::showing(&[Condition::Entrance]);
     }
     finding
         .on_nodes(nodes.into_iter().cloned())

@@ -9,8 +9,8 @@ use swarm_model::tasks::purpose::has_clients;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since, wanted_slots};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Depth, Evidence, Finding, Findings, Remedy,
-    ServiceChange, Step, Subject, Target,
+    CheckContext, CheckResult, Clause, Condition, Evidence, ExplanationDepth, Finding, Findings,
+    Remedy, ServiceChange, Step, Subject, Target,
 };
 
 check! {
@@ -107,7 +107,10 @@ fn report<'a>(
 
     let subject = Subject::Service(service.name.clone());
     let evidence = Evidence::value(tasks, describe_task(task, ctx));
-    let finding = out.report(subject, summarize(&shortage, ctx), evidence);
+    let (headline, reason) = summarize(&shortage, ctx);
+    let finding = out
+        .report(subject, headline, evidence)
+        .add_clauses([reason]);
     for other in stuck.iter().skip(1).take(MAX_FURTHER_TASKS_SHOWN) {
         finding.with(Evidence::value(tasks, describe_task(other, ctx)));
     }
@@ -118,7 +121,7 @@ fn report<'a>(
 
     // A node that has no session with a manager cannot confirm a task.
     if matches!(task.state, TaskState::Assigned | TaskState::Accepted) {
-        finding.rests_on(Condition::Session);
+        finding.may_be_caused_by(Condition::Session);
     }
     add_cause(finding, &shortage, ctx);
     Ok(())
@@ -145,7 +148,7 @@ fn describe_task(task: &Task, ctx: &CheckContext<'_>) -> String {
     )
 }
 
-fn summarize(shortage: &Shortage<'_>, ctx: &CheckContext<'_>) -> String {
+fn summarize(shortage: &Shortage<'_>, ctx: &CheckContext<'_>) -> (String, Clause) {
     let service = shortage.service;
     let state = ctx.state_of(service);
     let wanted = state.wanted;
@@ -163,10 +166,8 @@ fn summarize(shortage: &Shortage<'_>, ctx: &CheckContext<'_>) -> String {
         ),
         _ => describe_missing_tasks(shortage, wanted - running, &place),
     };
-    format!(
-        "{} runs {running} of {wanted} tasks because {}",
-        service.name, reason
-    )
+    let headline = format!("{} runs {running} of {wanted} tasks", service.name);
+    (headline, Clause::Because(reason))
 }
 
 fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) -> String {
@@ -212,7 +213,7 @@ fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) 
 
 fn add_cause<'a>(finding: &mut Finding, shortage: &Shortage<'a>, ctx: &CheckContext<'a>) {
     let service = shortage.service;
-    finding.depth = Depth::Symptom;
+    finding.depth = ExplanationDepth::Symptom;
     if let Some(reason) = &shortage.unallocated {
         finding.remedy(reason.remedy(service));
         return;

@@ -7,12 +7,12 @@ use swarm_facts::connection::request::{Exchange, Reply};
 use swarm_facts::{Gap, GapReason};
 use swarm_model::conditions::State;
 use swarm_model::links::detour::Detour;
-use swarm_model::paths::{ClientService, client_services};
+use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::requests::{Outcome, Visit, describe_exchange, unsent_requests, visits};
+use swarm_model::requests::{Outcome, UrlProbes, describe_exchange, unsent_requests, visits};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Role, Severity, Subject,
-    Target,
+    CausalLinks, CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Severity,
+    Subject, Target,
 };
 
 check! {
@@ -42,9 +42,9 @@ check! {
 /// One URL, with all that is needed to report on it.
 struct UrlCheck<'a, 'c> {
     /// The answers to the request: at the public address, at the published port (the "front"), and at each backend.
-    visit: &'c Visit<'a>,
+    visit: &'c UrlProbes<'a>,
     /// The services and plain containers.
-    client_services: &'c [ClientService<'a>],
+    client_services: &'c [RunningWorkload<'a>],
     ctx: &'c CheckContext<'a>,
 }
 
@@ -63,7 +63,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let ignore_unread_facts = |_, _| ();
-    let client_services = client_services(ctx, ignore_unread_facts);
+    let client_services = running_workloads(ctx, ignore_unread_facts);
     for visit in &visits {
         let case = UrlCheck {
             visit,
@@ -283,14 +283,14 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         }
     }
 
-    fn client_service(&self, name: &str) -> Option<&'c ClientService<'a>> {
+    fn client_service(&self, name: &str) -> Option<&'c RunningWorkload<'a>> {
         self.client_services
             .iter()
             .find(|client_service| client_service.name == name)
     }
 
     /// The workload that has the published port. It is called the proxy even if it serves the site itself.
-    fn proxy(&self) -> Option<&'c ClientService<'a>> {
+    fn proxy(&self) -> Option<&'c RunningWorkload<'a>> {
         self.client_service(self.visit.workload?)
     }
 
@@ -322,7 +322,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         };
 
         let finding = out.report(subject, summary, to_evidence(&request.front));
-        finding.role = Role::showing(shows);
+        finding.role = CausalLinks::showing(shows);
         finding.urls = vec![request.digest.clone()];
         finding.with_all(
             request

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
 use swarm_model::paths::startup::SET_UP_TIME;
-use swarm_model::paths::{ClientService, Server, client_services};
+use swarm_model::paths::{RunningWorkload, Server, running_workloads};
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
 
@@ -47,16 +47,16 @@ const GATEWAY_TIMEOUT: u16 = 504;
 struct BadRoute<'a, 'c> {
     requests: &'c Requests,
     /// The service whose access log shows the requests.
-    logger: &'c ClientService<'a>,
+    logger: &'c RunningWorkload<'a>,
     /// The services that pass the failure on. The last one is the culprit.
-    chain: Vec<&'c ClientService<'a>>,
-    culprit: &'c ClientService<'a>,
+    chain: Vec<&'c RunningWorkload<'a>>,
+    culprit: &'c RunningWorkload<'a>,
     /// The culprit and the servers that it connects to.
     servers: Vec<Server<'a>>,
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     // Read the access logs of all swarm services, but of plain containers only if they are proxies.
     let loggers = client_services.iter().filter(|workload| {
         let is_swarm_service = !workload.is_plain();
@@ -137,8 +137,8 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
 /// Follows the requests from the service that logged them to the last service that fails.
 fn follow_to_culprit<'a, 'c>(
     requests: &'c Requests,
-    logger: &'c ClientService<'a>,
-    client_services: &'c [ClientService<'a>],
+    logger: &'c RunningWorkload<'a>,
+    client_services: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
     let chain = match find_backend(requests, logger, client_services, ctx) {
@@ -163,10 +163,10 @@ fn follow_to_culprit<'a, 'c>(
 /// Finds the service that got the requests. Returns `None` if a proxy has several sites and nothing points to one of them.
 fn find_backend<'a, 'c>(
     requests: &Requests,
-    logger: &'c ClientService<'a>,
-    client_services: &'c [ClientService<'a>],
+    logger: &'c RunningWorkload<'a>,
+    client_services: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
-) -> Option<&'c ClientService<'a>> {
+) -> Option<&'c RunningWorkload<'a>> {
     if !logger.is_proxy() {
         return Some(logger);
     }
@@ -216,13 +216,13 @@ fn find_backend<'a, 'c>(
     (is_passed_on && is_only_one).then_some(first)
 }
 
-fn repeats_error(service: &ClientService<'_>) -> bool {
+fn repeats_error(service: &RunningWorkload<'_>) -> bool {
     service
         .log_source
         .is_some_and(|(client, _)| !client.repeated.is_empty())
 }
 
-fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
+fn logs_route(service: &RunningWorkload<'_>, route: &str) -> bool {
     let Some((client, _)) = service.log_source else {
         return false;
     };

@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::{GapReason, SignedDuration};
-use swarm_model::paths::{ClientService, Platform, Server, client_services, place_of, workload_of};
+use swarm_model::paths::{
+    Platform, RunningWorkload, Server, place_of, running_workloads, workload_of,
+};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Finding, Findings, Remedy, Severity, Subject, Target,
 };
@@ -62,7 +64,7 @@ enum Absence {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A node whose containers were not read may hide a proxy. Gaps about single workloads are left out here, and an unread
     // route table is recorded below.
-    let mut proxies = client_services(ctx, |subject, gap| {
+    let mut proxies = running_workloads(ctx, |subject, gap| {
         if matches!(subject, Subject::Node(_)) {
             out.inconclusive(subject, gap);
         }
@@ -74,7 +76,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A route counts as served unless it is known not to be loaded. Any proxy may serve it.
     let routes = proxies
         .iter()
-        .filter_map(ClientService::routing)
+        .filter_map(RunningWorkload::routing)
         .flat_map(|table| &table.routes);
     let served: BTreeSet<_> = routes
         .filter(|route| route.is_loaded != Some(false))
@@ -109,7 +111,7 @@ fn route_key(route: &Route) -> RouteKey<'_> {
 fn find_missing_routes<'a>(
     table: &'a RouteTable,
     served: &BTreeSet<RouteKey<'a>>,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> Vec<&'a Route> {
@@ -137,7 +139,7 @@ fn find_missing_routes<'a>(
 
 fn assess_absence<'a>(
     route: &'a Route,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Absence {
     let name = workload_of(route, proxy, ctx);
@@ -172,7 +174,7 @@ fn assess_absence<'a>(
 fn report_missing_routes<'a>(
     mut missing: Vec<&'a Route>,
     table: &'a RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -196,7 +198,7 @@ fn report_missing_routes<'a>(
 fn report_files<'a>(
     missing: &[&'a Route],
     table: &RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -269,7 +271,7 @@ fn report_files<'a>(
 
 fn report_rejected<'a>(
     route: &'a Route,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -301,7 +303,7 @@ fn report<'a, 'f>(
     route: &'a Route,
     summary: String,
     remedy: Remedy,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
@@ -319,6 +321,10 @@ fn report<'a, 'f>(
         summary,
         proxy.evidence(describe_declaration(route)),
     );
+    // The summary is about the proxy.
+    if workload != Subject::workload(proxy.name) {
+        finding.may_omit_subject();
+    }
     finding.leads_to.push(workload);
     finding.remedy(remedy.then(in_panel))
 }

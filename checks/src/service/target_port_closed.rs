@@ -6,7 +6,7 @@ use swarm_facts::host::Protocol;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Host, Sourced};
 use swarm_model::apps::app_member::visible_members;
-use swarm_model::networks::mesh_ports::Certainty;
+use swarm_model::networks::mesh_ports::ProtocolCertainty;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{
     ListenerMismatch, describe_sockets, find_listener_mismatch, listen_everywhere,
@@ -140,7 +140,7 @@ fn ports_of_task(
         .collect()
 }
 
-/// If one number is published for TCP and UDP with two targets (`Certainty::Shared`), a worker cannot see which target is for
+/// If one number is published for TCP and UDP with two targets (`ProtocolCertainty::Shared`), a worker cannot see which target is for
 /// which protocol. A pairing is ruled out if the task listens with that protocol on the other target.
 fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Container) -> bool {
     let sockets = container
@@ -155,7 +155,7 @@ fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Conta
                 .any(|socket| (socket.port, socket.protocol) == (other.target, port.protocol))
     };
     let is_ruled_out =
-        port.certainty == Certainty::Shared && all.iter().any(task_listens_on_target_of);
+        port.certainty == ProtocolCertainty::Shared && all.iter().any(task_listens_on_target_of);
     !is_ruled_out
 }
 

@@ -5,7 +5,9 @@ use swarm_model::links::gossip::service_discovery::taken_at_once;
 use swarm_model::placement::accepts_tasks;
 use swarm_model::tasks::exit_output::failed_health_check;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Severity, Subject,
+};
 
 check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.
@@ -202,15 +204,18 @@ fn report_orphan(
     let node = &host.name;
     let (summary, task_evidence) = match task {
         Some(task) => (
-            format!(
-                "{service} has an extra container on {node} that swarm does not know about: it was restarted by hand after its task had ended"
+            headline!(
+                "{service} has an extra container on {} that swarm does not know about: it was restarted by hand after its task had ended",
+                node
             ),
             Evidence::value(tasks, format!("task {}: {}", task.id, task.state)),
         ),
         None => (
-            format!(
-                "container {name} on {node} runs for the task {} of {service}, which the managers do not know",
-                container.task
+            headline!(
+                "container {} on {} runs for the {} of {service}, which the managers do not know",
+                Headline::with_ids(name),
+                node,
+                Headline::with_ids(&format!("task {}", container.task))
             ),
             Evidence::absent(tasks, format!("task {}", container.task)),
         ),

@@ -3,13 +3,15 @@ use super::tasks::port_holder::PortHolder;
 use super::tasks::start_error::start_step;
 use super::tasks::stuck_by_disk::add_stuck_task;
 use std::collections::BTreeMap;
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, When, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, wanted_slots};
-use swarm_model::{CheckContext, CheckResult, Depth, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, ExplanationDepth, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -71,7 +73,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
 
         // Remember the findings about a fault of the nodes, to link those that share it.
-        if main.failure.is(Kind::EachNode) {
+        if main.failure.is(ErrorClass::EachNode) {
             let fault = NodeFault {
                 cause: cause.clone(),
                 nodes: nodes_of(main.tasks.iter().copied(), ctx),
@@ -105,7 +107,7 @@ fn group_rejections_by_cause<'a>(
         for &task in &refused {
             // `service/image-unavailable` reports a missing image, also if that has since replaced the error of this task.
             if !lacks_image(task)
-                && !shows(Kind::Cancelled, &task.error)
+                && !has_error(ErrorClass::Cancelled, &task.error)
                 && !is_superseded(task, &refused)
                 && let Some(failure) = explain_rejection(task, service, tasks, ctx)
             {
@@ -147,12 +149,14 @@ fn link_findings(fault: &NodeFault, indexes: &[usize], out: &mut Findings<'_>) {
         return;
     }
 
-    out.found[*first].restate(format!(
-        "{} cannot start {} services{}",
-        join_names(&fault.nodes),
-        indexes.len(),
-        because(&fault.cause)
-    ));
+    out.found[*first]
+        .restate(format!(
+            "{} cannot start {} services{}",
+            join_names(&fault.nodes),
+            indexes.len(),
+            because(&fault.cause)
+        ))
+        .may_omit_subject();
     for other in others {
         out.found[*other].needs = Some(out.found[*first].subject.clone());
     }
@@ -248,9 +252,9 @@ fn report<'a>(
     finding.on_nodes(nodes.iter().cloned()).known_error(failure);
 
     finding.depth = if only_quotes_error(failure) {
-        Depth::Symptom
+        ExplanationDepth::Symptom
     } else {
-        Depth::Meaning
+        ExplanationDepth::Meaning
     };
 
     // If the error points to a fault of the node, such as a full disk, a finding about that fault may be the cause of this one.
@@ -314,7 +318,7 @@ fn remedy_for_failure(
     twin_node: Option<&NodeName>,
 ) -> Remedy {
     // A fault of the nodes has to be mended on each of them. Any other fault needs only one step.
-    let max_nodes = if failure.is(Kind::EachNode) {
+    let max_nodes = if failure.is(ErrorClass::EachNode) {
         MAX_REMEDY_NODES
     } else {
         1

@@ -5,7 +5,7 @@ use swarm_facts::service::Service;
 use swarm_model::apps::traefik::{Provider, is_routed};
 use swarm_model::apps::workload::base_name;
 use swarm_model::networks::network_names::{names_are_known, network_name};
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::phrase::join_names;
 use swarm_model::placement::constrain;
 use swarm_model::{
@@ -194,7 +194,7 @@ fn check_static_targets<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let Some(client_service) = ClientService::called(&prometheus.name, ctx) else {
+    let Some(client_service) = RunningWorkload::called(&prometheus.name, ctx) else {
         return;
     };
     for target in client_service

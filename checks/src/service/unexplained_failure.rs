@@ -1,7 +1,7 @@
 use super::cause::{Symptom, explain_requests};
 use crate::vital::report_broken_vital;
-use swarm_model::paths::ClientService;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::paths::RunningWorkload;
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{CheckContext, CheckResult, Findings, Target};
 
 check! {
@@ -39,9 +39,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
 
         // If the output of one of its containers was read, add what it suggests. Otherwise ask the user to read the output.
-        if let Some(workload) = ClientService::called(name, ctx) {
+        if let Some(workload) = RunningWorkload::called(name, ctx) {
             explain_requests(&workload, Symptom::Error, ctx).complete(finding);
-        } else if ctx.service_meant(name).is_some() {
+        } else if ctx.resolve_service(name).is_some() {
             finding.remedy(remedy!("service/read-output", Target::AnyManager, name));
         }
     }
@@ -54,12 +54,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The name of the service or container that has to work for this part. For a connection, that is the server.
-fn responsible_workload(part: &Part) -> Option<&str> {
+fn responsible_workload(part: &Component) -> Option<&str> {
     match part {
-        Part::Service(name)
-        | Part::Port { workload: name, .. }
-        | Part::Member { service: name, .. } => Some(name),
-        Part::Route(connection) | Part::Dependency(connection) => Some(&connection.server),
+        Component::Service(name)
+        | Component::Port { workload: name, .. }
+        | Component::Member { service: name, .. } => Some(name),
+        Component::Route(connection) | Component::Dependency(connection) => {
+            Some(&connection.server)
+        }
         _ => None,
     }
 }

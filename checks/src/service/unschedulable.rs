@@ -1,13 +1,14 @@
 mod diagnosis;
 
 use diagnosis::Scheduling;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
+use swarm_facts::Availability;
 use swarm_facts::only;
 use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Availability, SignedDuration, TaskState};
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
+use swarm_model::tasks::pending::{awaits_room, has_found_no_node};
 use swarm_model::tasks::task_slots::{seconds_since, wanted_slots};
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Severity, Subject, Target,
@@ -19,7 +20,7 @@ check! {
     /// ## Why it matters
     /// The task stays `pending` until something changes. This happens if no node satisfies a constraint, or the matching
     /// nodes are down, drained or paused. It also happens if no node has the reserved memory or CPUs, another service holds
-    /// the host port, or a plugin is missing on all nodes.
+    /// the host port, or a plugin is missing on all nodes. A task that will fit once others have stopped counts as starting.
     ///
     /// ## How to fix it
     /// Give a node what the service requires (a label, availability or more resources), or relax the requirements.
@@ -36,9 +37,6 @@ check! {
     it measures;
     for each Cluster: run
 }
-
-/// How long the scheduler may take to find a node.
-const SCHEDULING_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -65,7 +63,7 @@ fn check_pending_tasks<'a>(
     let waiting: Vec<&Task> = slots
         .iter()
         .filter_map(|slot| slot.current())
-        .filter(|task| is_stuck_pending(task, ctx))
+        .filter(|task| has_found_no_node(task, ctx) && !awaits_room(task, ctx))
         .collect();
     let Some(first) = waiting.first() else {
         return Ok(());
@@ -119,7 +117,7 @@ fn check_pending_tasks<'a>(
     finding.on_nodes(unavailable.map(|node| node.name.clone()));
     // The nodes of an earlier swarm on this manager are in no list. Only their gossip shows that they exist.
     if names_unknown_host(service, nodes) {
-        finding.rests_on(Condition::GossipKeys);
+        finding.may_be_caused_by(Condition::GossipKeys);
     }
 
     let remedy = diagnosis.remedy(service);
@@ -147,7 +145,7 @@ fn began_with_new_reservation(service: &Service, pending: &Task, ctx: &CheckCont
     let was_scheduled_before = ctx
         .tasks_of(service)
         .any(|task| task.template == service.previous_template && task.node.is_some());
-    shows(Kind::NoResources, &pending.error)
+    has_error(ErrorClass::NoResources, &pending.error)
         && service.changed_parts.contains(&SpecPart::Resources)
         && service.was_just_updated(ctx.snapshot.taken)
         && was_scheduled_before
@@ -250,11 +248,4 @@ fn find_data_node<'a>(
         }
     }
     only(holders)
-}
-
-/// The scheduler writes an error into a pending task once it has tried and found no node.
-fn is_stuck_pending(task: &Task, ctx: &CheckContext<'_>) -> bool {
-    task.state == TaskState::Pending
-        && !task.error.is_empty()
-        && ctx.age_of(task.created) >= SCHEDULING_GRACE
 }

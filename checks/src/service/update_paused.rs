@@ -1,6 +1,6 @@
 use super::cause::Failure;
 use super::tasks::start_error::start_step;
-use swarm_catalogue::{ErrorSource, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorSource, has_error};
 use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_facts::{TaskState, Timestamp};
@@ -179,7 +179,7 @@ impl<'a> FailedUpdate<'a> {
             .and_then(|task| step_to_stop_first(self.service, task, tasks));
         // The update order is to blame if the data was locked, and worth a try if the cause is unknown.
         match (cause, change_order) {
-            (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
+            (Some(cause), Some(order)) if cause.error.is(ErrorClass::DataInUse) => vec![order],
             (None, Some(order)) => vec![finish, order],
             _ => vec![finish],
         }
@@ -249,7 +249,7 @@ fn step_to_stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Optio
             && task.created < failed.created
     };
     let overlaps = service.update_config.start_first
-        && shows(Kind::ProgramEnded, &failed.error)
+        && has_error(ErrorClass::ProgramEnded, &failed.error)
         && tasks.iter().any(is_old_task_on_same_node);
 
     let text = format!(

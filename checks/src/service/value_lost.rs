@@ -3,11 +3,11 @@ mod defect;
 use defect::{Defect, WrongValue, wrong_values};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Sourced;
 use swarm_facts::hidden::is_password;
 use swarm_facts::service::Service;
-use swarm_model::paths::{ClientService, client_services};
+use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target,
 };
@@ -54,7 +54,7 @@ struct Candidate<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let ignore_unread_facts = |_, _| ();
-    let client_services = LazyCell::new(|| client_services(ctx, ignore_unread_facts));
+    let client_services = LazyCell::new(|| running_workloads(ctx, ignore_unread_facts));
 
     for service in services
         .iter()
@@ -161,7 +161,7 @@ fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
 }
 
 /// Collects the errors of the running container, and the last lines of those that exited.
-fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+fn logged_errors<'a>(client_service: &RunningWorkload<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     let mut errors = Vec::new();
     if let Some((client, _)) = client_service.log_source {
         errors.extend(client.repeated.iter().map(String::as_str));
@@ -201,5 +201,5 @@ fn mentions(line: &str, wrong: &WrongValue<'_>) -> bool {
     let has_name = variable.len() >= MIN_NAME_LEN && words.any(|word| word == variable);
     let has_outer_blanks = value.trim() != value;
     let has_value = value.len() >= MIN_VALUE_LEN && !has_outer_blanks && line.contains(value);
-    has_name || has_value || (is_password(variable) && shows(Kind::AboutPassword, line))
+    has_name || has_value || (is_password(variable) && has_error(ErrorClass::AboutPassword, line))
 }

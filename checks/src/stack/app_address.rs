@@ -1,8 +1,12 @@
+mod nifi_listener;
 mod requirement;
 
-use super::{file_and_line, known_members, parsed_compose, quote_stack_line, subject_of};
+use super::{
+    file_and_line, is_on_host_network, known_members, parsed_compose, quote_stack_line, subject_of,
+};
 use requirement::{check_requirement, proposed_hostname};
 use swarm_facts::app::{Addressing, HostSetting, Malformed, Setting, version};
+use swarm_facts::host_name;
 use swarm_facts::stack::Compose;
 use swarm_model::apps::stack_app::Member;
 use swarm_model::remedies::app_naming::{replace_host, with_host, with_wildcard};
@@ -17,7 +21,7 @@ check! {
     /// wildcard or `localhost` leads each peer to itself. Members with the same identity replace one another. A `hostname`
     /// that is the name of its service resolves to the VIP and to the task, alternately. A program that picks its own
     /// address may pick its ingress address. If peers learn a program's address from its connection, the program must not
-    /// connect through a VIP.
+    /// connect through a VIP. A NiFi that binds loopback or its hostname does not answer at its published port.
     ///
     /// ## How to fix it
     /// Use one service for each member, or a template such as `{{.Task.Slot}}`. Give each member a unique `hostname` that is not the
@@ -158,6 +162,8 @@ fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_
         )
         .with(quote_stack_line(member.stack, service.name.line))
         .remedy(correct_host(member, host));
+    } else if member.program.name == "nifi" && !is_on_host_network(service, compose) {
+        nifi_listener::check(member, out);
     }
 }
 
@@ -182,7 +188,7 @@ fn hosts_advertised_to_peers<'m>(member: &'m Member<'_>) -> impl Iterator<Item =
 }
 
 fn is_loopback(host: &HostSetting) -> bool {
-    matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "::1")
+    host_name::is_loopback(&host.host)
 }
 
 fn is_loopback_or_wildcard(host: &HostSetting) -> bool {
@@ -195,7 +201,7 @@ fn resolves_to_own_vip(host: &str, member: &Member<'_>) -> bool {
     let is_hostname = service
         .hostname
         .as_ref()
-        .is_some_and(|hostname| hostname.value == host);
+        .is_some_and(|hostname| host_name::is_same(&hostname.value, host));
     !service.dnsrr && service.is_called(host) && !is_hostname
 }
 
@@ -494,9 +500,9 @@ fn check_hostname(member: &Member<'_>, out: &mut Findings<'_>) {
         return;
     };
     let is_shared = member.several && !has_template(&hostname.value);
-    let binds_service_name = hostname.value == *name
+    let binds_service_name = host_name::is_same(&hostname.value, name)
         && !service.dnsrr
-        && bound_hosts(member).any(|host| host.host == name);
+        && bound_hosts(member).any(|host| host_name::is_same(&host.host, name));
     let evidence = quote_stack_line(stack, hostname.line);
 
     let finding = if is_shared {

@@ -70,7 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 quote_stack_line(stack, resource.key.line),
             )
             .with(evidence)
-            .remedy(remedy.running([command]));
+            .remedy(remedy.with_commands([command]));
         }
     }
     Ok(())

@@ -106,6 +106,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     problems.extend(long_names(stack, compose));
     problems.extend(malformed_variables(stack, compose));
     problems.extend(parser_faults(stack, compose));
+    note_unread_env_files(stack, compose, out);
     for problem in &problems {
         report(stack, problem, "docker", out);
     }
@@ -333,6 +334,30 @@ fn report_files_outside_checkout(
                 .map(|other| quote_stack_line(stack, other.file.line)),
         )
         .severity(Severity::Info);
+}
+
+/// Docker would read such a file, so nothing is known of the service's variables.
+fn note_unread_env_files(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    let Ok(known) = surroundings(stack) else {
+        return;
+    };
+    for service in &compose.services {
+        for file in service.env_files.iter().map(|file| &file.value) {
+            let path = stack.path(file);
+            let is_read = stack.files.iter().any(|read| read.path == path);
+            if is_read || known.paths.get(&path) != Some(&true) {
+                continue;
+            }
+            let why = match known.sizes.get(&path) {
+                Some(_) => "is larger than the 256 KiB that swarm-doctor reads",
+                None => "cannot be read",
+            };
+            out.inconclusive(
+                super::subject_of(service),
+                stack.undecidable(format!("{file} {why}")),
+            );
+        }
+    }
 }
 
 /// The problems of `env_file`s. Docker reads them without a shell, so it refuses a line such as `export NAME=value`.

@@ -291,6 +291,7 @@ fn check_single_dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Fin
             "docker cuts the {what} on {place}: it reads what follows a single $ as a variable"
         );
         out.report(subject, summary, quote_stack_line(stack, variable.line))
+            .may_omit_subject()
             .remedy(edit!(
                 "stack/double-dollars",
                 &file_and_line(stack, variable.line),

@@ -197,8 +197,9 @@ fn report_private_address(
     }
 
     let node = &host.name;
-    let summary = format!(
-        "{node} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it"
+    let summary = headline!(
+        "{} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it",
+        node
     );
     let mut remedy = rejoin(node, "PUBLIC_ADDRESS", ctx);
     remedy.title = format!("Rejoin {node} with its public address").into();

@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::swarm::{Certificate, LocalState};
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::data_root::data_root_of;
@@ -91,7 +91,7 @@ fn report_from_engine(
     };
 
     let error = &info.swarm.error;
-    if shows(Kind::CertificateDates, error) {
+    if has_error(ErrorClass::CertificateDates, error) {
         let summary = "the swarm component does not run because the node certificate is expired or not yet valid";
         out.report(
             host,

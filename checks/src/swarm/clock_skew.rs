@@ -1,6 +1,8 @@
 use std::net::IpAddr;
 use swarm_facts::{Host, NodeName};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Severity, Subject,
+};
 
 check! {
     /// The clocks of the nodes differ.
@@ -55,7 +57,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // If several other nodes agree with each other, the clock of this node is the wrong one. A single answer cannot show that.
     if answers.len() > 1 && others_agree {
         let this_node_ahead_ms = -first_skew_ms;
-        let summary = format!(
+        let summary = headline!(
             "the clock of {} is {} the clocks of {} other nodes",
             host.name,
             describe_relation(this_node_ahead_ms),
@@ -71,8 +73,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     for (addr, ahead_ms) in skewed {
         let name = ctx.name_of(*addr);
-        let summary = format!(
-            "the clock of {name} is {} the clock of {}",
+        let summary = headline!(
+            "the clock of {} is {} the clock of {}",
+            name,
             describe_relation(*ahead_ms),
             host.name
         );
@@ -84,7 +87,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 fn report<'f>(
     node: NodeName,
-    summary: String,
+    summary: Headline,
     evidence: Evidence,
     ahead_ms: i64,
     out: &'f mut Findings<'_>,

@@ -1,5 +1,5 @@
 use std::net::SocketAddr;
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, has_error};
 use swarm_facts::engine::Info;
 use swarm_facts::join_progress::JoinProgress;
 use swarm_facts::log::{Line, Program};
@@ -49,7 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     let error = info.swarm.error.as_str();
-    if shows(Kind::CertificateDates, error) {
+    if has_error(ErrorClass::CertificateDates, error) {
         return report_start_with_wrong_clock(host, info, ctx, out);
     }
     if is_left_to_other_check(error, host, ctx) {
@@ -63,8 +63,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");
     let finding = report(host, error, Evidence::value(info, shown), ctx, out);
-    let is_exit =
-        |line: &&Line| line.program == Program::Engine && shows(Kind::ComponentExit, &line.message);
+    let is_exit = |line: &&Line| {
+        line.program == Program::Engine && has_error(ErrorClass::ComponentExit, &line.message)
+    };
     if let Ok(log) = host.log.get()
         && let Some(line) = log.lines.iter().rfind(is_exit)
     {
@@ -88,7 +89,7 @@ fn report_from_log(
     let is_failed_join =
         JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
     // `swarm/certificate-expired`, `swarm/join-stalled` and `swarm/autolock-locked` report the first three cases.
-    let has_own_check = shows(Kind::CertificateDates, error)
+    let has_own_check = has_error(ErrorClass::CertificateDates, error)
         || is_failed_join
         || is_locked(error)
         || is_leaderless_or_damaged(error, host);
@@ -289,5 +290,6 @@ fn is_left_to_other_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> b
 
 /// Whether the error belongs to `swarm/lost-quorum` or `swarm/state-damaged`.
 fn is_leaderless_or_damaged(error: &str, host: &Host) -> bool {
-    shows(Kind::Leaderless, error) || damaged_file(error, host).is_ok_and(|file| file.is_some())
+    has_error(ErrorClass::Leaderless, error)
+        || damaged_file(error, host).is_ok_and(|file| file.is_some())
 }

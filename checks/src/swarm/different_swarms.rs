@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use swarm_facts::engine::Info;
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::conditions::Role;
+use swarm_model::conditions::CausalLinks;
 use swarm_model::members::stranded::successor_of_lost_swarm;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Step, Subject, Target,
@@ -66,9 +66,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     .iter()
                     .find(|(member, _)| member.name == manager.name)
             {
-                let summary = format!(
+                let summary = headline!(
                     "{} is still a worker of a swarm that ended when {} was initialised again",
-                    host.name, manager.name
+                    host.name,
+                    manager.name
                 );
                 out.report(*host, summary, evidence.clone())
                     .with(manager_evidence.clone())
@@ -76,7 +77,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 continue;
             }
 
-            let summary = format!(
+            let summary = headline!(
                 "{} is a member of swarm {swarm}; {are_members} of swarm {intended}",
                 host.name
             );
@@ -85,7 +86,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
             // No host can join a swarm without a leader. So rank this finding as a symptom, and let the lost quorum come first.
             if is_leaderless(members) {
-                finding.role = Role::showing(&[Condition::Join]);
+                finding.role = CausalLinks::showing(&[Condition::Join]);
             }
         }
     }
@@ -99,9 +100,11 @@ fn read_membership(host: &Host, out: &mut Findings<'_>) -> Option<Membership> {
     if let (Ok(Some(engine)), Ok(Some(certificate))) = (&by_engine, &by_certificate)
         && engine.swarm != certificate.swarm
     {
-        let summary = format!(
+        let summary = headline!(
             "the engine of {} reports swarm {}, but its certificate is for swarm {}",
-            host.name, engine.swarm, certificate.swarm
+            host.name,
+            engine.swarm,
+            certificate.swarm
         );
         out.report(host, summary, engine.evidence.clone())
             .with(certificate.evidence.clone())
@@ -156,10 +159,11 @@ fn report_split_swarms(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             continue;
         };
 
-        let summary = format!(
+        let summary = headline!(
             "{} leads a swarm of its own, split off from the one of {}: docker swarm init --force-new-cluster was run there while other \
              managers were active",
-            host.name, other.name
+            host.name,
+            other.name
         );
         let finding = out.report(
             host,

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Subject};
 
 check! {
     /// Two nodes of the swarm have the same hostname.
@@ -37,9 +37,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     {
         duplicates.sort_by_key(|node| &node.id);
         let list = joined(duplicates.iter().map(|node| describe_node(node)));
-        let summary = format!(
-            "{} ready nodes have the hostname {name}: {list}",
-            duplicates.len()
+        let summary = headline!(
+            "{} ready nodes have the hostname {}: {list}",
+            duplicates.len(),
+            Headline::name(name)
         );
         let shown = format!("Description.Hostname: {name} for {list}");
 

@@ -1,6 +1,6 @@
 use super::line_age::is_recent;
 use std::cell::LazyCell;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::engine::copied_log::{agent_id, is_copy};
@@ -204,5 +204,5 @@ fn session_error<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
 
     let error = line.fields.get("error")?;
     let is_this_node = line.fields.get("node.id").is_none_or(|logged| logged == id);
-    (is_this_node && shows(Kind::SessionTaken, error)).then_some(error.as_str())
+    (is_this_node && has_error(ErrorClass::SessionTaken, error)).then_some(error.as_str())
 }

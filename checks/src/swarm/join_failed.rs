@@ -1,5 +1,5 @@
 use std::net::{IpAddr, SocketAddr};
-use swarm_catalogue::{Kind, When, shows};
+use swarm_catalogue::{ErrorClass, When, has_error};
 use swarm_facts::engine::Info;
 use swarm_facts::host::{Address, NeighbourState};
 use swarm_facts::link::Outcome;
@@ -16,7 +16,9 @@ use swarm_model::members::refused_requests::{is_no_older, request_and_reason};
 use swarm_model::phrase::because;
 use swarm_model::remedies::rejoin::join_target;
 use swarm_model::remedies::retry_join::{join_again, retry_join};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Headline, Remedy,
+};
 
 /// The age up to which a failed join is reported.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_hours(6);
@@ -95,12 +97,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .and_then(|addr| addr.parse::<SocketAddr>().ok());
 
     // `when` switches to the catalogue's more specific explanation if its second argument is true, here the one for a proxy.
-    let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
+    let failure = failure.when(When::Proxy, info.proxy.is_used_for(manager.as_deref()));
     let failure = narrow_by_address(failure, reason, target, host);
     // A failure to join raft may be about this node's own port, so an open port of the manager does not show that it is over.
     let failed_to_join_raft = failure.as_manager;
-    let is_blocked_port_open =
-        !failed_to_join_raft && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
+    let is_blocked_port_open = !failed_to_join_raft
+        && failure.error.is(ErrorClass::BlockedPort)
+        && is_open_now(target, host);
     let has_given_up = *state == LocalState::Error;
     let join = FailedJoin {
         host,
@@ -127,7 +130,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.with(Evidence::value(state_file, shown));
     }
     finding.known_error(&join.failure.error);
-    if join.failure.error.is(Kind::BlockedPort) {
+    if join.failure.error.is(ErrorClass::BlockedPort) {
         finding.about(Flow::tcp(MANAGER_PORT));
     }
     if join.failure.error.row.ambiguous {
@@ -170,7 +173,7 @@ fn find_failed_attempt<'a>(
 }
 
 impl FailedJoin<'_> {
-    fn summary(&self) -> String {
+    fn summary(&self) -> Headline {
         let through = self
             .manager
             .as_ref()
@@ -179,18 +182,18 @@ impl FailedJoin<'_> {
         let why = describe_cause(&self.failure);
 
         if self.has_port_opened {
-            format!(
+            headline!(
                 "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
             )
         } else if *self.state == LocalState::Pending {
-            format!("the join{through} does not complete{why}")
+            headline!("the join{through} does not complete{why}")
         } else if self.is_promotion {
-            format!(
+            headline!(
                 "the promotion of {} to a manager failed{why}",
                 self.host.name
             )
         } else {
-            format!("the join{through} failed{why}")
+            headline!("the join{through} failed{why}")
         }
     }
 
@@ -305,17 +308,6 @@ fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
         .flat_map(|interface| &interface.addresses)
 }
 
-/// Whether dockerd sends its connections to the managers through a proxy.
-fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
-    let proxy = &info.proxy;
-    let has_proxy = !proxy.http.is_empty() || !proxy.https.is_empty();
-    let ip = manager
-        .and_then(|addr| addr.rsplit_once(':'))
-        .map(|(ip, _)| ip);
-    let bypassed = ip.is_some_and(|ip| proxy.bypass.split(',').any(|entry| entry.trim() == ip));
-    has_proxy && !bypassed
-}
-
 /// The last attempt, unless it is too old or the host joined since.
 fn last_attempt<'a>(
     log: &'a Sourced<Log>,
@@ -369,7 +361,7 @@ fn error_of_join(line: &Line, in_progress: bool) -> Option<&str> {
         return reason.contains("dial udp: lookup ").then_some(reason);
     }
     // A join in progress has not exited yet, but it logs each failed try.
-    if in_progress && shows(Kind::JoinTry, &line.message) {
+    if in_progress && has_error(ErrorClass::JoinTry, &line.message) {
         line.fields.get("error").map(String::as_str)
     } else {
         None

@@ -1,6 +1,6 @@
 use super::line_age::is_recent;
 use std::collections::BTreeSet;
-use swarm_catalogue::{Kind, match_signature};
+use swarm_catalogue::{ErrorClass, match_signature};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::engine::copied_log::may_be_manager;
@@ -97,7 +97,7 @@ fn find_elections<'a>(lines: &[&'a Line]) -> Vec<(u64, &'a Line)> {
     let mut elections = Vec::new();
     for line in lines {
         has_just_started |= line.is_engine_start();
-        if let Some(term) = match_signature(Kind::Elected, &line.message)
+        if let Some(term) = match_signature(ErrorClass::Elected, &line.message)
             .and_then(|found| found.value("term")?.parse().ok())
         {
             if !has_just_started {

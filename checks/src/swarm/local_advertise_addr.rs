@@ -247,8 +247,10 @@ fn report_other_managers(
             remedy.warn("To find that host, compare `docker info -f '{{.Swarm.NodeID}}'` on each.");
         }
 
-        let summary = format!(
-            "manager {name} advertises {addr}, which is also the address of {holder} on {0}, so {0} dials itself",
+        let summary = headline!(
+            "manager {} advertises {addr}, which is also the address of {holder} on {}, so {} dials itself",
+            name,
+            host.name,
             host.name
         );
         let shown = format!(
@@ -341,9 +343,11 @@ fn report_default_vm_address(
             continue;
         };
 
-        let summary = format!(
+        let summary = headline!(
             "{} advertises {DEFAULT_VM_ADDRESS}, the NAT address of every virtual machine, but {} reaches it at {}",
-            host.name, node.name, better_address.addr
+            host.name,
+            node.name,
+            better_address.addr
         );
         out.report(
             host,
@@ -388,9 +392,11 @@ fn report_lost_workers(
         };
 
         let node = worker.node.name.clone();
-        let summary = format!(
-            "gossip lost {node}, which connects from {} but advertised {}, an address that {holder} on this host also has",
-            worker.present, worker.old
+        let summary = headline!(
+            "gossip lost {}, which connects from {} but advertised {}, an address that {holder} on this host also has",
+            node,
+            worker.present,
+            worker.old
         );
         let finding = out.report(
             Subject::Node(node.clone()),

@@ -1,19 +1,19 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::artifact::{Artifact as _, Info};
 use swarm_facts::join_progress::since_start;
-use swarm_facts::link::{Outcome, Probe};
+use swarm_facts::link::Probe;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::members::identity::{Identity, Membership};
-use swarm_model::members::managers::{Managers, Standing};
+use swarm_model::members::managers::{ManagerStatus, Managers};
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::new_cluster::forced_cluster;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject,
-    Target, freshness,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Headline, Remedy, Step,
+    Subject, Target, freshness,
 };
 
 check! {
@@ -79,12 +79,12 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
     for manager in &mut managers.others {
         let may_have_left = matches!(
             manager.standing,
-            Standing::EngineOff | Standing::PortShut | Standing::OtherSwarm
+            ManagerStatus::EngineOff | ManagerStatus::PortShut | ManagerStatus::OtherSwarm
         );
         if may_have_left && let Some(outsider) = roster.non_member_at(manager.addr, host.swarm_id())
         {
             let name = &outsider.name;
-            manager.standing = Standing::Left;
+            manager.standing = ManagerStatus::Left;
             manager.label = name.to_string();
             departed.push(name.to_string());
             finding.with(evidence_of_departure(outsider));
@@ -143,7 +143,7 @@ fn report_if_leaderless<'f>(
     out: &'f mut Findings<'_>,
 ) -> Result<Option<&'f mut Finding>, Gap> {
     match host.info.get() {
-        Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
+        Ok(info) if has_error(ErrorClass::Leaderless, &info.swarm.error) => {
             let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
             return Ok(Some(report(host, evidence, out)));
         }
@@ -160,7 +160,7 @@ fn report_if_leaderless<'f>(
         return Ok(None);
     };
     let finding = match &gap.why {
-        GapReason::Refused { what, .. } if shows(Kind::Leaderless, what) => {
+        GapReason::Refused { what, .. } if has_error(ErrorClass::Leaderless, what) => {
             report(host, Evidence::gap(&gap), out)
         }
         // In the first minute requests hang or time out: moby waits 20 s for the managers.
@@ -253,7 +253,7 @@ fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
 
     let lines = since_start(log).iter().rev().take_while(is_recent);
     let lines: Vec<&Line> = lines
-        .take_while(|line| !shows(Kind::Elected, &line.message))
+        .take_while(|line| !has_error(ErrorClass::Elected, &line.message))
         .collect();
 
     // The first election starts up to 20 s after the leader is lost, so there may be no failed election yet.
@@ -275,7 +275,7 @@ fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
 }
 
 fn shows_missing_leader(line: &Line) -> bool {
-    shows(Kind::Leaderless, line.error())
+    has_error(ErrorClass::Leaderless, line.error())
         || line
             .message
             .contains(" is starting a new election at term ")
@@ -301,7 +301,7 @@ fn report_from_worker<'f>(
     }
 
     let evidence = Evidence::value(host.probes.get()?, managers.states());
-    let summary = format!(
+    let summary = headline!(
         "the managers have no quorum because only {}",
         managers.count()
     );
@@ -318,7 +318,7 @@ fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
     let mut steps = Vec::new();
     for manager in managers
         .silent()
-        .filter(|manager| manager.standing != Standing::Left)
+        .filter(|manager| manager.standing != ManagerStatus::Left)
     {
         steps.push(
             manager
@@ -338,7 +338,7 @@ fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers
             .silent()
-            .any(|manager| matches!(manager.standing, Standing::EngineOff))
+            .any(|manager| matches!(manager.standing, ManagerStatus::EngineOff))
         {
             steps.push(step!(
                 "swarm/find-departed-managers",
@@ -347,7 +347,7 @@ fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
         }
         if managers
             .silent()
-            .any(|manager| manager.standing == Standing::OtherSwarm)
+            .any(|manager| manager.standing == ManagerStatus::OtherSwarm)
         {
             steps.push(step!("swarm/confirm-other-swarm", Target::RemainingManager));
         }
@@ -377,8 +377,7 @@ fn run_on_another_manager(host: &Host) -> Remedy {
 
 /// Whether no other node answered any probe. This node cannot tell whether they are down or it is cut off itself.
 fn reaches_no_peer(host: &Host) -> bool {
-    let is_answered =
-        |probe: &Probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. });
+    let is_answered = |probe: &Probe| probe.outcome.is_answered();
     !host.probes.items().is_empty() && host.probes.lacks(is_answered)
 }
 
@@ -403,7 +402,7 @@ fn report<'f>(host: &Host, evidence: Evidence, out: &'f mut Findings<'_>) -> &'f
             summarize_with_majority(managers),
         ),
         Ok(managers) => (Subject::Cluster, summarize_without_majority(managers, host)),
-        Err(_) => (Subject::Cluster, "the managers have no leader".to_owned()),
+        Err(_) => (Subject::Cluster, "the managers have no leader".into()),
     };
     let finding = out.report(subject, summary, evidence);
 
@@ -436,7 +435,7 @@ fn has_majority(managers: &Managers) -> bool {
     managers.present() >= managers.needed()
 }
 
-fn summarize_with_majority(managers: &Managers) -> String {
+fn summarize_with_majority(managers: &Managers) -> Headline {
     let others = managers.present().saturating_sub(OWN_VOTE_OF_MANAGER);
     let detail = match managers.known() {
         1 => "and it is the only manager".to_owned(),
@@ -446,32 +445,34 @@ fn summarize_with_majority(managers: &Managers) -> String {
             managers.known() - 1
         ),
     };
-    format!("this manager sees no leader, {detail}")
+    headline!("this manager sees no leader, {detail}")
 }
 
-fn summarize_without_majority(managers: &Managers, host: &Host) -> String {
+fn summarize_without_majority(managers: &Managers, host: &Host) -> Headline {
     if let [manager] = managers.others.as_slice() {
-        let other = &manager.label;
+        let other = Headline::name(&manager.label);
         // From outside, an engine that has left looks like one that is stopped.
-        if manager.standing == Standing::EngineOff {
-            return format!(
-                "the swarm has no leader because its other manager, {other}, has left it or its dockerd is stopped"
+        if manager.standing == ManagerStatus::EngineOff {
+            return headline!(
+                "the swarm has no leader because its other manager, {}, has left it or its dockerd is stopped",
+                other
             );
         }
-        if manager.standing == Standing::OtherSwarm {
-            return format!(
-                "the swarm has no leader because its other manager, {other}, now manages another swarm"
+        if manager.standing == ManagerStatus::OtherSwarm {
+            return headline!(
+                "the swarm has no leader because its other manager, {}, now manages another swarm",
+                other
             );
         }
     }
 
     if reaches_no_peer(host) {
-        format!(
+        headline!(
             "this manager sees no leader because only {}. It may be the one that is cut off",
             managers.count()
         )
     } else {
-        format!(
+        headline!(
             "this manager sees no leader because only {}",
             managers.count()
         )

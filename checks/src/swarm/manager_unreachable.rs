@@ -56,7 +56,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(1) => "only one more failure is tolerated".to_owned(),
         Some(more) => format!("only {more} more failures are tolerated"),
     };
-    let summary = format!(
+    let summary = headline!(
         "the leader cannot reach {}, so {margin} ({reachable} of {managers} managers are reachable and {needed} are needed)",
         node.name
     );

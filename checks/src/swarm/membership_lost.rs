@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
@@ -166,12 +166,18 @@ fn report_departure(
     let nodes = counted(abandoned, "node");
     let (summary, severity) = if was_only_manager {
         (
-            format!("the only manager, {name}, left the swarm at {at} and left {nodes} behind"),
+            headline!(
+                "the only manager, {}, left the swarm at {at} and left {nodes} behind",
+                name
+            ),
             Severity::Error,
         )
     } else {
         (
-            format!("the manager {name} left the swarm at {at}, while it served {nodes}"),
+            headline!(
+                "the manager {} left the swarm at {at}, while it served {nodes}",
+                name
+            ),
             Severity::Warning,
         )
     };
@@ -243,7 +249,7 @@ fn mentions_swarm(line: &Line) -> bool {
 fn has_left_on_purpose(previous_run: &[Line], last_of_node: &Line) -> bool {
     let Some(end) = previous_run
         .iter()
-        .rposition(|line| shows(Kind::AgentEnds, &line.message))
+        .rposition(|line| has_error(ErrorClass::AgentEnds, &line.message))
     else {
         return false;
     };

@@ -5,7 +5,6 @@
 
 use swarm_facts::engine::{EngineAction, EngineService};
 use swarm_facts::host::Address;
-use swarm_facts::link::Outcome;
 use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_public, stopped_uplink};
 use swarm_model::members::identity::{Identity, Roster};
@@ -89,9 +88,7 @@ pub(super) fn lost_network(roster: &Roster, host: &Host) -> Option<Address> {
         .iter()
         .filter(|probe| network.covers(probe.peer.addr))
         .collect();
-    let is_answered = probes
-        .iter()
-        .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }));
+    let is_answered = probes.iter().any(|probe| probe.outcome.is_answered());
     (!probes.is_empty() && !is_answered).then_some(network)
 }
 
@@ -188,8 +185,8 @@ fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step 
         prefix,
         shell_device
     )
-    .running([restart])
-    .offering(repairs)
+    .with_commands([restart])
+    .with_offered_repairs(repairs)
 }
 
 /// Names the old and the present address of a node. The present one comes from its interface if the node was examined, and

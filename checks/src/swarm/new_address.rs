@@ -49,9 +49,11 @@ pub(super) fn report_new_leases(host: &Host, nodes: &Sourced<Vec<Node>>, out: &m
             continue;
         };
 
-        let summary = format!(
+        let summary = headline!(
             "{}'s address changed from {} to {}, and the managers still list it as down at the old one",
-            node.name, old.addr, new.addr
+            node.name,
+            old.addr,
+            new.addr
         );
         let shown = format!(
             "{} (silent) and {} have the MAC address {}",

@@ -84,7 +84,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Availability::Drain => ("drained and down", Severity::Warning),
         _ => ("down", Severity::Error),
     };
-    let summary = format!("{role} {} is {state}: {message}", node.name);
+    let summary = headline!("{role} {} is {state}: {message}", node.name);
     let finding = out.report(Subject::Node(node.name.clone()), summary, evidence);
     finding.severity(severity);
     // Naming the manager lets one of its own problems explain this finding.
@@ -106,9 +106,11 @@ fn report_stale_entry(
     out: &mut Findings<'_>,
 ) {
     let subject = Subject::Node(node.name.clone());
-    let summary = format!(
+    let summary = headline!(
         "{} is listed twice: entry {} is ready, entry {} is down and stale",
-        node.name, new_entry.id, node.id
+        node.name,
+        new_entry.id,
+        node.id
     );
     // Only a manager lists nodes, so the host that was examined is one.
     let examined_manager = ctx
@@ -215,9 +217,9 @@ fn never_connected(node: &Node) -> bool {
 }
 
 fn report_unfinished_join(node: &Node, evidence: Evidence, out: &mut Findings<'_>) {
-    let summary = format!(
+    let summary = headline!(
         "node {} received its certificate but never connected to the managers, so its join did not complete",
-        node.id
+        node.name
     );
     out.report(node, summary, evidence)
         .severity(Severity::Warning)
@@ -246,8 +248,10 @@ fn report_without_session<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let node = &host.name;
-    let summary =
-        format!("{role} {node} is listed as down while its engine runs: its agent has no session");
+    let summary = headline!(
+        "{role} {} is listed as down while its engine runs: its agent has no session",
+        node
+    );
     out.report(Subject::Node(node.clone()), summary, evidence)
         .remedy(remedy!("swarm/restart-agent", host))
 }

@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
@@ -34,16 +34,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The engine words its refusal differently on a worker and outside a swarm. Accepting only the wording of the present
     // state skips refusals from before a join or a leave.
     let present_wording = match swarm.state {
-        LocalState::Active => Kind::AskedWorker,
-        LocalState::Inactive => Kind::AskedOutsider,
-        _ => Kind::NotManager,
+        LocalState::Active => ErrorClass::AskedWorker,
+        LocalState::Inactive => ErrorClass::AskedOutsider,
+        _ => ErrorClass::NotManager,
     };
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
     let refused: Vec<_> = refused_requests(log)
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
         .filter(|refused| {
-            shows(Kind::NotManager, refused.reason) && shows(present_wording, refused.reason)
+            has_error(ErrorClass::NotManager, refused.reason)
+                && has_error(present_wording, refused.reason)
         })
         .collect();
     let Some(last) = refused.last() else {

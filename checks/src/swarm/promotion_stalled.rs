@@ -45,7 +45,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     );
     if node.state == NodeState::Down && has_left(node, ctx) {
         let name = &node.name;
-        let summary = format!("{name} has left the swarm, but is still listed as a manager");
+        let summary = headline!(
+            "{} has left the swarm, but is still listed as a manager",
+            name
+        );
         let removal = step!(
             "swarm/remove-departed-manager",
             manager.clone(),
@@ -61,9 +64,10 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     if let Some(blocked) = find_blocked_port(node, ctx) {
-        let summary = format!(
+        let summary = headline!(
             "{} was promoted and is up, but its firewall keeps the leader from {}",
-            node.name, blocked.port
+            node.name,
+            blocked.port
         );
         out.report(node, summary, Evidence::value(nodes, shown))
             .with(blocked.evidence)
@@ -82,7 +86,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_down = node.state == NodeState::Down;
     let (summary, severity, remedy) = if is_down {
         (
-            format!(
+            headline!(
                 "{} has the manager role, but it is down and not a member of raft",
                 node.name
             ),
@@ -95,7 +99,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         )
     } else {
         (
-            format!(
+            headline!(
                 "{} was promoted, but raft has not added it as a manager",
                 node.name
             ),

@@ -1,4 +1,4 @@
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, has_error};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Extent, Line, Log, Program};
 use swarm_facts::swarm::LocalState;
@@ -62,23 +62,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // A refusal `is_over` if the node has since reached the requested state, or if it is too old to matter.
     // Refusals to leave, demote or remove protect a working swarm, so they are only information.
     let (what_failed, is_over, severity) = match error.row.kind {
-        Some(Kind::Enter) => (
+        Some(ErrorClass::Enter) => (
             "this host could not create or join a swarm",
             is_member,
             Severity::Error,
         ),
-        Some(Kind::Unlock) => (
+        Some(ErrorClass::Unlock) => (
             "this manager was not unlocked",
             state == Some(&LocalState::Active),
             Severity::Error,
         ),
-        Some(Kind::Leave) => (
+        Some(ErrorClass::Leave) => (
             "this manager did not leave the swarm",
             !is_member || is_old || host.is_manager() == Ok(false),
             Severity::Info,
         ),
-        Some(Kind::Demote) => ("a manager was not demoted", is_old, Severity::Info),
-        Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
+        Some(ErrorClass::Demote) => ("a manager was not demoted", is_old, Severity::Info),
+        Some(ErrorClass::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
     };
     // The user asks about a pasted message, so its refusal is always reported.
@@ -139,7 +139,7 @@ fn report_failed_init(
 /// The refusal in a line. Engines write it as an answer of the API, and up to 20.10 also as `Error joining
 /// swarm: <reason>`; a client prints it behind `Error response from daemon: `.
 fn parse_refusal(line: &Line, ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
-    if line.program != Program::Engine || !shows(Kind::Answer, &line.message) {
+    if line.program != Program::Engine || !has_error(ErrorClass::Answer, &line.message) {
         return None;
     }
 

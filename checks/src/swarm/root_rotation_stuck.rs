@@ -50,7 +50,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     } else {
         "does not request a certificate"
     };
-    let summary = format!(
+    let summary = headline!(
         "the root CA rotation is waiting for {}, which {state}",
         node.name
     );

@@ -1,6 +1,6 @@
 use super::line_age::seconds_ago;
 use std::net::SocketAddr;
-use swarm_catalogue::{Kind, first_sign};
+use swarm_catalogue::{ErrorClass, first_sign};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::RemoteManager;
@@ -184,13 +184,13 @@ fn remedy_for_unknown_error(host: &Host, last: &Line, ctx: &CheckContext<'_>) ->
 }
 
 /// The errors that name their cause, in order of priority.
-const REFUSALS: [Kind; 6] = [
-    Kind::OtherSwarm,
-    Kind::NodeUnknown,
-    Kind::NoManager,
-    Kind::TasksTooLarge,
-    Kind::ClockDisagrees,
-    Kind::CertificateRejected,
+const REFUSALS: [ErrorClass; 6] = [
+    ErrorClass::OtherSwarm,
+    ErrorClass::NodeUnknown,
+    ErrorClass::NoManager,
+    ErrorClass::TasksTooLarge,
+    ErrorClass::ClockDisagrees,
+    ErrorClass::CertificateRejected,
 ];
 
 /// The verbs in the catalogue's texts for these errors, in the plural and the singular.
@@ -201,18 +201,18 @@ const VERBS: [(&str, &str); 4] = [
     ("reject", "rejects"),
 ];
 
-fn remedy_for_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+fn remedy_for_refusal(kind: ErrorClass, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     match kind {
-        Kind::OtherSwarm => rejoin(host, ctx),
-        Kind::NodeUnknown => check_and_rejoin(host, ctx),
-        Kind::NoManager => remedy!("swarm/check-manager-port", host),
-        Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager_target(host, ctx)),
-        Kind::ClockDisagrees => remedy!(
+        ErrorClass::OtherSwarm => rejoin(host, ctx),
+        ErrorClass::NodeUnknown => check_and_rejoin(host, ctx),
+        ErrorClass::NoManager => remedy!("swarm/check-manager-port", host),
+        ErrorClass::TasksTooLarge => remedy!("swarm/shrink-configs", manager_target(host, ctx)),
+        ErrorClass::ClockDisagrees => remedy!(
             "swarm/compare-clocks",
             host,
             other_site = manager_target(host, ctx)
         ),
-        // Of `REFUSALS`, only `Kind::CertificateRejected` is left.
+        // Of `REFUSALS`, only `ErrorClass::CertificateRejected` is left.
         _ => remedy!("swarm/check-certificate", host),
     }
 }
@@ -232,7 +232,15 @@ fn check_and_rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 /// The address of a manager that does not accept connections.
 fn unreachable_manager(line: &Line) -> Option<SocketAddr> {
     let (addr, reason) = line.dialled()?;
-    first_sign(&[Kind::TimedOut, Kind::NoRoute, Kind::Refused], reason).map(|_| addr)
+    first_sign(
+        &[
+            ErrorClass::TimedOut,
+            ErrorClass::NoRoute,
+            ErrorClass::Refused,
+        ],
+        reason,
+    )
+    .map(|_| addr)
 }
 
 fn ask_a_manager(host: &Host, ctx: &CheckContext<'_>, error: &str) -> Remedy {

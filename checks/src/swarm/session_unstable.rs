@@ -1,10 +1,11 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
 use swarm_model::phrase::joined;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject, freshness,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Headline, Remedy, Subject,
+    freshness,
 };
 
 check! {
@@ -45,7 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let own_losses =
         Losses::new(recent_engine_lines(log, now).filter(|line| is_missed_heartbeat(line)));
     if own_losses.are_many() {
-        let summary = format!(
+        let summary = headline!(
             "{} missed its heartbeats to the managers {}: the host, a manager or the path between them pauses",
             host.name,
             own_losses.describe_frequency(now)
@@ -75,7 +76,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .filter(|line| !follows_election(line, &elections)),
         );
         if registered.are_many() {
-            let summary = format!(
+            let summary = headline!(
                 "{} reconnected to this manager {}: it keeps losing its session, or its dockerd keeps restarting",
                 node.name,
                 registered.describe_frequency(now)
@@ -148,7 +149,7 @@ impl<'a> Losses<'a> {
     fn report<'f>(
         &self,
         node: &NodeName,
-        summary: String,
+        summary: Headline,
         log: &Sourced<Log>,
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
@@ -178,7 +179,7 @@ fn seconds_between(from: Timestamp, to: Timestamp) -> i64 {
 fn is_missed_heartbeat(line: &Line) -> bool {
     let is_about_session = line.message == "agent: session failed"
         || line.message.starts_with("heartbeat to manager ");
-    is_about_session && shows(Kind::HeartbeatMissed, line.error())
+    is_about_session && has_error(ErrorClass::HeartbeatMissed, line.error())
 }
 
 /// Whether the dispatcher gave this node a session: `worker i76v0tg886229zsx1qzgfuit9 was successfully registered`.

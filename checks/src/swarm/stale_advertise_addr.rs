@@ -104,8 +104,9 @@ fn report_moved_managers(
         let name = &moved.node.name;
         let raft_addr = moved.raft;
         let session_addr = moved.session;
-        let summary = format!(
-            "{name}'s address changed from {} to {session_addr}, and raft still dials the old one",
+        let summary = headline!(
+            "{}'s address changed from {} to {session_addr}, and raft still dials the old one",
+            name,
             raft_addr.ip()
         );
         let shown = format!(
@@ -165,12 +166,12 @@ fn report_worker(
         .get()
         .is_ok_and(|interfaces| is_in_own_network(*old, interfaces));
     let summary = if was_in_own_network {
-        format!(
+        headline!(
             "{}'s address changed from {old} to {present}, but gossip still uses the old one",
             node.name
         )
     } else {
-        format!(
+        headline!(
             "{} advertises {old} and connects from {present}: it is behind NAT, or its address changed",
             node.name
         )

@@ -51,9 +51,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
 
-        let summary = format!(
+        let summary = headline!(
             "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
-            node.name, node.id, new_entry.id
+            node.name,
+            node.id,
+            new_entry.id
         );
         let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
         let evidence = Evidence::value(nodes, shown);

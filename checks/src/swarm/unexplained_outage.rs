@@ -1,5 +1,5 @@
 use crate::vital::report_broken_vital;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{CheckContext, CheckResult, Findings, Target};
 
 check! {
@@ -34,7 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|vital| vital.health == Health::Broken)
     {
         let place = match &vital.part {
-            Part::Node(node) => node.into(),
+            Component::Node(node) => node.into(),
             _ => Target::AnyManager,
         };
         report_broken_vital(vital, out).remedy(remedy!("swarm/read-engine-log", place));

@@ -9,8 +9,8 @@ use swarm_forecast::{Loss, LossKind, Votes};
 use swarm_model::engine::regressions::newest_known_release;
 use swarm_model::phrase::join_names;
 use swarm_model::{
-    Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject,
-    Target,
+    Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Headline, Severity,
+    Step, Subject, Target,
 };
 
 pub(super) static QUORUM: Hazard = Hazard {
@@ -86,15 +86,15 @@ fn check_quorum(
         .find(|loss| loss.kind == LossKind::QuorumGap);
     let (summary, step_text) = match quorum_loss {
         Some(loss) if down.is_empty() => (
-            loss.summary,
+            loss.summary.into(),
             "promote a further manager, and save the swarm state".to_owned(),
         ),
         Some(loss) => (
-            loss.summary,
+            loss.summary.into(),
             format!("bring back {}, and save the swarm state", join_names(&down)),
         ),
         None if is_only_manager => (
-            format!(
+            headline!(
                 "{} is the only manager: while it is down, tasks keep running and none is replaced",
                 node.name
             ),
@@ -160,7 +160,7 @@ fn report_start_loss(
 ) -> CheckResult {
     // Such a loss is a problem that another check has found, and that takes effect at the next start.
     if let Some(finding) = &loss.finding {
-        let prefix = format!("{} would not come back", node.name);
+        let prefix = headline!("{} would not come back", node.name);
         if let Some(copy) = report_copy(finding, &prefix, out) {
             copy.severity(Severity::Error);
         }
@@ -193,10 +193,10 @@ fn report_start_loss(
 /// Reports the finding of another check, with its evidence and its remedy. `prefix` and a colon go before its summary.
 fn report_copy<'f>(
     finding: &Finding,
-    prefix: &str,
+    prefix: &Headline,
     out: &'f mut Findings<'_>,
 ) -> Option<&'f mut Finding> {
-    let summary = format!("{prefix}: {}", finding.summary);
+    let summary = headline!("{}: {}", prefix, finding.wording());
     let copy = out.report_all(
         finding.subject.clone(),
         summary,
@@ -253,7 +253,7 @@ fn check_new_version(
             })
         };
         for finding in upgraded_findings.iter().filter(is_new) {
-            report_copy(finding, &format!("after the upgrade to {version}"), out);
+            report_copy(finding, &headline!("after the upgrade to {version}"), out);
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeId};
 use swarm_forecast::{Forecast, Impact, Loss, Site};
 use swarm_model::{
-    Check, CheckContext, CheckResult, Findings, Meta, Role, Severity, Step, Subject,
+    CausalLinks, Check, CheckContext, CheckResult, Findings, Meta, Severity, Step, Subject,
 };
 
 /// A change that is planned.
@@ -138,7 +138,7 @@ const fn meta(
         severity,
         explain: Cow::Borrowed(explain),
         needs: Cow::Borrowed(&[FactGroup::Nodes, FactGroup::Services, FactGroup::Tasks]),
-        role: Role::NONE,
+        role: CausalLinks::NONE,
         caused_by: Cow::Borrowed(&[]),
         remaining: false,
     }

@@ -37,7 +37,7 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
             vec![
-                step!("what-if/save-state", &node.name).running([BACKUP.to_owned()]),
+                step!("what-if/save-state", &node.name).with_commands([BACKUP.to_owned()]),
                 step!(
                     "what-if/upgrade-in-order",
                     Target::AnyManager,
@@ -99,6 +99,6 @@ fn step_to_drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
     );
     Ok(
         Step::manual(Target::AnyManager, Effect::EmptiesNode, text, None)
-            .running([Command::from(drain), wait.into()]),
+            .with_commands([Command::from(drain), wait.into()]),
     )
 }

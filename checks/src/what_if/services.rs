@@ -1,11 +1,11 @@
 //! Predicts what the services lose when a node is drained or rebooted.
 //!
-//! Each hazard picks one kind of loss from the forecast, and adds a remedy. The losses come from a [`Fate`], which says how many
+//! Each hazard picks one kind of loss from the forecast, and adds a remedy. The losses come from a [`Rescheduling`], which says how many
 //! tasks of a service move, find no node (`stranded`) or run `elsewhere`, or from the inventory of a node's containers.
 
 use super::{Hazard, Prediction, examined_host, meta};
 use swarm_facts::swarm::Node;
-use swarm_forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
+use swarm_forecast::{Loss, LossKind, Obstacle, Rescheduling, SimulatedState, fates};
 use swarm_model::ServiceChange;
 use swarm_model::UpdateOption;
 use swarm_model::tasks::local_data::LocalData;
@@ -166,7 +166,8 @@ fn remedy_for_start(loss: &Loss, _: &Node) -> Remedy {
 }
 
 fn remedy_for_anonymous_volume(loss: &Loss, node: &Node) -> Remedy {
-    remedy!("what-if/name-volume", &node.name, name = loss.object).running(loss.commands.clone())
+    remedy!("what-if/name-volume", &node.name, name = loss.object)
+        .with_commands(loss.commands.clone())
 }
 
 /// What the change would do to one service, and the remedy that prevents that.
@@ -183,7 +184,7 @@ fn report_services(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
     required_loss: Option<LossKind>,
-    advise: fn(&Fate<'_>, &Node) -> Option<Advice>,
+    advise: fn(&Rescheduling<'_>, &Node) -> Option<Advice>,
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     // Without the services the forecast is empty, which must not pass for a safe change.
@@ -192,7 +193,7 @@ fn report_services(
     for node in prediction.change.nodes(ctx)? {
         let plan = prediction.change.plan(node, ctx);
         let losses = prediction.change.losses(node, ctx);
-        for fate in fates(&Outlook::new(&plan, ctx)) {
+        for fate in fates(&SimulatedState::new(&plan, ctx)) {
             let name = &fate.service.name;
             let has_loss = required_loss.is_none_or(|kind| {
                 losses
@@ -231,14 +232,14 @@ fn report_services(
 }
 
 fn update_step(
-    fate: &Fate<'_>,
+    fate: &Rescheduling<'_>,
     text: &str,
     changes: impl IntoIterator<Item = ServiceChange>,
 ) -> Step {
     Step::update_by_hand(&fate.service.name, text, changes)
 }
 
-fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_placement(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
     // `stranded` has one obstacle for each task that finds no node. The advice is about the first one.
     let obstacle = fate.stranded.first()?;
@@ -279,7 +280,7 @@ fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     Some(fewer_tasks(fate, node, &obstacle.reason(service), remedy))
 }
 
-fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Advice {
+fn fewer_tasks(fate: &Rescheduling<'_>, node: &Node, reason: &str, remedy: Remedy) -> Advice {
     let name = &fate.service.name;
     let running_count = fate.elsewhere + fate.moved.len();
     let total_count = running_count + fate.stranded.len();
@@ -295,7 +296,7 @@ fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Ad
 }
 
 /// Changing the restart policy replaces the tasks, so a service with local data has to be pinned in the same update.
-fn allow_restart(fate: &Fate<'_>, node: &Node, change: ServiceChange) -> Remedy {
+fn allow_restart(fate: &Rescheduling<'_>, node: &Node, change: ServiceChange) -> Remedy {
     let (text, options) = match (LocalData::used_by(fate.service), pin_option(fate, node)) {
         (None, _) => ("change the restart policy before the drain", vec![change]),
         (Some(_), Some(pin)) => (
@@ -319,13 +320,13 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, change: ServiceChange) -> Remedy 
 
 /// The option that pins the service to this node. A constraint holds for all replicas, so it is offered only if all of
 /// them are on the node already.
-fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<ServiceChange> {
+fn pin_option(fate: &Rescheduling<'_>, node: &Node) -> Option<ServiceChange> {
     let on_node = (fate.moved.len() + fate.stranded.len()) as u64;
     let constraint = format!("node.hostname=={}", node.name);
     (fate.service.replicas == Some(on_node)).then_some(ServiceChange::Constraint(constraint))
 }
 
-fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_data(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
     let name = &fate.service.name;
     let from = &node.name;
     let to = &fate.moved.first()?.name;
@@ -360,7 +361,7 @@ fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     })
 }
 
-fn advise_on_image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_image(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
     // `may_lack_image` is the node that a task would move to without being sure to get its image.
     let to = &fate.may_lack_image?.name;
@@ -382,7 +383,7 @@ fn advise_on_image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     })
 }
 
-fn advise_on_interruption(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_interruption(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
     let name = &fate.service.name;
     let from = &node.name;
     let to = &fate.moved.first()?.name;

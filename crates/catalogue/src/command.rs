@@ -80,6 +80,7 @@ pub enum Examined {
 
 impl Command {
     /// Reads a line that a row, a table or a user's rule has written.
+    #[doc(hidden)]
     pub fn parse(line: String) -> Self {
         let changes = SwarmChange::in_line(&line);
         if changes.is_empty() {
@@ -90,6 +91,7 @@ impl Command {
     }
 
     /// Puts more shell syntax around the command, such as a loop.
+    #[doc(hidden)]
     pub fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
         let line = wrap(&self.line());
         match self {

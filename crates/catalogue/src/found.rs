@@ -1,6 +1,6 @@
 //! A known error that was found in a text, and the filling of its templates with the values from that text.
 
-use super::{ErrorSource, Kind, Meaning, Row, When};
+use super::{ErrorClass, ErrorSource, Meaning, Row, When};
 use crate::claim::{Claim, Logged, ValueOrigin};
 use crate::{Command, shell_quote};
 use std::collections::BTreeMap;
@@ -150,7 +150,7 @@ impl ErrorMatch {
         logged
     }
 
-    pub fn is(&self, kind: Kind) -> bool {
+    pub fn is(&self, kind: ErrorClass) -> bool {
         self.row.kind == Some(kind)
     }
 
@@ -189,7 +189,7 @@ impl ErrorMatch {
                 .map(|command| self.command(command))
                 .collect(),
             remedy: meaning.remedy.as_ref().map(|remedy| self.filled(remedy)),
-            shown_by: None,
+            shown_by: meaning.shown_by.clone(),
         }
     }
 

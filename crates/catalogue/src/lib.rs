@@ -3,14 +3,14 @@
 //!
 //! Start at [`KnownErrors::find`]. It looks up a text among the [`Row`]s of one [`ErrorSource`], and returns an [`ErrorMatch`],
 //! which fills the row's cause and remedy with values from the text. [`claim`] decides which of those values may go into a
-//! command. A check that only needs to classify a line calls [`shows`] with a [`Kind`].
+//! command. A check that only needs to classify a line calls [`shows`] with a [`ErrorClass`].
 
 pub mod claim;
 mod command;
 mod effect;
 pub mod engine_version;
+mod error_class;
 mod found;
-mod kind;
 mod near;
 pub mod package_manager;
 mod place;
@@ -23,11 +23,12 @@ mod severity;
 pub mod swarm_change;
 mod update_option;
 mod verify;
+mod workaround;
 
 pub use command::{Command, Examined};
 pub use effect::{Effect, Risk};
+pub use error_class::ErrorClass;
 pub use found::{ErrorMatch, fill, has_placeholder};
-pub use kind::Kind;
 pub use place::ErrorSource;
 pub use quote::shell_quote;
 pub use row::{Meaning, Node, Row, When};
@@ -35,6 +36,7 @@ pub use service_change::ServiceChange;
 pub use severity::Severity;
 pub use swarm_rows::{Pattern, embedded};
 pub use update_option::UpdateOption;
+pub use workaround::workaround;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -43,7 +45,7 @@ use swarm_rows::Text;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
-pub use self::{ErrorMatch as Found, ErrorSource as Place};
+pub use self::{ErrorClass as Kind, ErrorMatch as Found, ErrorSource as Place};
 
 /// The user's rows, followed by the built-in ones. The first row that matches a text explains it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -183,23 +185,23 @@ fn has_sample_containing(row: &Row, lowercase_text: &str) -> bool {
 }
 
 /// Whether a text matches a sign of this kind. Signs are the rows in `errors/sign.toml`.
-pub fn shows(kind: Kind, text: &str) -> bool {
+pub fn has_error(kind: ErrorClass, text: &str) -> bool {
     find_sign(kind, text).is_some()
 }
 
 /// Like [`shows`], but returns the match with its values.
-pub fn match_signature(kind: Kind, text: &str) -> Option<ErrorMatch> {
+pub fn match_signature(kind: ErrorClass, text: &str) -> Option<ErrorMatch> {
     find_sign(kind, text).map(|row| ErrorMatch::of(row, text))
 }
 
 /// Finds the first of these kinds that the text shows.
-pub fn first_sign(kinds: &[Kind], text: &str) -> Option<(Kind, ErrorMatch)> {
+pub fn first_sign(kinds: &[ErrorClass], text: &str) -> Option<(ErrorClass, ErrorMatch)> {
     kinds
         .iter()
         .find_map(|kind| Some((*kind, match_signature(*kind, text)?)))
 }
 
-impl Kind {
+impl ErrorClass {
     /// The cause that the first sign of this kind has.
     pub fn cause(self) -> &'static str {
         self.signs().first().map_or("", |row| &row.cause)
@@ -207,7 +209,7 @@ impl Kind {
 
     /// The signs of this kind. They are indexed, because checks ask for them for every line of a log.
     fn signs(self) -> &'static [&'static Row] {
-        static SIGNS: LazyLock<BTreeMap<Option<Kind>, Vec<&Row>>> = LazyLock::new(|| {
+        static SIGNS: LazyLock<BTreeMap<Option<ErrorClass>, Vec<&Row>>> = LazyLock::new(|| {
             let mut signs = BTreeMap::<_, Vec<_>>::new();
             for row in ErrorSource::Sign.rows() {
                 signs.entry(row.kind).or_default().push(row);
@@ -218,7 +220,7 @@ impl Kind {
     }
 }
 
-fn find_sign(kind: Kind, text: &str) -> Option<&'static Row> {
+fn find_sign(kind: ErrorClass, text: &str) -> Option<&'static Row> {
     if text.is_empty() {
         return None;
     }
@@ -230,8 +232,12 @@ fn find_sign(kind: Kind, text: &str) -> Option<&'static Row> {
 /// collector keeps such lines.
 pub fn is_about_member(line: &str) -> bool {
     let text = Text::of(line);
-    let is_about_address =
-        |row: &&Row| matches!(row.kind, Some(Kind::BindFailed | Kind::MemberSetting));
+    let is_about_address = |row: &&Row| {
+        matches!(
+            row.kind,
+            Some(ErrorClass::BindFailed | ErrorClass::MemberSetting)
+        )
+    };
     let cluster_rows = [ErrorSource::AppCluster, ErrorSource::Nifi]
         .into_iter()
         .flat_map(ErrorSource::rows);

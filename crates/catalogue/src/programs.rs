@@ -95,6 +95,8 @@ pub struct DataFolder {
     pub image: String,
     pub since: u32,
     pub folder: String,
+    /// A folder below it that holds all the data, so that a volume there is enough.
+    pub inner: Option<String>,
 }
 
 /// A server that listens only on the loopback address by default.

@@ -1,6 +1,6 @@
 //! One known error. `docs/rules/errors.md` describes its fields.
 
-use super::{ErrorSource, Kind, Pattern};
+use super::{ErrorClass, ErrorSource, Pattern};
 use crate::{Command, Effect, Severity};
 use serde::Deserialize;
 use swarm_rows::Text;
@@ -28,7 +28,7 @@ pub struct Row {
     /// The error is over once a later line matches one of these.
     pub over: Vec<Pattern>,
     /// The class by which checks recognize the error.
-    pub kind: Option<Kind>,
+    pub kind: Option<ErrorClass>,
     /// The check that judges the text.
     pub check: Option<String>,
     /// The name of the condition that the error shows to be broken.

@@ -111,6 +111,7 @@ impl ServiceChange {
     }
 
     /// The same change with another option, whose value the shell works out.
+    #[doc(hidden)]
     pub fn printed_as(self, option: String) -> Self {
         Self::Unprinted {
             change: Box::new(self),
@@ -119,6 +120,7 @@ impl ServiceChange {
     }
 
     /// Sets an environment variable.
+    #[doc(hidden)]
     pub fn variable(name: impl Into<String>, value: impl Into<String>) -> Self {
         Self::Environment {
             name: name.into(),
@@ -183,6 +185,7 @@ impl ServiceChange {
     ///
     /// `--publish-rm` also removes the ports `beside` the changed one. In the routing mesh, the changed port itself also waits
     /// for the second update. Otherwise engines 29.0 to 29.7 would remove the new tasks' firewall rules when the last old task ends.
+    #[doc(hidden)]
     pub fn later_changes(&self) -> Option<Vec<Self>> {
         let Self::Port {
             published,

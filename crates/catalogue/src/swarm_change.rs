@@ -57,6 +57,7 @@ const COMMAND_SEPARATORS: [&str; 8] = [";", "&&", "||", "|", "do", "then", "unti
 
 impl SwarmChange {
     /// The command that makes the change.
+    #[doc(hidden)]
     pub fn line(&self) -> String {
         let (words, name) = match self {
             Self::UpdateService { service, changes } => {

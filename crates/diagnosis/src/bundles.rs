@@ -1,6 +1,6 @@
 //! From the bundles of one or more nodes to their diagnosis.
 
-use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
+use crate::judge::{Diagnosis, ExaminedHost, HostSummary, judge_each, judge_swarm, run_checks};
 use crate::policy::Policy;
 use crate::timeline::{self, Timeline};
 use std::panic::resume_unwind;
@@ -15,7 +15,7 @@ use swarm_terminal::error::ExpectedError;
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
 pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let judged = match skim(paths)? {
-        Contents::OneNode(bundle) => together(vec![Member::of(*bundle)], policy),
+        Contents::OneNode(bundle) => diagnose_hosts(vec![ExaminedHost::of(*bundle)], policy),
         Contents::Profiles(profiles) => judge_while_reading(paths, profiles, policy)?,
     };
     judged.ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
@@ -24,7 +24,7 @@ pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosi
 /// Reads the bundles a second time, now that all node names are known, so that only a few are in memory at once.
 fn judge_while_reading(
     paths: &[PathBuf],
-    profiles: Vec<Profile>,
+    profiles: Vec<HostSummary>,
     policy: &Policy,
 ) -> Result<Option<(Snapshot, Diagnosis)>, ExpectedError> {
     let extracts = Mutex::default();
@@ -49,13 +49,13 @@ fn judge_while_reading(
     Ok(Some((snapshot, diagnosis)))
 }
 
-/// A bundle that saves the facts for the timeline when it is parsed into a [`Member`].
+/// A bundle that saves the facts for the timeline when it is parsed into a [`ExaminedHost`].
 struct UnparsedMember<'a> {
     bundle: Bundle,
     timeline_extracts: &'a Mutex<Vec<Snapshot>>,
 }
 
-impl From<UnparsedMember<'_>> for Member {
+impl From<UnparsedMember<'_>> for ExaminedHost {
     fn from(unparsed: UnparsedMember<'_>) -> Self {
         let member = Self::of(unparsed.bundle);
         let extract = timeline::extract(&member.snapshot);
@@ -72,7 +72,7 @@ impl From<UnparsedMember<'_>> for Member {
 enum Contents {
     /// A single node, which can be judged without a second pass.
     OneNode(Box<Bundle>),
-    Profiles(Vec<Profile>),
+    Profiles(Vec<HostSummary>),
 }
 
 /// Makes the first pass over the bundles. One thread reads them while this one parses them.
@@ -104,7 +104,7 @@ fn collect_contents(mut bundles: impl Iterator<Item = Bundle>) -> Contents {
     };
 
     let bundles = [first, second].into_iter().chain(bundles);
-    Contents::Profiles(bundles.map(Profile::of_bundle).collect())
+    Contents::Profiles(bundles.map(HostSummary::of_bundle).collect())
 }
 
 /// Reads the nodes in these bundles, one after the other.
@@ -115,9 +115,12 @@ fn for_each_bundle(paths: &[PathBuf], visit: &mut dyn FnMut(Bundle)) -> Result<(
 }
 
 /// Judges nodes as one swarm. Returns `None` if there are none.
-pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, Diagnosis)> {
+pub fn diagnose_hosts(
+    mut members: Vec<ExaminedHost>,
+    policy: &Policy,
+) -> Option<(Snapshot, Diagnosis)> {
     if members.len() == 1 {
-        return Some(alone(members.pop()?, None, policy));
+        return Some(diagnose_host(members.pop()?, None, policy));
     }
 
     let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
@@ -128,19 +131,19 @@ pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, 
 }
 
 /// Judges one node, with a further check that brings its own facts.
-pub fn alone(
-    member: Member,
+pub fn diagnose_host(
+    member: ExaminedHost,
     extra_check: Option<&dyn Check>,
     policy: &Policy,
 ) -> (Snapshot, Diagnosis) {
-    let Member { snapshot, manifest } = member;
+    let ExaminedHost { snapshot, manifest } = member;
     let checks = || {
         extra_check
             .into_iter()
             .chain(policy.catalogue.checks().map(|check| check as &dyn Check))
     };
     let (mut diagnosis, timeline) = parallel::both(
-        || judge(checks(), &snapshot, &manifest, policy),
+        || run_checks(checks(), &snapshot, &manifest, policy),
         || Timeline::recent(&[&snapshot]),
     );
     diagnosis.timeline = timeline;
@@ -148,23 +151,23 @@ pub fn alone(
 }
 
 /// The nodes in these bundles. The bytes of each are dropped before the next is read, to bound the memory.
-pub fn members(paths: &[PathBuf]) -> Result<Vec<Member>, ExpectedError> {
+pub fn read_hosts(paths: &[PathBuf]) -> Result<Vec<ExaminedHost>, ExpectedError> {
     let mut members = Vec::new();
-    for_each_bundle(paths, &mut |bundle| members.push(Member::of(bundle)))?;
+    for_each_bundle(paths, &mut |bundle| members.push(ExaminedHost::of(bundle)))?;
     Ok(members)
 }
 
 /// Judges a bundle. The same bundle always gives the same diagnosis.
 ///
 /// The diagnosis may quote any value in the bundle. For a bundle that was just collected, and so still has the values that
-/// a written one withholds, use [`together`] with [`Member::collected`].
+/// a written one withholds, use [`together`] with [`ExaminedHost::collected`].
 pub fn diagnose(bundle: &Bundle) -> Diagnosis {
     diagnose_by(bundle, &Policy::default())
 }
 
 /// Judges a bundle by a policy.
 pub fn diagnose_by(bundle: &Bundle, policy: &Policy) -> Diagnosis {
-    judged(
+    diagnose_snapshot(
         &swarm_facts::Snapshot::from_bundle(bundle),
         &bundle.manifest,
         policy,
@@ -172,6 +175,6 @@ pub fn diagnose_by(bundle: &Bundle, policy: &Policy) -> Diagnosis {
 }
 
 /// Judges the facts of one node.
-pub fn judged(snapshot: &Snapshot, manifest: &Manifest, policy: &Policy) -> Diagnosis {
-    judge(policy.catalogue.checks(), snapshot, manifest, policy)
+pub fn diagnose_snapshot(snapshot: &Snapshot, manifest: &Manifest, policy: &Policy) -> Diagnosis {
+    run_checks(policy.catalogue.checks(), snapshot, manifest, policy)
 }

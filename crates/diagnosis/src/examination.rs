@@ -1,6 +1,6 @@
 //! A diagnosis together with all the facts behind it, for several questions.
 
-use crate::judge::{Diagnosis, Member};
+use crate::judge::{Diagnosis, ExaminedHost};
 use crate::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Manifest;
@@ -23,7 +23,7 @@ impl Examination {
     ///
     /// # Errors
     /// If there is no node.
-    pub fn of(members: Vec<Member>) -> Result<Self, ExpectedError> {
+    pub fn of(members: Vec<ExaminedHost>) -> Result<Self, ExpectedError> {
         Self::with_policy(members, &Policy::default())
     }
 
@@ -31,7 +31,7 @@ impl Examination {
     ///
     /// # Errors
     /// If there is no node.
-    pub fn with_policy(members: Vec<Member>, policy: &Policy) -> Result<Self, ExpectedError> {
+    pub fn with_policy(members: Vec<ExaminedHost>, policy: &Policy) -> Result<Self, ExpectedError> {
         let manifest = members.first().map(|member| member.manifest.clone());
         let node_snapshots = if members.len() > 1 {
             members
@@ -43,7 +43,7 @@ impl Examination {
         };
 
         let (Some(manifest), Some((snapshot, diagnosis))) =
-            (manifest, crate::together(members, policy))
+            (manifest, crate::diagnose_hosts(members, policy))
         else {
             return Err(ExpectedError::usage("no node could be examined"));
         };

@@ -26,6 +26,8 @@ pub mod timeline;
 pub mod what_if;
 pub mod why;
 
-pub use bundles::{alone, diagnose, diagnose_by, judged, members, offline, together};
+pub use bundles::{
+    diagnose, diagnose_by, diagnose_host, diagnose_hosts, diagnose_snapshot, offline, read_hosts,
+};
 
 pub use examination::Examination;

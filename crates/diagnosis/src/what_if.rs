@@ -1,7 +1,7 @@
 //! Predicts what a drain, a reboot or an upgrade would break. If nothing would, lists the steps to carry it out.
 
 use crate::Examination;
-use crate::judge::{Diagnosis, judge};
+use crate::judge::{Diagnosis, run_checks};
 use crate::policy::Policy;
 use swarm_checks::what_if::Change;
 use swarm_facts::{NodeId, Snapshot};
@@ -34,7 +34,7 @@ pub fn predict(
         ..snapshot.clone()
     };
     let predictions = change.predictions();
-    let mut diagnosis = judge(
+    let mut diagnosis = run_checks(
         predictions
             .iter()
             .map(|prediction| prediction as &dyn Check),

@@ -20,11 +20,11 @@ pub mod sudo;
 mod urls;
 pub mod version;
 
-use crate::fleet::Login;
+use crate::fleet::{Additions, Login};
 use std::path::Path;
 use std::sync::LazyLock;
 use swarm_catalogue::ErrorSource;
-use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::judge::{Diagnosis, ExaminedHost};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_model::Check;
@@ -35,13 +35,16 @@ use swarm_terminal::error::ExpectedError;
 pub use crate::fleet::collect;
 pub use crate::request::ExtraFacts;
 pub use matrix::matrix;
-pub use question::{asking, examination, examination_by};
-pub use swarm_diagnosis::{diagnose, diagnose_by, members, offline, together};
+pub use question::{examination, examination_by, scope_for_question};
+pub use swarm_diagnosis::{diagnose, diagnose_by, diagnose_hosts, offline, read_hosts};
 pub use urls::{masking_listed, request_listed, requesting};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
-pub use self::ExtraFacts as Asked;
+pub use self::{
+    ExtraFacts as Asked, diagnose_hosts as together, read_hosts as members,
+    scope_for_question as asking,
+};
 
 /// How many reasons an error lists if no node could be examined.
 const MAX_LISTED: usize = 5;
@@ -65,7 +68,11 @@ pub async fn examine(
             source: requesting(&run.source, policy),
             ..run.clone()
         };
-        return all_nodes(gather(&run).await?, policy);
+        let additions = Additions {
+            hosts: &[],
+            policy: Some(policy),
+        };
+        return all_nodes(gather_with(&run, additions).await?, policy);
     }
 
     this_host(run, policy, asked, None).await
@@ -80,7 +87,7 @@ pub async fn this_host(
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let source = requesting(&run.source, policy);
     let member = live(&source, run.save.as_deref(), policy, asked).await?;
-    Ok(swarm_diagnosis::alone(member, further, policy))
+    Ok(swarm_diagnosis::diagnose_host(member, further, policy))
 }
 
 /// Whether this host alone is examined as it is now, rather than a bundle, another host or the files of another system.
@@ -92,14 +99,14 @@ pub fn is_live(run: &Run) -> bool {
 
 /// Collects the facts of all nodes.
 pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
-    gather_with_hosts(run, &[]).await
+    gather_with(run, Additions::default()).await
 }
 
-/// Collects the facts of all nodes, and of the hosts at these further addresses.
+/// Collects the facts of all nodes, with these additions.
 #[doc(hidden)]
-pub async fn gather_with_hosts(
+pub async fn gather_with(
     run: &Run,
-    further_hosts: &[std::net::IpAddr],
+    additions: Additions<'_>,
 ) -> Result<fleet::Gathered, ExpectedError> {
     let progress = run.output.wants_progress();
     let wanted = fleet::Wanted {
@@ -107,12 +114,12 @@ pub async fn gather_with_hosts(
         progress,
         ..fleet::Wanted::default()
     };
-    fleet::gather_with_hosts(
+    fleet::gather_with(
         &run.source,
         &run.fleet,
         ExtraFacts::with_clocks(),
         wanted,
-        further_hosts,
+        additions,
     )
     .await
 }
@@ -123,7 +130,7 @@ pub async fn live(
     save: Option<&Path>,
     policy: &Policy,
     asked: ExtraFacts,
-) -> Result<Member, ExpectedError> {
+) -> Result<ExaminedHost, ExpectedError> {
     // The embedded tables are parsed in the background. If no thread can be started, each is parsed on its first use.
     let _ = std::thread::Builder::new().spawn(parse_tables);
 
@@ -131,7 +138,7 @@ pub async fn live(
     if let Some(path) = save {
         swarm_bundle::write(&bundle, path)?;
     }
-    Ok(Member::collected(bundle))
+    Ok(ExaminedHost::collected(bundle))
 }
 
 /// Parses the embedded tables that every run needs, while the collectors wait for the engine.
@@ -150,7 +157,7 @@ pub fn all_nodes(
         members, missing, ..
     } = gathered;
     let (snapshot, mut diagnosis) =
-        together(members, policy).ok_or_else(|| no_node_examined_error(&missing))?;
+        diagnose_hosts(members, policy).ok_or_else(|| no_node_examined_error(&missing))?;
     fleet::report(&mut diagnosis, &missing);
     Ok((snapshot, diagnosis))
 }

@@ -2,7 +2,7 @@
 
 use crate::{ExtraFacts, fleet};
 use std::time::Duration;
-use swarm_diagnosis::judge::{Member, Profile};
+use swarm_diagnosis::judge::{ExaminedHost, HostSummary};
 use swarm_diagnosis::matrix::Matrix;
 use swarm_diagnosis::policy::Policy;
 use swarm_options::{Layout, Source};
@@ -14,7 +14,7 @@ const DEFAULT_CAPTURE_TIME: Duration = Duration::from_secs(30);
 /// Measures the paths from each node that the options name, and returns one matrix for each.
 pub async fn matrix(options: &swarm_options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
     if !options.bundle.is_empty() {
-        return Ok(build_matrices(crate::members(&options.bundle)?));
+        return Ok(build_matrices(crate::read_hosts(&options.bundle)?));
     }
 
     let asked = ExtraFacts::with_clocks();
@@ -24,7 +24,7 @@ pub async fn matrix(options: &swarm_options::Matrix) -> Result<Vec<Matrix>, Expe
     };
     if !options.fleet.all_nodes {
         let bundle = fleet::collect(&source, &Policy::default(), asked).await?;
-        return Ok(vec![build_matrix(&Member::of(bundle))]);
+        return Ok(vec![build_matrix(&ExaminedHost::of(bundle))]);
     }
 
     let wanted = fleet::Wanted {
@@ -38,17 +38,17 @@ pub async fn matrix(options: &swarm_options::Matrix) -> Result<Vec<Matrix>, Expe
     Ok(matrices)
 }
 
-fn build_matrix(member: &Member) -> Matrix {
+fn build_matrix(member: &ExaminedHost) -> Matrix {
     Matrix::of(&member.snapshot, member.manifest.took_ms)
 }
 
-fn build_matrices(mut members: Vec<Member>) -> Vec<Matrix> {
+fn build_matrices(mut members: Vec<ExaminedHost>) -> Vec<Matrix> {
     if members.len() < 2 {
         return members.iter().map(build_matrix).collect();
     }
 
     // A worker knows its peers only by their addresses, so the other nodes supply the names.
-    let profiles: Vec<Profile> = members.iter().map(Profile::of).collect();
+    let profiles: Vec<HostSummary> = members.iter().map(HostSummary::of).collect();
     let names = swarm_diagnosis::judge::names(&profiles);
 
     members.sort_by_key(|member| member.manifest.host.clone());

@@ -34,7 +34,7 @@ async fn collect_and_judge(
     policy: &Policy,
 ) -> Result<Examination, ExpectedError> {
     if !scope.bundle.is_empty() {
-        return Examination::with_policy(crate::members(&scope.bundle)?, policy);
+        return Examination::with_policy(crate::read_hosts(&scope.bundle)?, policy);
     }
 
     // The source also gets the URLs that the policy wants requested.
@@ -55,9 +55,20 @@ async fn collect_and_judge(
         save,
         ..fleet::Wanted::default()
     };
+    let additions = fleet::Additions {
+        hosts: &[],
+        policy: Some(policy),
+    };
     let fleet::Gathered {
         members, missing, ..
-    } = fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
+    } = fleet::gather_with(
+        &source,
+        &scope.fleet,
+        ExtraFacts::default(),
+        wanted,
+        additions,
+    )
+    .await?;
 
     let mut examination = Examination::with_policy(members, policy)
         .map_err(|_| crate::no_node_examined_error(&missing))?;
@@ -66,7 +77,7 @@ async fn collect_and_judge(
 }
 
 /// Adds to a scope the probe, the request or the details that a question needs.
-pub fn asking(scope: &Scope, question: Question) -> Scope {
+pub fn scope_for_question(scope: &Scope, question: Question) -> Scope {
     let mut scope = scope.clone();
     match question {
         Question::Connection { client, host, port } => {

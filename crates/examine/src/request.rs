@@ -1,7 +1,7 @@
 //! Turns the options of a command into those of the collectors.
 
 use std::time::Duration;
-use swarm_collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
+use swarm_collect::{Endpoint, EndpointError, Options, Program, Session, StackFile, Target};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::Bundle;
@@ -79,17 +79,20 @@ pub(crate) async fn collect_from(
 async fn collect_with(mut options: Options, policy: &Policy) -> Result<Bundle, ExpectedError> {
     options.api_only = policy.selection.coverage().api_only;
 
-    let programs = policy
-        .catalogue
-        .programs()
-        .filter(|check| policy.selection.judges(check.meta()));
-    options.programs = programs.map(|check| check.program.clone()).collect();
+    options.programs = programs_of(policy);
     options.needs.retain(|need| match need {
         FactGroup::Programs => !options.programs.is_empty(),
         need => policy.selection.needs(*need),
     });
 
     Ok(Session::open(options).await.bundle().await)
+}
+
+/// The check programs that the policy selects.
+pub(crate) fn programs_of(policy: &Policy) -> Vec<Program> {
+    let programs = policy.catalogue.programs();
+    let selected = programs.filter(|check| policy.selection.judges(check.meta()));
+    selected.map(|check| check.program.clone()).collect()
 }
 
 fn read_variable(name: &str) -> Option<String> {

@@ -1,6 +1,6 @@
 //! Compares the swarm before and after a fix, to find the losses that the fix has caused and its forecast did not name.
 //!
-//! A [`Comparison`] answers two questions:
+//! A [`StateBeforeFix`] answers two questions:
 //!
 //! - Is the fix to blame for a vital (something that has to work, such as a service or a route) that has broken?
 //! - Has anything been lost? Each restarted node must still have its membership and its plain containers (those that are not
@@ -20,7 +20,7 @@ use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
-use swarm_model::vitals::{Part, Vital};
+use swarm_model::vitals::{Component, Vital};
 use swarm_model::{CheckContext, Subject};
 
 /// The losses after which a workload is not expected to run.
@@ -33,7 +33,7 @@ const STAYS_DOWN: [LossKind; 4] = [
 
 /// The state of the swarm when a plan was made. The default has no such state, and blames the fix for any change.
 #[derive(Default)]
-pub(crate) struct Comparison {
+pub(crate) struct StateBeforeFix {
     before: Option<Snapshot>,
     impacts: Vec<Impact>,
     /// The nodes on which dockerd may have stopped.
@@ -54,7 +54,7 @@ struct BeforeAndAfter<'a> {
     after: CheckContext<'a>,
 }
 
-impl Comparison {
+impl StateBeforeFix {
     pub(crate) fn new(before: Snapshot, accepted: &Forecast) -> Self {
         Self {
             before: Some(before),
@@ -477,7 +477,7 @@ fn newly_failed_tasks<'a>(
 /// The subject of a vital, the server that it leads to, and the subjects of the causes that have broken it.
 fn involved_subjects(vital: &Vital, diagnosis: &Diagnosis) -> Vec<Subject> {
     let mut subjects = vec![vital.part.subject()];
-    if let Part::Route(to) | Part::Dependency(to) = &vital.part {
+    if let Component::Route(to) | Component::Dependency(to) = &vital.part {
         subjects.push(Subject::workload(&to.server));
     }
     if vital.state() == swarm_diagnosis::why::State::Broken {

@@ -1,7 +1,7 @@
 //! The one way from a plan to the executor: forecast it, decide on the forecast, and admit the plan.
 //!
-//! The executor takes only a [`Cleared`] plan. That comes only from a [`Clearance`], and a clearance
-//! only from [`Assessment::decide`], on this node or on the one that has sent an order.
+//! The executor takes only a [`Approved`] plan. That comes only from a [`Approval`], and a clearance
+//! only from [`PlanForecast::decide`], on this node or on the one that has sent an order.
 
 pub use crate::consent::Permission;
 pub use crate::preview::Preview;
@@ -10,8 +10,8 @@ use crate::consent::Consent;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
-use crate::ops::Planned;
-use crate::unattended::Doubt;
+use crate::ops::PlannedOperations;
+use crate::unattended::UnmetCondition;
 use serde::{Deserialize, Serialize};
 use swarm_facts::{NodeName, Snapshot};
 use swarm_forecast::{Forecast, Loss, LossKind, Site};
@@ -19,13 +19,13 @@ use swarm_model::CheckContext;
 use swarm_options::Level;
 
 /// The forecast of some plans, bound to their digests.
-pub struct Assessment {
+pub struct PlanForecast {
     forecast: Forecast,
     digests: Vec<String>,
 }
 
 /// The level that a plan needs, and the permission that the command line gives.
-pub struct Terms<'a> {
+pub struct ConsentTerms<'a> {
     pub(crate) permission: Permission<'a>,
     pub(crate) level: Level,
     /// The check, receipt or command that `--confirm` names.
@@ -40,16 +40,16 @@ pub struct Terms<'a> {
 
 /// The decision to apply some plans, at the cost that their forecast has named.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Clearance {
+pub struct Approval {
     digests: Vec<String>,
     #[serde(skip)]
     accepted: Forecast,
 }
 
 /// A plan, or a receipt to undo, whose forecast was decided.
-pub struct Cleared<T>(T);
+pub struct Approved<T>(T);
 
-impl<T> std::ops::Deref for Cleared<T> {
+impl<T> std::ops::Deref for Approved<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -57,7 +57,7 @@ impl<T> std::ops::Deref for Cleared<T> {
     }
 }
 
-impl<'a> Terms<'a> {
+impl<'a> ConsentTerms<'a> {
     /// The terms for a change of this host.
     pub fn new(
         permission: Permission<'a>,
@@ -97,7 +97,7 @@ impl<'a> Terms<'a> {
     }
 }
 
-impl Assessment {
+impl PlanForecast {
     /// Forecasts the parts of several nodes as one plan.
     pub(crate) fn new<'p>(
         previews: impl IntoIterator<Item = (&'p NodeName, &'p Preview)>,
@@ -131,7 +131,7 @@ impl Assessment {
     }
 
     /// Adds the reasons why the plans may not run unattended.
-    pub(crate) fn add_doubts(&mut self, doubts: impl IntoIterator<Item = Doubt>) {
+    pub(crate) fn add_doubts(&mut self, doubts: impl IntoIterator<Item = UnmetCondition>) {
         self.forecast.add_all(doubts.into_iter().map(Loss::from));
     }
 
@@ -165,9 +165,9 @@ impl Assessment {
     /// If they are refused, or with the error of `ask`.
     pub async fn decide<E: From<FixError>>(
         self,
-        terms: &Terms<'_>,
+        terms: &ConsentTerms<'_>,
         ask: impl AsyncFnOnce(Option<&str>) -> std::result::Result<(), E>,
-    ) -> std::result::Result<Clearance, E> {
+    ) -> std::result::Result<Approval, E> {
         terms.ensure_level()?;
         let losses = &self.forecast.losses;
         if let Some(fatal) = losses.iter().find(|loss| loss.is_fatal()) {
@@ -185,7 +185,7 @@ impl Assessment {
         } else {
             ensure_accepted_by_script(losses, terms)?;
         }
-        Ok(Clearance {
+        Ok(Approval {
             digests: self.digests,
             accepted: self.forecast,
         })
@@ -193,7 +193,7 @@ impl Assessment {
 }
 
 /// Fails unless the command line of an unattended run accepts the losses. Any loss needs the consent of a destructive plan.
-fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
+fn ensure_accepted_by_script(losses: &[Loss], terms: &ConsentTerms<'_>) -> Result<()> {
     // A label forbids unattended fixes, and no option overrides it.
     if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
         return Err(FixError::Refused(format!(
@@ -202,7 +202,7 @@ fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
         )));
     }
 
-    let Terms {
+    let ConsentTerms {
         confirm_id,
         node,
         level_option,
@@ -223,14 +223,14 @@ fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
     }
 }
 
-impl Clearance {
+impl Approval {
     /// The losses that were accepted.
     pub(crate) fn accepted(&self) -> &Forecast {
         &self.accepted
     }
 
     /// Carries the decision over to a later forecast of the same change, unless that has a further loss.
-    pub(crate) fn renew(self, later: Assessment) -> Result<Self> {
+    pub(crate) fn renew(self, later: PlanForecast) -> Result<Self> {
         match later
             .forecast
             .losses
@@ -252,15 +252,15 @@ impl Clearance {
     ///
     /// # Errors
     /// If the decision was about another plan.
-    pub fn admit(&self, planned: Planned) -> Result<Cleared<Planned>> {
+    pub fn admit(&self, planned: PlannedOperations) -> Result<Approved<PlannedOperations>> {
         self.ensure_covers(&planned.digest())?;
-        Ok(Cleared(planned))
+        Ok(Approved(planned))
     }
 
-    pub(crate) fn admit_undo(&self, record: Record) -> Result<Cleared<Record>> {
+    pub(crate) fn admit_undo(&self, record: Record) -> Result<Approved<Record>> {
         // The preview of an undo has the ID of its receipt as its digest.
         self.ensure_covers(&record.id)?;
-        Ok(Cleared(record))
+        Ok(Approved(record))
     }
 
     fn ensure_covers(&self, digest: &String) -> Result<()> {

@@ -1,12 +1,11 @@
 //! The main loop of `--fix`: examines the swarm, and holds a conversation about each root cause in turn.
 
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::consent::{Consent, Permission, ensure_terminal};
 use crate::context::FixContext;
 use crate::conversation::{Conversation, ConversationEnd};
-use crate::ended::Ended;
 use crate::error::{Expected, FixError};
-use crate::goal::Goal;
+use crate::fix_result::FixResult;
 use crate::journal::Record;
 use crate::plan::Plan;
 use crate::problem::Problem;
@@ -15,6 +14,7 @@ use crate::session::{
 };
 use crate::show;
 use crate::signals::Interrupts;
+use crate::success_criteria::SuccessCriteria;
 use crate::system::real::{RealSystem, not_on_engine_host};
 use crate::system::replay::Replay;
 use crate::unsettled::UnseenTasks;
@@ -53,7 +53,7 @@ pub fn fix<'a>(
     scope: Scope<'a>,
     policy: &'a Policy,
     console: &'a Console,
-) -> LocalBoxFuture<'a, Expected<Ended>> {
+) -> LocalBoxFuture<'a, Expected<FixResult>> {
     Box::pin(async move {
         let interrupts = Interrupts::default();
         interrupts.answer_on(console);
@@ -147,7 +147,7 @@ fn ensure_can_apply(run: &Run, fixing: &Fixing) -> Expected<()> {
 ///
 /// A move that the command line asks for and a dry run each replace the main loop. Otherwise, the work of interrupted runs is
 /// finished first, and then each root cause gets its turn.
-async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
+async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
     let mut swarm = session.examine().await?;
     if session.forces_cluster {
         swarm.ask_for_new_cluster()?;
@@ -172,12 +172,12 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
     if let Some(offer) = offer {
         return match Box::pin(session.propose_move(offer, &swarm, &context)).await? {
             Some(agreed) => Box::pin(session.move_swarm(agreed, &mut context)).await,
-            None => Ok(Ended::without_changes(swarm.diagnosis)),
+            None => Ok(FixResult::without_changes(swarm.diagnosis)),
         };
     }
     if is_preview_only(session.fix_options) {
         session.show_plans(&swarm.diagnosis, &context).await?;
-        return Ok(Ended::without_changes(swarm.diagnosis));
+        return Ok(FixResult::without_changes(swarm.diagnosis));
     }
 
     let mut tally = Tally::default();
@@ -186,7 +186,7 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
         swarm = session.examine().await?;
     }
     if let Some(check) = session.unfinished_move(&swarm, &context).await? {
-        return Box::pin(session.finish_move(check, Comparison::default(), &context)).await;
+        return Box::pin(session.finish_move(check, StateBeforeFix::default(), &context)).await;
     }
 
     // The problems of a swarm that is starting may pass by themselves. Wait for that, unless one can be fixed right away.
@@ -201,7 +201,7 @@ async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
 }
 
 /// Holds the conversations on a recording.
-pub(crate) async fn run_recorded(mut session: Session<'_>, replay: &Replay) -> Expected<Ended> {
+pub(crate) async fn run_recorded(mut session: Session<'_>, replay: &Replay) -> Expected<FixResult> {
     let swarm = session.examine().await?;
     let here = swarm.here().cloned().unwrap_or_default();
     let mut context = session.context(replay, here, &swarm).await;
@@ -229,7 +229,7 @@ async fn resume_interrupted(
     tally: &mut Tally,
 ) -> Expected<bool> {
     let verify = async |record: &Record| {
-        let goal = Goal::without_vitals(Problem::of_receipt(record));
+        let goal = SuccessCriteria::without_vitals(Problem::of_receipt(record));
         // The check of the interrupted fix has to run, whichever checks are selected now.
         let policy = session.policy.clone().for_one();
         session
@@ -242,7 +242,7 @@ async fn resume_interrupted(
     let outcomes = sequence.resume(verify).await?;
 
     tally.engine_restarted_at = sequence.engine_restarted_at;
-    tally.interrupted_expiries = sequence.interrupted_expiries;
+    tally.reverts_of_interrupted = sequence.reverts_of_interrupted;
     Ok(!outcomes.is_empty())
 }
 
@@ -259,7 +259,7 @@ async fn fix_and_summarize(
     mut swarm: Swarm,
     context: &mut FixContext<'_>,
     mut tally: Tally,
-) -> Expected<Ended> {
+) -> Expected<FixResult> {
     let causes = swarm.diagnosis.findings.iter();
     tally.earlier_causes = causes.map(|cause| cause.finding.clone()).collect();
     let unseen_tasks = match fix_each_cause(session, &mut swarm, context, &mut tally).await? {

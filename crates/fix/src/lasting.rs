@@ -10,25 +10,25 @@ pub use crate::spec::Owner;
 /// The event that undoes a temporary fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Until {
+pub(crate) enum RevertingEvent {
     Deploy,
     Reboot,
 }
 
 /// One reason why a fix is temporary.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Expiry {
-    pub(crate) until: Until,
+pub(crate) struct RevertReason {
+    pub(crate) until: RevertingEvent,
     /// How to make the fix last, as an imperative.
     pub(crate) advice: String,
     /// The text to paste.
     pub(crate) lines: Vec<String>,
 }
 
-impl Expiry {
+impl RevertReason {
     pub(crate) fn at_reboot(advice: impl Into<String>, lines: Vec<String>) -> Self {
         Self {
-            until: Until::Reboot,
+            until: RevertingEvent::Reboot,
             advice: advice.into(),
             lines,
         }
@@ -74,7 +74,7 @@ impl Expiry {
         }
 
         Some(Self {
-            until: Until::Deploy,
+            until: RevertingEvent::Deploy,
             advice,
             lines,
         })
@@ -87,9 +87,12 @@ impl Expiry {
 }
 
 /// Says how long a fix lasts, such as "until the next deploy". `None` for a permanent fix.
-pub(crate) fn describe_duration(expiries: &[Expiry]) -> Option<&'static str> {
+pub(crate) fn describe_duration(expiries: &[RevertReason]) -> Option<&'static str> {
     let ends_at = |event| expiries.iter().any(|expiry| expiry.until == event);
-    match (ends_at(Until::Deploy), ends_at(Until::Reboot)) {
+    match (
+        ends_at(RevertingEvent::Deploy),
+        ends_at(RevertingEvent::Reboot),
+    ) {
         (false, false) => None,
         (true, false) => Some("until the next deploy"),
         (false, true) => Some("until the next reboot"),

@@ -11,26 +11,26 @@
 //! Start reading at [`fix`], which holds a conversation about each root cause. Operations reach the host through the
 //! [`system::System`] in their [`FixContext`], so that tests can run them on a fake host.
 
-mod aftermath;
+mod after_new_cluster;
+mod after_restart;
 mod api;
 pub mod backup;
-mod comeback;
 mod comparison;
 mod consent;
 mod context;
 mod conversation;
 pub mod decision;
 mod driver;
-mod ended;
 mod engine_unit;
 pub mod error;
-mod goal;
+mod fix_result;
 mod history;
 mod interrupted;
 mod journal;
 pub mod lasting;
 mod lock;
 mod moved_tags;
+mod node_changes;
 mod ops;
 mod order;
 mod orphans;
@@ -49,18 +49,18 @@ pub mod show;
 mod signals;
 pub mod spec;
 pub mod stack_file;
+mod success_criteria;
 pub mod system;
 mod temporary;
 mod unattended;
 mod undo;
 mod unsettled;
 mod waiting;
-mod work;
 mod workload;
 
 pub use context::FixContext;
 pub use driver::{Scope, fix};
-pub use ended::Ended;
+pub use fix_result::FixResult;
 pub use history::history;
 pub use interrupted::{interrupted_fixes, interrupted_fixes_on, note_interrupted_fixes};
 pub use order::{serve_order, serve_preview};

@@ -4,17 +4,17 @@
 //! The receipt, which is the journal for a rollback, stays on that node.
 
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Permission, Preview, Terms};
+use crate::decision::{Approval, ConsentTerms, Permission, PlanForecast, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome};
 use crate::lock::StateLock;
-use crate::ops::Planned;
+use crate::node_changes::{HostSteps, LocalExecutor, NodeChanges};
+use crate::ops::PlannedOperations;
 use crate::plan::Plan;
 use crate::restart;
-use crate::sequence::Heading;
+use crate::sequence::FixDescription;
 use crate::signals::Interrupts;
 use crate::system::real::RealSystem;
-use crate::work::{HostSteps, LocalExecutor, Work};
 use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -39,15 +39,15 @@ const MAX_BYTES: u64 = 1 << 20;
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Order {
     /// Changes nothing. The answer is a [`Preview`].
-    Preview(Work),
+    Preview(NodeChanges),
     /// Applies the work if it still has the digest of its preview. The answer is the id of a receipt that is still open.
     Apply {
-        work: Work,
+        work: NodeChanges,
         digest: String,
         /// The decision on its forecast. Releases before 1.2 send none.
-        clearance: Option<Clearance>,
+        clearance: Option<Approval>,
         #[serde(flatten)]
-        heading: Box<Heading>,
+        heading: Box<FixDescription>,
     },
     /// Closes that receipt, or rolls it back. The answer is the [`Outcome`]. 1.0.0 sends only `is_fixed`.
     Close {
@@ -128,7 +128,7 @@ impl Order {
             Self::Recall => {
                 match journal::records(executor.receipts, executor.context.system)?.pop() {
                     Some((_, newest)) => Ok(json!(newest?.begun.shown)),
-                    None => Ok(json!(journal::Shown::default())),
+                    None => Ok(json!(journal::ShownChanges::default())),
                 }
             }
         }
@@ -174,10 +174,10 @@ impl Order {
 
 /// Applies a plan if it is the one that was previewed. Returns the ID of its open receipt.
 async fn apply(
-    planned: Planned,
+    planned: PlannedOperations,
     previewed_digest: &str,
-    clearance: Option<Clearance>,
-    heading: Heading,
+    clearance: Option<Approval>,
+    heading: FixDescription,
     executor: &LocalExecutor<'_>,
 ) -> Result<String> {
     if planned.digest() != previewed_digest {
@@ -195,12 +195,12 @@ async fn apply(
 
 /// Decides on an order that came without a forecast. Nobody can be asked here, so any loss is a refusal.
 async fn decide_alone(
-    planned: &Planned,
+    planned: &PlannedOperations,
     check: &str,
     context: &FixContext<'_>,
-) -> Result<Clearance> {
+) -> Result<Approval> {
     let assessment =
-        Assessment::of_this_host(&Preview::new(planned, context).await?, context).await?;
+        PlanForecast::of_this_host(&Preview::new(planned, context).await?, context).await?;
     if let Some(loss) = assessment.forecast().losses.first() {
         return Err(FixError::Refused(format!(
             "{}. Run `swarm-doctor run --fix` on {}",
@@ -215,7 +215,7 @@ async fn decide_alone(
     };
     assessment
         .decide(
-            &Terms::new(permission, Level::Safe, check, context),
+            &ConsentTerms::new(permission, Level::Safe, check, context),
             async |_| Err(FixError::Declined),
         )
         .await
@@ -225,7 +225,11 @@ fn failed(why: impl ToString) -> FixError {
     FixError::Failed(why.to_string())
 }
 
-async fn plan_work(mut work: Work, executor: &LocalExecutor<'_>, run: &Run) -> Result<Planned> {
+async fn plan_work(
+    mut work: NodeChanges,
+    executor: &LocalExecutor<'_>,
+    run: &Run,
+) -> Result<PlannedOperations> {
     if let Some(host) = &mut work.host {
         host.steps = Box::pin(find_local_steps(host, run)).await?;
     }
@@ -286,9 +290,9 @@ pub fn serve_preview<'a>(run: &'a Run, check: &'a str) -> LocalBoxFuture<'a, Exp
             may_disrupt,
             steps: Vec::new(),
         };
-        Order::Preview(Work {
+        Order::Preview(NodeChanges {
             host: Some(host),
-            ..Work::default()
+            ..NodeChanges::default()
         })
         .serve(run)
         .await

@@ -3,12 +3,12 @@
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::journal::Record;
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use crate::moved_tags;
-use crate::ops::{Operation, Planned, Reversal};
+use crate::ops::{Operation, PlannedOperations, Reversal};
 use crate::restart;
 use crate::spec::diff::ServiceDiff;
-use crate::unattended::Condition;
+use crate::unattended::UnattendedRule;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -28,9 +28,9 @@ pub struct Preview {
     pub(crate) impacts: Vec<Impact>,
     /// What has to hold for the plan to run unattended.
     #[serde(default = "unknown_conditions")]
-    pub(crate) conditions: Vec<Condition>,
+    pub(crate) conditions: Vec<UnattendedRule>,
     pub(crate) services: Vec<ServiceDiff>,
-    pub(crate) expiries: Vec<Expiry>,
+    pub(crate) expiries: Vec<RevertReason>,
     /// Only earlier releases read this. The conditions give the level.
     is_disruptive: bool,
     /// The plan stops or starts dockerd or its swarm component, so the tasks of the node start again.
@@ -56,10 +56,10 @@ fn unknown_impacts() -> Vec<Impact> {
     )]
 }
 
-fn unknown_conditions() -> Vec<Condition> {
+fn unknown_conditions() -> Vec<UnattendedRule> {
     let intent =
         "the plan is right, although an older swarm-doctor has made it and does not say why";
-    vec![Condition::Decision(intent.into())]
+    vec![UnattendedRule::Decision(intent.into())]
 }
 
 impl Preview {
@@ -67,7 +67,7 @@ impl Preview {
     ///
     /// # Errors
     /// If a saved specification or file cannot be read.
-    pub async fn new(planned: &Planned, context: &FixContext<'_>) -> Result<Self> {
+    pub async fn new(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<Self> {
         let mut impacts = planned.further_impacts.clone();
         let mut conditions = Vec::new();
         for operation in &planned.operations {
@@ -124,7 +124,7 @@ impl Preview {
         })
     }
 
-    fn with_impacts(planned: &Planned, impacts: Vec<Impact>) -> Self {
+    fn with_impacts(planned: &PlannedOperations, impacts: Vec<Impact>) -> Self {
         let operations = || planned.operations.iter();
         let undo = operations().map(|operation| match operation.reversal() {
             // `RevertLast` only starts dockerd again, and a finished fix has already done that.

@@ -2,7 +2,7 @@
 
 use crate::consent::Permission;
 use crate::driver;
-use crate::ended::Ended;
+use crate::fix_result::FixResult;
 use crate::recording::Recording;
 use crate::session::{Mode, Session};
 use crate::signals::Interrupts;
@@ -21,7 +21,7 @@ pub async fn replay(
     recording: Recording,
     agrees: bool,
     console: &Console,
-) -> Result<Ended, ExpectedError> {
+) -> Result<FixResult, ExpectedError> {
     let replay = Replay::new(recording, agrees);
     let run = Run::default();
     let policy = Policy::default();

@@ -1,7 +1,7 @@
 //! Finds the impacts of restarting dockerd that only this host knows. They take too long to read in an ordinary run.
 
+use crate::after_restart::read_node_key;
 use crate::api::{items, path_segment, swarm_state, text};
-use crate::comeback::read_node_key;
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::ops::TASK_DATABASE;

@@ -2,12 +2,12 @@
 //!
 //! A [`Receipt`] is the open journal of one fix, and a [`Record`] is its parsed content. `record.begun` is the journal's header.
 
-use crate::comeback;
+use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::Cleared;
+use crate::decision::Approved;
 use crate::error::{FixError, Result};
 use crate::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
-use crate::ops::{Operation, Planned, Reversal, settle_new_cluster, start_engine};
+use crate::ops::{Operation, PlannedOperations, Reversal, settle_new_cluster, start_engine};
 use crate::system::Identity;
 use crate::waiting::SILENCE;
 use crate::workload;
@@ -20,7 +20,7 @@ use swarm_terminal::{Console, MessageKind};
 /// # Errors
 /// If an operation fails or a signal arrives. The caller then rolls back.
 pub(super) async fn apply_all(
-    planned: &Cleared<Planned>,
+    planned: &Approved<PlannedOperations>,
     receipt: &mut Receipt<'_>,
     context: &FixContext<'_>,
     console: &Console,
@@ -42,8 +42,12 @@ pub(super) async fn apply_all(
         receipt.note(&Event::Applied)?;
     }
 
-    comeback::unlock_and_start_containers(&receipt.record()?.begun.containers, context, console)
-        .await;
+    after_restart::unlock_and_start_containers(
+        &receipt.record()?.begun.containers,
+        context,
+        console,
+    )
+    .await;
     Ok(())
 }
 
@@ -142,7 +146,7 @@ pub(super) async fn revert_all(
         }
     }
 
-    comeback::unlock_and_start_containers(containers, context, console).await;
+    after_restart::unlock_and_start_containers(containers, context, console).await;
     if let Err(error) = journal_result.and(receipt.close(outcome).await) {
         console.say(
             MessageKind::Bad,
@@ -280,7 +284,8 @@ pub(super) async fn recover(
         if was_creating_cluster && let Err(error) = settle_new_cluster(context).await {
             console.say(MessageKind::Bad, &error.to_string());
         }
-        comeback::unlock_and_start_containers(&record.begun.containers, context, console).await;
+        after_restart::unlock_and_start_containers(&record.begun.containers, context, console)
+            .await;
         return Ok(Interrupted::ToVerify);
     }
 

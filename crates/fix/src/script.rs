@@ -149,7 +149,7 @@ fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Op
     }
     // A loss that only an alternative step would cause does not count.
     if let Some(remedy) = &plan.finding.remedy
-        && remedy.losses_of_main_way().next().is_some()
+        && remedy.losses_of_main_steps().next().is_some()
     {
         return Some("the loss above needs your decision".to_owned());
     }

@@ -1,16 +1,16 @@
 //! The sequence of one fix: record it, apply it, verify it, and roll it back if it did not help.
 //!
-//! The caller supplies a plan that the user has agreed to ([`Cleared`]), and the verification. Each fix has a receipt: its
+//! The caller supplies a plan that the user has agreed to ([`Approved`]), and the verification. Each fix has a receipt: its
 //! journal and its backups. The receipt stays open until the fix is verified or rolled back.
 
-use crate::aftermath::show_aftermath;
+use crate::after_new_cluster::show_way_back;
+use crate::after_restart;
 use crate::api::path_segment;
-use crate::comeback;
 use crate::context::FixContext;
-use crate::decision::Cleared;
+use crate::decision::Approved;
 use crate::error::{FixError, Result};
 use crate::journal::{self, Event, Receipt, ReceiptHeader};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use crate::ops::Operation;
 use crate::run::{self, Interrupted};
 use crate::show;
@@ -22,24 +22,24 @@ use std::time::Duration;
 use swarm_model::Step;
 use swarm_terminal::{Console, MessageKind};
 
-pub use crate::goal::Verification;
-pub use crate::journal::{Outcome, Record, Shown};
-pub use crate::ops::Planned;
+pub use crate::journal::{Outcome, Record, ShownChanges};
+pub use crate::ops::PlannedOperations;
+pub use crate::success_criteria::Verification;
 
 /// Carries out fixes on one host.
-pub struct Sequence<'a> {
+pub struct FixRunner<'a> {
     context: &'a FixContext<'a>,
     receipts: &'a Path,
     console: &'a Console,
     /// The uptime at which the wait for the tasks ended, if dockerd was stopped or started.
     pub(crate) engine_restarted_at: Option<Duration>,
-    /// What would undo the resumed fixes that were cut off before their stack file was edited, such as the next deploy.
-    pub(crate) interrupted_expiries: Vec<Expiry>,
+    /// A fix that was interrupted before it edited its stack file does not last. These events, such as the next deploy, would revert it.
+    pub(crate) reverts_of_interrupted: Vec<RevertReason>,
 }
 
 /// The description of a fix that its receipt records beside the operations.
 #[derive(Serialize, Deserialize)]
-pub struct Heading {
+pub struct FixDescription {
     /// The id of the check.
     pub check: String,
     /// The subject of the finding.
@@ -50,11 +50,11 @@ pub struct Heading {
     #[serde(default)]
     pub is_shared: bool,
     /// The changes that the user has agreed to.
-    pub shown: Shown,
+    pub shown: ShownChanges,
 }
 
 /// A fix that has failed.
-pub struct Attempt {
+pub struct FailedFix {
     /// `None` if a signal came after an irreversible operation. The next run then verifies the fix.
     pub outcome: Option<Outcome>,
     pub(crate) id: String,
@@ -65,13 +65,17 @@ pub struct Attempt {
 ///
 /// # Errors
 /// If a precondition does not hold. Nothing has been changed then.
-pub async fn prepare(steps: &[Step], backups: &Path, context: &FixContext<'_>) -> Result<Planned> {
-    let planned = Planned::new(steps, context).await?;
+pub async fn prepare(
+    steps: &[Step],
+    backups: &Path,
+    context: &FixContext<'_>,
+) -> Result<PlannedOperations> {
+    let planned = PlannedOperations::new(steps, context).await?;
     planned.ensure_room(backups, context)?;
     Ok(planned)
 }
 
-impl<'a> Sequence<'a> {
+impl<'a> FixRunner<'a> {
     /// The caller has to hold the lock on the folder of the receipts.
     pub fn new(context: &'a FixContext<'a>, receipts: &'a Path, console: &'a Console) -> Self {
         Self {
@@ -79,7 +83,7 @@ impl<'a> Sequence<'a> {
             receipts,
             console,
             engine_restarted_at: None,
-            interrupted_expiries: Vec::new(),
+            reverts_of_interrupted: Vec::new(),
         }
     }
 
@@ -90,9 +94,9 @@ impl<'a> Sequence<'a> {
     /// If the engine is another one by now, or the journal cannot be written.
     pub async fn begin(
         &mut self,
-        heading: Heading,
-        planned: &Cleared<Planned>,
-    ) -> Result<ControlFlow<Attempt, String>> {
+        heading: FixDescription,
+        planned: &Approved<PlannedOperations>,
+    ) -> Result<ControlFlow<FailedFix, String>> {
         let mut receipt = self.open_receipt(heading, planned).await?;
         if let Err(error) = run::apply_all(planned, &mut receipt, self.context, self.console).await
         {
@@ -108,7 +112,11 @@ impl<'a> Sequence<'a> {
         Ok(ControlFlow::Continue(receipt.id))
     }
 
-    async fn open_receipt(&self, heading: Heading, planned: &Planned) -> Result<Receipt<'a>> {
+    async fn open_receipt(
+        &self,
+        heading: FixDescription,
+        planned: &PlannedOperations,
+    ) -> Result<Receipt<'a>> {
         let context = self.context;
         let identity = context.ensure_same_engine().await?;
 
@@ -123,7 +131,7 @@ impl<'a> Sequence<'a> {
         header.shared = heading.is_shared;
         header.shown = heading.shown;
         header.digest = planned.digest();
-        header.containers = comeback::plain_containers(&planned.operations, context).await;
+        header.containers = after_restart::plain_containers(&planned.operations, context).await;
         Receipt::begin(self.receipts, header, context.system)
     }
 
@@ -145,14 +153,18 @@ impl<'a> Sequence<'a> {
                     receipt.mark_as_failed();
                 }
                 receipt.close(outcome).await?;
-                show_aftermath(&record, self.receipts, self.context, self.console).await;
+                show_way_back(&record, self.receipts, self.context, self.console).await;
                 Ok(Some(outcome))
             }
             Err(error) => Ok(self.roll_back_failed(receipt, error).await?.outcome),
         }
     }
 
-    async fn roll_back_failed(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
+    async fn roll_back_failed(
+        &self,
+        mut receipt: Receipt<'_>,
+        error: FixError,
+    ) -> Result<FailedFix> {
         let record = receipt.record()?;
         if !is_safe_to_retry(&error) {
             receipt.mark_as_failed();
@@ -160,10 +172,10 @@ impl<'a> Sequence<'a> {
 
         let is_irreversible = record.find_irreversible(self.context).await.is_some();
         if is_irreversible {
-            show_aftermath(&record, self.receipts, self.context, self.console).await;
+            show_way_back(&record, self.receipts, self.context, self.console).await;
             // A signal does not show that the fix has failed. The receipt stays open, so that the next run verifies it.
             if matches!(error, FixError::Interrupted(_)) {
-                return Ok(Attempt {
+                return Ok(FailedFix {
                     outcome: None,
                     id: record.id,
                     error,
@@ -174,7 +186,7 @@ impl<'a> Sequence<'a> {
         self.console
             .say(MessageKind::Bad, &format!("Rolling back: {error}"));
         let outcome = run::roll_back(&mut receipt, self.context, self.console).await?;
-        Ok(Attempt {
+        Ok(FailedFix {
             outcome: Some(outcome),
             id: record.id,
             error,
@@ -208,7 +220,7 @@ impl<'a> Sequence<'a> {
             self.announce(record, outcome);
             let is_rolled_back = matches!(outcome, Outcome::RolledBack | Outcome::PartlyRolledBack);
             if !is_rolled_back {
-                show_aftermath(record, self.receipts, self.context, self.console).await;
+                show_way_back(record, self.receipts, self.context, self.console).await;
             }
             outcomes.push(outcome);
         }
@@ -267,7 +279,7 @@ impl<'a> Sequence<'a> {
 
     /// A fix edits the stack file in a later receipt of its own. This warns that the interruption may have prevented that edit.
     fn note_missing_stack_edit(&mut self, record: &Record) -> Result<()> {
-        let expiries = &record.begun.shown.expiries_if_cut_off;
+        let expiries = &record.begun.shown.reverts_if_interrupted;
         if expiries.is_empty() {
             return Ok(());
         }
@@ -278,7 +290,7 @@ impl<'a> Sequence<'a> {
             "Its stack file may lack the change, so the next deploy may undo it.",
         );
         show::to_make_it_last(self.console, expiries);
-        self.interrupted_expiries.extend_from_slice(expiries);
+        self.reverts_of_interrupted.extend_from_slice(expiries);
         Ok(())
     }
 

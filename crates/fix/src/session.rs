@@ -18,13 +18,13 @@ use crate::consent::{Consent, Permission};
 use crate::context::FixContext;
 use crate::error::{Expected, Result};
 use crate::lock::StateLock;
-use crate::ops::Planned;
+use crate::node_changes::{LocalExecutor, NodeChanges};
+use crate::ops::PlannedOperations;
 use crate::signals::Interrupts;
 use crate::stack_file::{self, Origin};
 use crate::system::System;
 use crate::system::real::RealSystem;
 use crate::system::replay::Replay;
-use crate::work::{LocalExecutor, Work};
 use std::cell::OnceCell;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -190,7 +190,11 @@ impl Session<'_> {
     }
 
     /// Plans work for this host. A dry run or a recording takes no lock, because that would create the state directory.
-    pub(crate) async fn plan_here(&self, work: &Work, context: &FixContext<'_>) -> Result<Planned> {
+    pub(crate) async fn plan_here(
+        &self,
+        work: &NodeChanges,
+        context: &FixContext<'_>,
+    ) -> Result<PlannedOperations> {
         if !self.fix_options.dry_run && matches!(self.mode, Mode::Live) {
             return self.executor(context)?.plan(work).await;
         }

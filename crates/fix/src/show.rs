@@ -3,15 +3,16 @@
 //! `plan.here` holds the steps that `--fix` applies, and `plan.rest` those that are left to the user.
 //! `Indent(2, 4)` indents the first line by two columns, and the lines that it wraps into by four.
 
-use crate::lasting::{Expiry, describe_duration};
+use crate::lasting::{RevertReason, describe_duration};
 use crate::plan::Plan;
 use std::io;
 use swarm_facts::NodeName;
 use swarm_model::{Evidence, Finding, Remedy, Risk};
 use swarm_options::Level;
+use swarm_report::{risk_line, steps};
 use swarm_terminal::text::sentence;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
-use swarm_terminal::{Console, MessageKind, risk_line, steps};
+use swarm_terminal::{Console, MessageKind};
 
 const DIFF_INDENT: usize = 6;
 
@@ -25,7 +26,7 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
 
     title(console, plan, remedy);
     console.write(|writer| {
-        swarm_terminal::losses(writer, 2, remedy)?;
+        swarm_report::losses(writer, 2, remedy)?;
         if !plan.here.is_empty() {
             write_risk(writer, plan, remedy)?;
             steps(writer, 0, &plan.here)?;
@@ -223,7 +224,7 @@ fn write_diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Resul
 }
 
 /// Prints how long a fix will last.
-pub(crate) fn duration(console: &Console, expiries: &[Expiry]) {
+pub(crate) fn duration(console: &Console, expiries: &[RevertReason]) {
     let duration = match describe_duration(expiries) {
         Some(limit) => Span::new(Style::Yellow, format!("{limit}.")),
         None => Span::plain("through reboots and deploys."),
@@ -231,8 +232,8 @@ pub(crate) fn duration(console: &Console, expiries: &[Expiry]) {
     console.write(|writer| writer.flow(Indent(2, 4), &[Span::plain("Lasts: "), duration]));
 }
 
-pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
-    for Expiry { advice, lines, .. } in expiries {
+pub(crate) fn to_make_it_last(console: &Console, expiries: &[RevertReason]) {
+    for RevertReason { advice, lines, .. } in expiries {
         console.say(
             MessageKind::Plain,
             &format!(
@@ -248,7 +249,7 @@ pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
 pub(crate) fn forecast(console: &Console, forecast: &swarm_forecast::Forecast) {
     console.write(|writer| {
         for loss in &forecast.losses {
-            swarm_terminal::loss(writer, 2, &loss.to_string(), &loss.commands)?;
+            swarm_report::loss(writer, 2, &loss.to_string(), &loss.commands)?;
         }
         for note in &forecast.notes {
             writer.flow(Indent(2, 4), &[Span::plain(note.as_str())])?;

@@ -1,7 +1,7 @@
 //! Reports the fixes that a reboot of this host would undo.
 
 use crate::journal::{self, Outcome};
-use crate::lasting::Until;
+use crate::lasting::RevertingEvent;
 use crate::system::System as _;
 use crate::system::real::RealSystem;
 use std::path::Path;
@@ -37,7 +37,7 @@ pub async fn temporary_fixes(
 
         let expiries = record.begun.shown.expiries.iter();
         let steps_to_make_it_last: Vec<_> = expiries
-            .filter(|expiry| expiry.until == Until::Reboot)
+            .filter(|expiry| expiry.until == RevertingEvent::Reboot)
             .map(|expiry| expiry.step((&host).into()))
             .collect();
         if is_in_effect && !steps_to_make_it_last.is_empty() {

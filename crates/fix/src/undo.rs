@@ -1,11 +1,11 @@
 //! `undo`: reverts a fix, with the same levels, confirmations and refusals as the fix itself.
 
-use crate::comeback;
+use crate::after_restart;
 use crate::consent::{Permission, ask_at_terminal};
 use crate::context::FixContext;
-use crate::decision::{Assessment, Cleared, Terms};
-use crate::ended::Ended;
+use crate::decision::{Approved, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError, Result};
+use crate::fix_result::FixResult;
 use crate::history::{history, last_fix};
 use crate::journal::{self, Event, Outcome, Receipt, Record};
 use crate::lock::StateLock;
@@ -37,7 +37,7 @@ pub fn undo<'a>(
     receipts: &'a Receipts,
     confirmation: &'a Confirmation,
     console: &'a Console,
-) -> LocalBoxFuture<'a, Expected<Ended>> {
+) -> LocalBoxFuture<'a, Expected<FixResult>> {
     Box::pin(async move {
         let may_offer = receipt.is_none() && !confirmation.yes && std::io::stdin().is_terminal();
         let last = if may_offer { last_fix(receipts)? } else { None };
@@ -60,14 +60,16 @@ pub fn undo<'a>(
     })
 }
 
-fn list_receipts(receipts: &Receipts, console: &Console) -> Expected<Ended> {
+fn list_receipts(receipts: &Receipts, console: &Console) -> Expected<FixResult> {
     let (lines, _) = history(receipts)?;
-    console.say(
-        MessageKind::Plain,
-        "Name the receipt to undo: swarm-doctor undo RECEIPT",
-    );
+    let advice = if last_fix(receipts)?.is_some() {
+        "Name the receipt to undo: swarm-doctor undo RECEIPT"
+    } else {
+        "There is no fix left to undo."
+    };
+    console.say(MessageKind::Plain, advice);
     console.lines(&lines);
-    Ok(Ended::with_exit(ExitCode::Usage, String::new()))
+    Ok(FixResult::with_exit(ExitCode::Usage, String::new()))
 }
 
 /// Shows how a receipt would be undone, asks for consent, and undoes it. The caller holds the lock.
@@ -80,18 +82,18 @@ pub async fn undo_receipt(
     confirmation: &Confirmation,
     context: &FixContext<'_>,
     console: &Console,
-) -> Expected<Ended> {
+) -> Expected<FixResult> {
     let record = find_record(receipts, id, context)?;
     if record.outcome == Some(Outcome::RolledBack) {
         let summary = format!("{id} is rolled back already.");
-        return Ok(Ended::with_exit(ExitCode::Healthy, summary));
+        return Ok(FixResult::with_exit(ExitCode::Healthy, summary));
     }
     ensure_reversible(&record, context).await?;
     // An interrupted fix is rolled back even if it needs no undo, because that closes its receipt.
     let is_closed = record.outcome.is_some();
     if record.needs_no_undo() && is_closed {
         let summary = format!("{id} has nothing to undo.");
-        return Ok(Ended::with_exit(ExitCode::Healthy, summary));
+        return Ok(FixResult::with_exit(ExitCode::Healthy, summary));
     }
 
     let operations = operations_to_revert(&record);
@@ -109,7 +111,7 @@ pub async fn undo_receipt(
     let Some(cleared) =
         get_consent(assessment, record, level, confirmation, context, console).await?
     else {
-        return Ok(Ended::with_exit(
+        return Ok(FixResult::with_exit(
             ExitCode::Refused,
             "Nothing was changed.".into(),
         ));
@@ -117,10 +119,10 @@ pub async fn undo_receipt(
 
     if revert_receipt(receipts, &cleared, context, console).await? == Outcome::RolledBack {
         let summary = format!("Undone: {count} of {count} operations of {id}.");
-        Ok(Ended::with_exit(ExitCode::Healthy, summary))
+        Ok(FixResult::with_exit(ExitCode::Healthy, summary))
     } else {
         let summary = format!("{id} is only partly undone.");
-        Ok(Ended::with_exit(ExitCode::Refused, summary))
+        Ok(FixResult::with_exit(ExitCode::Refused, summary))
     }
 }
 
@@ -201,10 +203,14 @@ fn show_undo(record: &Record, operations: &[&Operation], console: &Console) {
 }
 
 /// Forecasts the undo of a receipt. The old problem is expected to come back, so it only gives a warning.
-async fn assess(receipts: &Path, record: &Record, context: &FixContext<'_>) -> Result<Assessment> {
+async fn assess(
+    receipts: &Path,
+    record: &Record,
+    context: &FixContext<'_>,
+) -> Result<PlanForecast> {
     let preview = Preview::of_undo(record, receipts, context).await?;
     let subject = Problem::of_receipt(record).subject;
-    let assessment = Assessment::of_this_host(&preview, context).await?;
+    let assessment = PlanForecast::of_this_host(&preview, context).await?;
     Ok(assessment.tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview)))
 }
 
@@ -219,13 +225,13 @@ fn is_fixed_object(name: &str, subject: &Subject, preview: &Preview) -> bool {
 
 /// Gets the consent to an undo. `None` if the user declines.
 async fn get_consent(
-    assessment: Assessment,
+    assessment: PlanForecast,
     record: Record,
     level: Level,
     confirmation: &Confirmation,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<Option<Cleared<Record>>> {
+) -> Result<Option<Approved<Record>>> {
     let has_terminal = std::io::stdin().is_terminal();
     // A script needs no `--yes` for a safe undo. Naming the receipt is confirmation enough.
     let yes = confirmation.yes || (level == Level::Safe && !has_terminal);
@@ -234,9 +240,9 @@ async fn get_consent(
         level: confirmation.level,
         confirm: &confirmation.confirm,
     };
-    let terms = Terms {
+    let terms = ConsentTerms {
         level_option: "--level ",
-        ..Terms::new(permission, level, &record.id, context)
+        ..ConsentTerms::new(permission, level, &record.id, context)
     };
 
     let hint = format!("--yes --level {} confirms it", level.as_str());
@@ -255,12 +261,13 @@ async fn get_consent(
 
 async fn revert_receipt(
     receipts: &Path,
-    record: &Cleared<Record>,
+    record: &Approved<Record>,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Outcome> {
     let containers =
-        comeback::plain_containers(record.steps.iter().map(|step| &step.operation), context).await;
+        after_restart::plain_containers(record.steps.iter().map(|step| &step.operation), context)
+            .await;
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
     // Writing this event fails on a full disk, and in a journal of the old format. Neither may prevent an undo.
     let _ = receipt.note(&Event::Undoing);

@@ -2,7 +2,7 @@
 //! only because its check cannot see them.
 
 use crate::context::FixContext;
-use crate::workload::{self, Outage};
+use crate::workload::{self, DownReason};
 use std::time::Duration;
 use swarm_diagnosis::judge::{Diagnosis, Status, Verdict};
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
@@ -14,7 +14,7 @@ const TASKS_NOT_BACK: &str = "change/tasks-not-running";
 /// The tasks that the checks cannot see after dockerd was stopped or started.
 #[derive(Default)]
 pub(crate) struct UnseenTasks {
-    outage: Option<Outage>,
+    outage: Option<DownReason>,
     /// The services that had a task on this node, and have none now.
     moved_away: Vec<String>,
 }
@@ -38,7 +38,7 @@ impl UnseenTasks {
         let mut down = services_lacking_tasks(after);
         down.retain(|name| !already_down.contains(name));
         Self {
-            outage: (!down.is_empty()).then_some(Outage::Services(down)),
+            outage: (!down.is_empty()).then_some(DownReason::Services(down)),
             moved_away: Vec::new(),
         }
     }
@@ -181,7 +181,7 @@ mod tests {
         );
         assert_eq!(
             outcome(UnseenTasks {
-                outage: Some(Outage::Services(web())),
+                outage: Some(DownReason::Services(web())),
                 moved_away: web()
             }),
             (2, ExitCode::Unknown)

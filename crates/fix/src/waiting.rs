@@ -10,13 +10,13 @@ pub(crate) const SILENCE: Duration = Duration::from_secs(8);
 const BETWEEN_MESSAGES: Duration = Duration::from_secs(30);
 
 /// The pauses of one loop that waits for the swarm.
-pub(crate) struct Waiting<'a> {
+pub(crate) struct PollTimer<'a> {
     context: &'a FixContext<'a>,
     console: &'a Console,
     next_message_at: Duration,
 }
 
-impl<'a> Waiting<'a> {
+impl<'a> PollTimer<'a> {
     pub(crate) fn begin(context: &'a FixContext<'a>, console: &'a Console) -> Self {
         Self {
             context,

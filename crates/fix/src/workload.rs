@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The reason to believe that tasks are down.
 #[derive(Debug)]
-pub(crate) enum Outage {
+pub(crate) enum DownReason {
     /// The engine cannot say what runs.
     Unknown(FixError),
     /// The node has no session with a manager yet.
@@ -34,7 +34,7 @@ pub(crate) enum Outage {
     NotBackOnWorker(Vec<String>),
 }
 
-impl Outage {
+impl DownReason {
     /// How long it is worth waiting for the outage to end.
     fn max_wait(&self) -> Duration {
         match self {
@@ -48,7 +48,7 @@ impl Outage {
     }
 }
 
-impl fmt::Display for Outage {
+impl fmt::Display for DownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unknown(error) => write!(f, "the tasks of this node may be down ({error})"),
@@ -71,7 +71,7 @@ impl fmt::Display for Outage {
 }
 
 /// Waits for the tasks, and returns what is still down at the time limit or at a signal.
-pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
+pub(crate) async fn wait(context: &FixContext<'_>) -> Option<DownReason> {
     let began = context.system.uptime();
     loop {
         // `None` means that all tasks run, which ends the wait.
@@ -86,29 +86,29 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
 }
 
 /// The current outage, or `None` if all tasks run.
-pub(crate) async fn outage(context: &FixContext<'_>) -> Option<Outage> {
+pub(crate) async fn outage(context: &FixContext<'_>) -> Option<DownReason> {
     ask_engine(context)
         .await
-        .unwrap_or_else(|error| Some(Outage::Unknown(error)))
+        .unwrap_or_else(|error| Some(DownReason::Unknown(error)))
 }
 
-async fn ask_engine(context: &FixContext<'_>) -> Result<Option<Outage>> {
+async fn ask_engine(context: &FixContext<'_>) -> Result<Option<DownReason>> {
     let info = context.get("/info").await?;
     let swarm = &info["Swarm"];
     let is_manager = swarm["ControlAvailable"] == true;
     match text(&swarm["LocalNodeState"]) {
         // The node is in no swarm, so it has no tasks to wait for.
         "inactive" => Ok(None),
-        "pending" => Ok(Some(Outage::Connecting)),
+        "pending" => Ok(Some(DownReason::Connecting)),
         "active" if is_manager => {
             find_outage_on_manager(text(&swarm["NodeID"]).into(), context).await
         }
         "active" => find_outage_on_worker(context).await,
-        _ => Ok(Some(Outage::SwarmStopped)),
+        _ => Ok(Some(DownReason::SwarmStopped)),
     }
 }
 
-async fn find_outage_on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
+async fn find_outage_on_worker(context: &FixContext<'_>) -> Result<Option<DownReason>> {
     let running = services_of(&context.get(RUNNING_CONTAINERS).await?);
     let missing: Vec<String> = match &context.ran_here {
         Some(before) => before.difference(&running).cloned().collect(),
@@ -119,10 +119,13 @@ async fn find_outage_on_worker(context: &FixContext<'_>) -> Result<Option<Outage
         // Some tasks run, and it is not known which others ran before.
         None => Vec::new(),
     };
-    Ok((!missing.is_empty()).then_some(Outage::NotBackOnWorker(missing)))
+    Ok((!missing.is_empty()).then_some(DownReason::NotBackOnWorker(missing)))
 }
 
-async fn find_outage_on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outage>> {
+async fn find_outage_on_manager(
+    id: NodeId,
+    context: &FixContext<'_>,
+) -> Result<Option<DownReason>> {
     let lists = [
         context.get("/nodes").await?,
         context.get("/services").await?,
@@ -156,12 +159,12 @@ struct RestartedManager<'a> {
 }
 
 impl RestartedManager<'_> {
-    fn outage(&self, ctx: &CheckContext<'_>) -> std::result::Result<Option<Outage>, Gap> {
+    fn outage(&self, ctx: &CheckContext<'_>) -> std::result::Result<Option<DownReason>, Gap> {
         // Fail if one of these lists could not be parsed, because the helpers below would take it for empty.
         ctx.snapshot.nodes.get()?;
         ctx.snapshot.tasks.get()?;
         if !is_ready(&self.id, ctx) {
-            return Ok(Some(Outage::Connecting));
+            return Ok(Some(DownReason::Connecting));
         }
 
         // The tasks of a job are meant to end, so they are not waited for.
@@ -177,9 +180,9 @@ impl RestartedManager<'_> {
             .iter()
             .any(|service| !not_replaced(service, ctx).is_empty())
         {
-            return Ok(Some(Outage::Ended(names)));
+            return Ok(Some(DownReason::Ended(names)));
         }
-        Ok((!names.is_empty()).then_some(Outage::Services(names)))
+        Ok((!names.is_empty()).then_some(DownReason::Services(names)))
     }
 
     fn counts_as_down<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {

@@ -3,7 +3,7 @@
 //! If the task's container was examined, its mounts decide. Otherwise the service and its image show whether a loss is possible.
 
 use super::data::{pin_constraint, task_containers};
-use super::{Loss, LossKind, Outlook, Site};
+use super::{Loss, LossKind, SimulatedState, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
@@ -16,7 +16,7 @@ use swarm_model::{ServiceChange, shell_quote};
 pub(crate) fn lost_with_task(
     task: &Task,
     service: &Service,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     // A task that has not started yet has no files but those of its image.
     if task.state != TaskState::Running {
@@ -35,7 +35,10 @@ pub(crate) fn lost_with_task(
 
 /// The container of a task that has ended keeps its volumes until swarm removes it from the history, so an update can still
 /// leave files behind.
-pub(crate) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+pub(crate) fn lost_with_ended_task(
+    service: &Service,
+    outlook: &SimulatedState<'_>,
+) -> Option<Loss> {
     if !outlook.replaces_tasks_of(&service.name) {
         return None;
     }
@@ -59,7 +62,7 @@ pub(crate) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
 fn possible_loss_without_container(
     service: &Service,
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &service.name;
     let present = outlook.present_service(name)?;
@@ -107,7 +110,7 @@ fn gets_anonymous_volume(service: &Service, image_volumes: &[String]) -> bool {
 pub(crate) fn lost_with_container(
     container: &TaskContainer,
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let volumes: Vec<&DataMount> = container
         .mounts
@@ -144,7 +147,7 @@ fn move_to_named_volumes(
     container: &TaskContainer,
     volumes: &[&DataMount],
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Vec<String> {
     let id = shell_quote(&format!("{:.12}", container.id.as_str()));
     let mut commands = vec![format!(

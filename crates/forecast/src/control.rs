@@ -1,7 +1,8 @@
 //! Predicts whether the managers keep their quorum, and whether each node comes back as a working member.
 
 use super::{
-    Forecast, Impact, Loss, LossKind, Outlook, Prevention, Site, membership, pending_settings,
+    Forecast, Impact, Loss, LossKind, Prevention, SimulatedState, Site, membership,
+    pending_settings,
 };
 use swarm_facts::swarm::{LocalState, Node, NodeState};
 use swarm_facts::{Gap, GapReason, NodeId};
@@ -37,7 +38,7 @@ impl Votes {
     }
 }
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     let mut losses = Vec::new();
     for site in outlook.restarted_sites() {
         losses.extend(quorum_lost_during_restart(site, outlook));
@@ -61,7 +62,7 @@ pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     pending_settings::add_losses(outlook, forecast);
 }
 
-fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn quorum_lost_during_restart(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let name = &site.name;
     let nodes = match outlook.ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
@@ -88,7 +89,7 @@ fn quorum_lost_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<
 }
 
 /// Without the node list, a manager that remembers other managers may be needed for their quorum.
-fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<Loss> {
+fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let got_no_answer = matches!(
         gap.why,
         GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
@@ -109,7 +110,7 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<L
     Some(Loss::unknown(LossKind::QuorumGap, name, summary))
 }
 
-fn quorum_lost_by_demoting(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
+fn quorum_lost_by_demoting(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let demoted = outlook
         .ctx
         .node(id)
@@ -128,7 +129,7 @@ fn quorum_lost_by_demoting(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
     Some(Loss::new(LossKind::Quorum, &demoted.name, summary))
 }
 
-fn promoted_node_not_ready(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
+fn promoted_node_not_ready(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let node = outlook.node_after(id)?;
     if node.state == NodeState::Ready {
         return None;
@@ -142,7 +143,7 @@ fn promoted_node_not_ready(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
     ))
 }
 
-fn lock_after_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn lock_after_restart(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let has_autolock = outlook
         .ctx
         .snapshot

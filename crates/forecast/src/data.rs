@@ -3,10 +3,13 @@
 //! An anonymous volume is lost whenever its task is replaced. A named volume or a bound folder ("local data") is left behind
 //! if the new task starts on another node. A "pin", which is a constraint on the node with the data, prevents that.
 //!
-//! The [`Outlook`] holds the swarm before and after the plan, and a [`Fate`] says which tasks of one service stop or move.
+//! The [`SimulatedState`] holds the swarm before and after the plan, and a [`Rescheduling`] says which tasks of one service stop or move.
 
 use super::anonymous_volumes;
-use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
+use super::{
+    Forecast, Impact, Loss, LossKind, Pin, Prevention, Rescheduling, SimulatedState, Site,
+    StrandedData,
+};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
 use swarm_facts::service::{Service, SpecPart, Task};
@@ -19,7 +22,11 @@ use swarm_model::tasks::local_data::{LocalData, data_holders, holders_before_out
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(
+    outlook: &SimulatedState<'_>,
+    fates: &[Rescheduling<'_>],
+    forecast: &mut Forecast,
+) {
     for fate in fates {
         for task in &fate.stopped {
             forecast.add_all(anonymous_volumes::lost_with_task(
@@ -53,7 +60,7 @@ pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &m
 }
 
 /// The managers may have given up a task that still runs, so the node's own list of containers counts too.
-fn add_container_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+fn add_container_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     let knows_placement = outlook.ctx.snapshot.services.peek().is_some()
         && outlook.ctx.snapshot.nodes.peek().is_some();
     // Without the managers' lists, as on a worker, it is unknown whether a service is pinned to this node.
@@ -86,7 +93,11 @@ pub(crate) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]
 }
 
 /// Whether the plan makes the scheduler choose a node for the service.
-fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'_>) -> bool {
+fn gets_new_task(
+    service: &Service,
+    fate: Option<&Rescheduling<'_>>,
+    outlook: &SimulatedState<'_>,
+) -> bool {
     // A global service has no replica count and its tasks never move. A service that is scaled to 0 gets no task.
     let Some(wanted) = outlook
         .service_after(service)
@@ -116,13 +127,13 @@ fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'
     (lacks_task && (gains_node || is_updated)) || brings_workers_back
 }
 
-fn was_eligible(node: &Node, service: &Service, outlook: &Outlook<'_>) -> bool {
+fn was_eligible(node: &Node, service: &Service, outlook: &SimulatedState<'_>) -> bool {
     let before = outlook.ctx.node(&node.id).ok().flatten();
     before.is_some_and(|before| has_to_run(service, before))
 }
 
 /// Finds the first way in which a new task of the service may start without its local data.
-fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+fn data_left_behind(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let used_data = LocalData::used_by(service)?;
 
     dropped_mount(service, outlook)
@@ -139,7 +150,7 @@ fn is_among(node: &Node, nodes: &[&Node]) -> bool {
 fn start_away_from_data(
     service: &Service,
     used_data: LocalData<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &service.name;
     let after = outlook.service_after(service);
@@ -195,7 +206,12 @@ fn start_away_from_data(
 }
 
 /// Records that pinning the service to `node` prevents the loss.
-pub(crate) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
+pub(crate) fn with_pin(
+    loss: Loss,
+    node: &Node,
+    reason: String,
+    outlook: &SimulatedState<'_>,
+) -> Loss {
     let service = loss.object.clone();
     let constraint = pin_constraint(node, outlook);
     let command = update_command([ServiceChange::Constraint(constraint.clone())], &service).line();
@@ -223,19 +239,19 @@ fn loses_constraint(before: &Service, after: &Service) -> bool {
 }
 
 /// Whether the plan removes a constraint, and leaves the scheduler a choice of nodes.
-fn is_unpinned(service: &Service, outlook: &Outlook<'_>) -> bool {
+fn is_unpinned(service: &Service, outlook: &SimulatedState<'_>) -> bool {
     loses_constraint(service, outlook.service_after(service))
         && outlook.eligible_nodes(service).len() > 1
 }
 
 /// Whether the service has a running task and is not just recovering from a crash.
-pub(crate) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
+pub(crate) fn runs_steadily(service: &Service, outlook: &SimulatedState<'_>) -> bool {
     let state = outlook.ctx.state_of(service);
     !state.running.is_empty() && state.phase != Phase::AfterCrash
 }
 
 /// A rollback can take away a volume that the service has been writing to.
-fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+fn dropped_mount(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let is_kept = outlook
         .service_after(service)
@@ -256,7 +272,7 @@ fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
 }
 
 /// If the removed constraint had moved the service, only the user knows which copy of its data is the right one.
-fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+fn copies_on_two_nodes(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let has_worked = |task: &&Task| {
         task.container.is_some() && matches!(task.state, TaskState::Running | TaskState::Shutdown)
@@ -279,7 +295,7 @@ fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss>
 
 /// Covers a service that an update has moved to another node, where it keeps crashing. The failed tasks have pushed
 /// the last working one out of swarm's history, so the node with the data is no longer known.
-fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+fn data_on_forgotten_node(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let was_moved = service.changed_parts.contains(&SpecPart::Placement);
     let lists_earlier_task = outlook
@@ -300,7 +316,7 @@ fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Lo
 
 /// The nodes with the service's data. Moving the manager brings back the workers that the outage cut off,
 /// so for such a plan these are the nodes that held the data before the outage.
-fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a Node> {
+fn holders_for_plan<'a>(service: &'a Service, outlook: &SimulatedState<'a>) -> Vec<&'a Node> {
     if outlook.has_impact(|impact| *impact == Impact::Move) {
         let earlier = holders_before_outage(service, outlook.ctx);
         if !earlier.is_empty() {
@@ -313,8 +329,8 @@ fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a 
 /// If the service returns to its original node, the data that it wrote elsewhere during the outage stays behind.
 fn note_on_data_since_outage(
     service: &Service,
-    fate: &Fate<'_>,
-    outlook: &Outlook<'_>,
+    fate: &Rescheduling<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<String> {
     let data = LocalData::kept_by(service)?;
     let stand_in = *data_holders(service, outlook.ctx).first()?;
@@ -330,7 +346,7 @@ fn note_on_data_since_outage(
 }
 
 /// A hostname outlasts a rejoin, but only the ID tells two nodes of one name apart.
-pub(crate) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
+pub(crate) fn pin_constraint(holder: &Node, outlook: &SimulatedState<'_>) -> String {
     let is_namesake = |node: &Node| {
         node.id != holder.id
             && node.state != NodeState::Down

@@ -1,11 +1,15 @@
 //! Predicts whether a plan undoes something that an operator has chosen, or touches something that a label protects.
 
-use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site};
+use super::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site};
 use swarm_facts::Availability;
 use swarm_facts::inventory::{NO_AUTO_FIX_LABEL, forbids_auto_fix};
 use swarm_facts::swarm::Node;
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(
+    outlook: &SimulatedState<'_>,
+    fates: &[Rescheduling<'_>],
+    forecast: &mut Forecast,
+) {
     let nodes_before = outlook.ctx.snapshot.nodes.items();
     for (before, after) in nodes_before.iter().zip(outlook.nodes.iter()) {
         let ends_drain_or_pause = before.availability != Availability::Active
@@ -64,7 +68,7 @@ fn decision_undone_by(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
 }
 
 /// The names of the nodes that the plan changes, although their label forbids unattended fixes.
-fn protected_nodes<'a>(outlook: &Outlook<'a>) -> Vec<&'a str> {
+fn protected_nodes<'a>(outlook: &SimulatedState<'a>) -> Vec<&'a str> {
     let mut names = Vec::new();
     for (site, impact) in outlook.plan {
         match impact {
@@ -118,7 +122,10 @@ fn has_protected_engine(site: &Site<'_>) -> bool {
 }
 
 /// The names of the labelled services and containers that the plan updates or stops.
-fn protected_workloads<'a>(outlook: &Outlook<'a>, fates: &[Fate<'a>]) -> Vec<&'a str> {
+fn protected_workloads<'a>(
+    outlook: &SimulatedState<'a>,
+    fates: &[Rescheduling<'a>],
+) -> Vec<&'a str> {
     let mut names = Vec::new();
     let updated = outlook
         .updates()

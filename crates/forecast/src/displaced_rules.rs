@@ -2,7 +2,7 @@
 //!
 //! Source: moby `daemon/libnetwork/drivers/bridge/internal/iptabler/iptabler.go`; Docker docs "Docker with iptables".
 
-use super::{Loss, LossKind, Site, Unread};
+use super::{Loss, LossKind, MissingFacts, Site};
 use std::net::IpAddr;
 use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
 use swarm_model::firewall::engine_rules::has_bridge_table;
@@ -11,7 +11,7 @@ use swarm_model::firewall::rule_owner::drops_or_rejects;
 use swarm_model::firewall::rule_owner::render_rule;
 
 /// Finds the first "guard", a user's rule that blocks some container traffic, that a start of dockerd would disable.
-pub(crate) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+pub(crate) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
     let ruleset = site.facts()?.firewall.get()?;
     // The nftables backend leaves the chains of iptables alone.
     if has_bridge_table(ruleset) {

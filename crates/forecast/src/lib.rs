@@ -23,7 +23,6 @@ mod loss;
 mod membership;
 mod names;
 mod next_task;
-mod outlook;
 mod packets;
 mod pending_settings;
 pub mod printed;
@@ -31,6 +30,7 @@ mod restarts;
 mod rule_edit;
 mod schedule;
 mod service_update;
+mod simulated_state;
 mod soundness;
 mod unread;
 mod workloads;
@@ -38,11 +38,11 @@ mod workloads;
 pub use control::Votes;
 pub use impact::{Impact, Site, StrandedData};
 pub use loss::{Loss, LossKind, Pin, Prevention};
-pub use outlook::Outlook;
 pub use rule_edit::RuleEdit;
-pub use schedule::{Fate, Obstacle, fates};
+pub use schedule::{Obstacle, Rescheduling, fates};
 pub use service_update::{ServiceUpdate, SpecEdit};
-use unread::Unread;
+pub use simulated_state::SimulatedState;
+use unread::MissingFacts;
 pub use workloads::mount_shared_by_update;
 
 use swarm_model::{BuiltIn, CheckContext};
@@ -59,7 +59,7 @@ pub struct Forecast {
 impl Forecast {
     /// Forecasts a plan, each of whose impacts comes with the node that causes it. The `checks` judge the new settings.
     pub fn new(plan: &[(Site<'_>, Impact)], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) -> Self {
-        let outlook = Outlook::new(plan, ctx);
+        let outlook = SimulatedState::new(plan, ctx);
         let fates = fates(&outlook);
 
         let mut forecast = Self::default();

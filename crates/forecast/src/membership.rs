@@ -1,6 +1,6 @@
 //! Predicts what a node loses with its entry in the node list: its vote, its labels, and the constraints that name its ID.
 
-use super::{Impact, Loss, LossKind, Outlook, Prevention, Site, Votes};
+use super::{Impact, Loss, LossKind, Prevention, SimulatedState, Site, Votes};
 use swarm_facts::NodeId;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
@@ -9,7 +9,7 @@ use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{Repair, ServiceChange, shell_quote};
 
-pub(crate) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
+pub(crate) fn lost_by_leaving(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> {
     let name = &site.name;
     // Without the node's entry from a manager, its labels and pins are unknown.
     let Some(node) = site.node else {
@@ -32,7 +32,7 @@ pub(crate) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Los
     }
 }
 
-fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
+fn lost_vote(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Loss {
     let name = &site.name;
     let managers = Votes::among(outlook.nodes.iter()).all;
     if managers == 1 {
@@ -50,7 +50,7 @@ fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
 
 /// The labels and the constraints on its ID that go with a node's old entry. If the node has rejoined, they can be moved to
 /// its new entry.
-pub(crate) fn lost_with_entry(id: &NodeId, outlook: &Outlook<'_>) -> Vec<Loss> {
+pub(crate) fn lost_with_entry(id: &NodeId, outlook: &SimulatedState<'_>) -> Vec<Loss> {
     let Ok(Some(old)) = outlook.ctx.node(id) else {
         return Vec::new();
     };
@@ -115,7 +115,7 @@ fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Opti
 }
 
 /// Moving the manager gives each worker a new ID. Returns a note for each constraint that names an old one.
-pub(crate) fn pins_to_rewrite(outlook: &Outlook<'_>) -> Vec<String> {
+pub(crate) fn pins_to_rewrite(outlook: &SimulatedState<'_>) -> Vec<String> {
     let mut notes = Vec::new();
     for worker in outlook.nodes.iter().filter(|node| node.manager.is_none()) {
         for service in outlook.ctx.known_services() {

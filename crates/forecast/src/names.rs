@@ -1,6 +1,6 @@
 //! Predicts whether a name becomes ambiguous when a service joins another network.
 
-use super::{Loss, LossKind, Outlook};
+use super::{Loss, LossKind, SimulatedState};
 use swarm_facts::service::Service;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::phrase::join_names;
@@ -9,7 +9,7 @@ use swarm_model::phrase::join_names;
 pub(crate) fn ambiguous_name(
     before: &Service,
     after: &Service,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let ctx = outlook.ctx;
     let old_networks: Vec<String> = before
@@ -52,7 +52,7 @@ pub(crate) fn ambiguous_name(
 fn names_on<'a>(
     networks: &[String],
     client: &Service,
-    outlook: &Outlook<'a>,
+    outlook: &SimulatedState<'a>,
 ) -> Vec<(&'a str, &'a str)> {
     let mut names = Vec::new();
     for service in outlook

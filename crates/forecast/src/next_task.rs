@@ -1,7 +1,7 @@
 //! Predicts whether a new task would start like the running one, whose image, folder or version may be gone by now.
 
 use super::data::runs_steadily;
-use super::{Fate, Forecast, Loss, LossKind, Outlook, Site, Unread};
+use super::{Forecast, Loss, LossKind, MissingFacts, Rescheduling, SimulatedState, Site};
 use std::path::Path;
 use swarm_facts::container::{Attachment, Container};
 use swarm_facts::inventory::{DataMount, ImageState, MountKind, TaskContainer};
@@ -23,7 +23,11 @@ const SYSTEM_PATHS: [&str; 9] = [
 ];
 
 /// Checks the services whose tasks stop (`fates`), and then each examined container that the plan replaces.
-pub(crate) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_obstacles(
+    outlook: &SimulatedState<'_>,
+    fates: &[Rescheduling<'_>],
+    forecast: &mut Forecast,
+) {
     for fate in fates {
         forecast.add_all(unfinished_update(fate, outlook));
         forecast.add_all(
@@ -62,7 +66,7 @@ pub(crate) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast:
 fn add_container_changes(
     container: &TaskContainer,
     host: &Host,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
     let change = match describe_change_since_start(container, outlook) {
@@ -80,7 +84,7 @@ fn add_container_changes(
 
 /// During a paused or failing update, swarm replaces a stopped task of the old version with one of the new version,
 /// which has not worked so far.
-fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn unfinished_update(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let name = &fate.service.name;
     let present = outlook.present_service(name)?;
     let is_failed_new_version = |task: &Task| {
@@ -110,8 +114,8 @@ fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
 /// Only the task's own node shows whether the folder still exists.
 fn bind_source_on_unexamined_node(
     task: &Task,
-    fate: &Fate<'_>,
-    outlook: &Outlook<'_>,
+    fate: &Rescheduling<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &fate.service.name;
     let node = outlook.node_of(task)?;
@@ -142,9 +146,9 @@ pub(crate) fn is_system_path(path: &str) -> bool {
 /// `docker network connect` changes one container, and the next task gets only the networks of its service.
 fn network_added_by_hand(
     task: &Task,
-    fate: &Fate<'_>,
-    outlook: &Outlook<'_>,
-) -> Result<Option<Loss>, Unread> {
+    fate: &Rescheduling<'_>,
+    outlook: &SimulatedState<'_>,
+) -> Result<Option<Loss>, MissingFacts> {
     let name = &fate.service.name;
     let (Some(present), Some(node_id)) = (outlook.present_service(name), &task.node) else {
         return Ok(None);
@@ -183,7 +187,7 @@ fn find_extra_attachment<'a>(
     before: &Service,
     after: &Service,
     host: &Host,
-) -> Result<Option<&'a Attachment>, Unread> {
+) -> Result<Option<&'a Attachment>, MissingFacts> {
     let networks = host.networks.get()?;
     for attachment in &container.attachments {
         let network = networks
@@ -212,7 +216,7 @@ fn find_extra_attachment<'a>(
 fn describe_replaced_file(
     container: &TaskContainer,
     host: &Host,
-) -> Result<Option<String>, Unread> {
+) -> Result<Option<String>, MissingFacts> {
     let is_users_path =
         |mount: &DataMount| mount.kind == MountKind::Bind && !is_system_path(&mount.source);
     if !container.mounts.iter().any(is_users_path) {
@@ -228,7 +232,10 @@ fn describe_replaced_file(
 
 /// Completes "a new task ..." if a mount source or the image has changed since the container started.
 /// A mount or an image that the plan itself replaces does not count.
-fn describe_change_since_start(container: &TaskContainer, outlook: &Outlook<'_>) -> Option<String> {
+fn describe_change_since_start(
+    container: &TaskContainer,
+    outlook: &SimulatedState<'_>,
+) -> Option<String> {
     let before = outlook.present_service(&container.service);
     let after = before.map(|service| outlook.service_after(service));
 

@@ -7,7 +7,7 @@
 //! samples go to the host, from the host, from its containers and to its containers. A "stranger" is a host outside the swarm.
 
 use super::displaced_rules::lost_guard;
-use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
+use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
@@ -41,7 +41,7 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
     0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1,
 ));
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     for site in outlook.restarted_sites() {
         // A boot loads the rules from their files, which `preflight --reboot` compares separately.
         if outlook.has_impact_on(site, &Impact::Boot) {
@@ -88,7 +88,7 @@ fn is_uplink(interface: &Interface) -> bool {
 }
 
 /// Two interfaces of the host between which its firewall lets the packets of other hosts pass.
-fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
     let host = site.facts()?;
     let mut uplinks = Vec::new();
     for interface in host.interfaces.get()?.iter() {
@@ -122,7 +122,7 @@ fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
 }
 
 /// What the edited firewall lets pass beside the swarm's own traffic.
-fn find_openings(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
+fn find_openings(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Result<Vec<Loss>, MissingFacts> {
     let host = site.facts()?;
     let comparison = Comparison::new(host, site, outlook)?;
 
@@ -180,7 +180,7 @@ struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    fn new(host: &'a Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Self, Gap> {
+    fn new(host: &'a Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> Result<Self, Gap> {
         let before = host.firewall.get()?;
         let mut after = before.value.clone();
         let mut ports = BTreeSet::new();
@@ -405,7 +405,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-fn swarm_ports(host: &Host, outlook: &Outlook<'_>) -> Result<BTreeSet<u16>, Gap> {
+fn swarm_ports(host: &Host, outlook: &SimulatedState<'_>) -> Result<BTreeSet<u16>, Gap> {
     let mut ports = BTreeSet::from([
         MANAGER_PORT,
         GOSSIP_PORT,

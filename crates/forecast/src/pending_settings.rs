@@ -1,6 +1,6 @@
 //! Finds settings that were written after dockerd started, and that a restart or a reload would activate as a side effect.
 
-use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
+use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use serde_json::{Map, Value};
 use swarm_facts::engine::{Info, Process};
 use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
@@ -35,7 +35,7 @@ const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-
 /// Options that a reload applies, and that can keep every container from starting.
 const RISKY_RELOAD_OPTIONS: [&str; 2] = ["authorization-plugins", "default-runtime"];
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
     for site in outlook.restarted_sites() {
         let name = &site.name;
@@ -64,7 +64,10 @@ pub(crate) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
 
 /// If daemon.json has changed since dockerd read it, compares each option with `docker info`. An option that differs is a
 /// certain loss. An option that `docker info` does not show, or an edited systemd unit, is a possible one.
-fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
+fn activated_by_restart(
+    site: &Site<'_>,
+    outlook: &SimulatedState<'_>,
+) -> Result<Vec<Loss>, MissingFacts> {
     let name = &site.name;
     let host = site.facts()?;
     let unknown = |summary| Loss::unknown(LossKind::PendingSetting, name, summary);
@@ -132,7 +135,7 @@ fn is_after_start(written: Option<Timestamp>, process: &Process) -> bool {
 }
 
 /// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.
-fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
     let name = &site.name;
     let host = site.facts()?;
     let engine = host.engine.get()?;
@@ -169,7 +172,7 @@ fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
 }
 
 /// Correcting the spelling of a key brings a setting into effect that the engine has never had.
-fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
     let host = site.facts()?;
     let written = written_options(host)?;
     let planned: Map<String, Value> = serde_json::from_str(planned).unwrap_or_default();
@@ -215,7 +218,7 @@ fn options_untouched_by_plan(
     written: Map<String, Value>,
     process: &Process,
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
 ) -> Map<String, Value> {
     let mut options = written.clone();
     // An option that was removed from the file returns to its default, unless a flag sets it.

@@ -6,15 +6,17 @@
 //! Source: swarmkit `manager/scheduler/filter.go`, `scheduler.go` (`scheduleTaskGroup`).
 
 use super::images::Images;
-use super::outlook::{Outlook, StopReason};
 use super::restarts;
+use super::simulated_state::{SimulatedState, StopReason};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::{Resources, RestartCondition, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{NodeId, TaskState};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::{accepts_tasks, fits_platform, has_to_run, satisfies_constraints};
+use swarm_model::placement::{
+    accepts_tasks, fits_platform, has_to_run, occupied_ports, satisfies_constraints,
+};
 use swarm_model::tasks::task_slots::{Slot, wanted_slots};
 
 /// Why a task gets no other node. If nodes fail for different reasons, the later variant counts, because that node came closer.
@@ -37,7 +39,7 @@ pub enum Obstacle {
 }
 
 /// What becomes of the tasks of one service that a plan stops.
-pub struct Fate<'a> {
+pub struct Rescheduling<'a> {
     pub service: &'a Service,
     /// The tasks that stop.
     pub stopped: Vec<&'a Task>,
@@ -55,7 +57,7 @@ pub struct Fate<'a> {
 type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service of which the plan stops a task.
-pub fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
+pub fn fates<'a>(outlook: &'a SimulatedState<'a>) -> Vec<Rescheduling<'a>> {
     let mut unplaced: Vec<_> = outlook
         .affected_services()
         .filter_map(|service| stop_tasks(service, outlook))
@@ -84,9 +86,12 @@ pub fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
 }
 
 /// Sorts the tasks of a service into those that stay and those that stop. Also returns how many need a new node.
-fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fate<'a>, usize)> {
+fn stop_tasks<'a>(
+    present: &'a Service,
+    outlook: &'a SimulatedState<'a>,
+) -> Option<(Rescheduling<'a>, usize)> {
     let service = outlook.service_after(present);
-    let mut fate = Fate {
+    let mut fate = Rescheduling {
         service,
         stopped: Vec::new(),
         elsewhere: 0,
@@ -146,7 +151,7 @@ fn node_of_global_task<'a>(
     task: &Task,
     service: &Service,
     reason: StopReason,
-    outlook: &'a Outlook<'a>,
+    outlook: &'a SimulatedState<'a>,
 ) -> Result<&'a Node, Obstacle> {
     match task.node.as_ref().and_then(|id| outlook.node_after(id)) {
         Some(node) if has_to_run(service, node) => Ok(node),
@@ -157,7 +162,7 @@ fn node_of_global_task<'a>(
     }
 }
 
-fn is_on_paused_node(task: &Task, outlook: &Outlook<'_>) -> bool {
+fn is_on_paused_node(task: &Task, outlook: &SimulatedState<'_>) -> bool {
     let node = task.node.as_ref().and_then(|id| outlook.node_after(id));
     node.is_some_and(|node| node.availability == swarm_facts::Availability::Pause)
 }
@@ -178,7 +183,7 @@ fn restart_obstacle(
 }
 
 /// Whether an update starts its first new task before the old one stops, and no node has room for both.
-pub(crate) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> bool {
+pub(crate) fn blocks_its_own_update(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> bool {
     let service = fate.service;
     if !service.update_config.start_first
         || !outlook.replaces_tasks_of(&service.name)
@@ -195,7 +200,7 @@ pub(crate) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> b
 
 /// The nodes that accept tasks afterwards, with the tasks that stay on them.
 fn candidate_nodes<'a>(
-    outlook: &'a Outlook<'a>,
+    outlook: &'a SimulatedState<'a>,
     stays: impl Fn(&Task, &Service) -> bool,
 ) -> Candidates<'a> {
     let accepting = outlook.nodes.iter().filter(|node| accepts_tasks(node));
@@ -246,7 +251,7 @@ impl Obstacle {
 
 /// Gives each of `count` new tasks the best node that fits.
 fn place_tasks<'a>(
-    fate: &mut Fate<'a>,
+    fate: &mut Rescheduling<'a>,
     count: usize,
     candidates: &mut Candidates<'a>,
     images: &Images<'_>,
@@ -316,7 +321,7 @@ impl<'a> Candidate<'a> {
             .entry(service.id.as_str())
             .or_default() += 1;
         self.reserved = self.reserved.saturating_add(reserved);
-        self.host_ports.extend(host_ports(service));
+        self.host_ports.extend(occupied_ports(service));
     }
 
     fn replicas(&self, service: &Service) -> u64 {
@@ -343,7 +348,8 @@ impl<'a> Candidate<'a> {
         if placement.max_replicas > 0 && self.replicas(service) >= placement.max_replicas {
             return Some(Obstacle::MaxReplicas);
         }
-        if let Some((port, _)) = host_ports(service).find(|port| self.host_ports.contains(port)) {
+        if let Some((port, _)) = occupied_ports(service).find(|port| self.host_ports.contains(port))
+        {
             return Some(Obstacle::HostPort(port));
         }
 
@@ -354,15 +360,6 @@ impl<'a> Candidate<'a> {
         let lacks_cpu = wanted.nano_cpus > 0 && total.nano_cpus > capacity.nano_cpus;
         (lacks_memory || lacks_cpu).then_some(Obstacle::Reservations)
     }
-}
-
-/// The ports that a task occupies on its node. Ingress ports occupy none, and for the port 0 the engine chooses a free one.
-fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
-    let fixed = service
-        .ports
-        .iter()
-        .filter(|port| !port.ingress && port.published != 0);
-    fixed.map(|port| (port.published, port.protocol))
 }
 
 #[cfg(test)]
@@ -420,7 +417,7 @@ mod tests {
             to: "drain".into(),
         };
         let plan = [(Site::named(&"node1".into(), &ctx), drain)];
-        let outlook = Outlook::new(&plan, &ctx);
+        let outlook = SimulatedState::new(&plan, &ctx);
         let fate = &fates(&outlook)[0];
         let new_node = fate.moved.first().map(|node| node.name.to_string());
         new_node.ok_or_else(|| fate.stranded[0])

@@ -1,6 +1,6 @@
 //! Predicts new errors. The checks of settings run again, on a copy of the facts with the change applied.
 
-use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
+use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
@@ -11,7 +11,8 @@ use swarm_model::Condition::{
 use swarm_model::phrase::join_names;
 use swarm_model::placement::satisfies_constraints;
 use swarm_model::{
-    BuiltIn, Check, CheckContext, Condition, Finding, Findings, Meta, Role, Severity, Subject,
+    BuiltIn, CausalLinks, Check, CheckContext, Condition, Finding, Findings, Meta, Severity,
+    Subject,
 };
 
 /// What dockerd needs in order to start.
@@ -30,7 +31,11 @@ const SETTINGS: [FactGroup; 6] = [
     FactGroup::Info,
 ];
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, checks: &[&BuiltIn], forecast: &mut Forecast) {
+pub(crate) fn add_losses(
+    outlook: &SimulatedState<'_>,
+    checks: &[&BuiltIn],
+    forecast: &mut Forecast,
+) {
     for site in outlook
         .sites_with(|impact| matches!(impact, Impact::RestartEngine | Impact::WriteDaemonJson(_)))
     {
@@ -53,7 +58,7 @@ pub(crate) fn add_losses(outlook: &Outlook<'_>, checks: &[&BuiltIn], forecast: &
 fn add_start_errors(
     host: &Host,
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
     checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
@@ -117,7 +122,7 @@ fn repairs_membership(impact: &Impact) -> bool {
 }
 
 /// The host as its next dockerd will find it: with the plan's daemon.json, and without the state of the running engine.
-fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
+fn at_next_start(host: &Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> Host {
     let mut next = host.clone();
     if let Fact::Seen(info) = &mut next.info {
         // Whether the next dockerd has live restore depends only on its settings, not on what the running one reports.
@@ -141,14 +146,15 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
 }
 
 /// Runs the checks of everything that dockerd reads when it starts.
-fn start_findings(host: Host, outlook: &Outlook<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
+fn start_findings(host: Host, outlook: &SimulatedState<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
     let subject = Subject::Node(host.name.clone());
     let snapshot = Snapshot {
         hosts: vec![host],
         ..swarm_settings(outlook)
     };
-    let is_read_at_start =
-        |role: &Role| breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN);
+    let is_read_at_start = |role: &CausalLinks| {
+        breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN)
+    };
 
     let mut found = run_checks(checks, &snapshot, |meta| is_read_at_start(&meta.role));
     // A single finding can have another role than its check, so the role is tested again.
@@ -156,14 +162,14 @@ fn start_findings(host: Host, outlook: &Outlook<'_>, checks: &[&BuiltIn]) -> Vec
     found
 }
 
-fn breaks_any(role: &Role, conditions: &[Condition]) -> bool {
+fn breaks_any(role: &CausalLinks, conditions: &[Condition]) -> bool {
     role.broken().any(|broken| conditions.contains(&broken))
 }
 
 fn add_service_errors(
     before: &Service,
     after: &Service,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
     checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
@@ -197,7 +203,11 @@ fn add_service_errors(
 }
 
 /// Runs the checks that read only settings, on a swarm that has only this service.
-fn setting_errors(service: &Service, outlook: &Outlook<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
+fn setting_errors(
+    service: &Service,
+    outlook: &SimulatedState<'_>,
+    checks: &[&BuiltIn],
+) -> Vec<Finding> {
     let Ok(listed) = outlook.ctx.snapshot.services.get() else {
         return Vec::new();
     };
@@ -217,7 +227,7 @@ fn setting_errors(service: &Service, outlook: &Outlook<'_>, checks: &[&BuiltIn])
     found
 }
 
-fn swarm_settings(outlook: &Outlook<'_>) -> Snapshot {
+fn swarm_settings(outlook: &SimulatedState<'_>) -> Snapshot {
     let present = outlook.ctx.snapshot;
     Snapshot {
         cluster: present.cluster.clone(),

@@ -1,17 +1,21 @@
 //! Predicts which tasks and plain containers stop, and whether they come back.
 //!
-//! A "plain" container is one that swarm does not manage. A [`Fate`] is the simulated scheduler's result for one service.
+//! A "plain" container is one that swarm does not manage. A [`Rescheduling`] is the simulated scheduler's result for one service.
 
 use super::data::with_pin;
-use super::outlook::StopReason;
-use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
+use super::simulated_state::StopReason;
+use super::{Forecast, Impact, Loss, LossKind, MissingFacts, Rescheduling, SimulatedState, Site};
 use swarm_facts::TaskState;
 use swarm_facts::service::{Mount, RestartCondition, Service, name_and_tag};
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
 
-pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(crate) fn add_losses(
+    outlook: &SimulatedState<'_>,
+    fates: &[Rescheduling<'_>],
+    forecast: &mut Forecast,
+) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
         forecast.notes.extend(note_on_clean_exit(fate, outlook));
@@ -48,7 +52,7 @@ pub(crate) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &m
 fn add_direct_losses(
     impact: &Impact,
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
     if let Some(summary) = why_unknown(impact, outlook) {
@@ -76,7 +80,7 @@ fn add_direct_losses(
 }
 
 /// A new task pulls its tag again. That is no loss if the plan gives the service another image anyway.
-fn other_image(impact: &Impact, outlook: &Outlook<'_>) -> Option<Loss> {
+fn other_image(impact: &Impact, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let loss = match impact {
         Impact::PullOtherImage(service) => {
             let summary = format!(
@@ -100,7 +104,7 @@ fn other_image(impact: &Impact, outlook: &Outlook<'_>) -> Option<Loss> {
 }
 
 /// Why the effect of an impact on the tasks cannot be worked out.
-fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
+fn why_unknown(impact: &Impact, outlook: &SimulatedState<'_>) -> Option<String> {
     let snapshot = outlook.ctx.snapshot;
     let needs_manager_lists = match impact {
         Impact::Unknown(why) => return Some(why.clone()),
@@ -166,7 +170,7 @@ fn hanging_update(service: &str) -> Loss {
 }
 
 /// Clients reach a port in host mode at the address of one node, and swarm may choose another for the next task.
-fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn moved_host_port(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let service = fate.service;
     // Only a fixed port in host mode ties clients to one node.
     let port = service
@@ -210,7 +214,7 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
 }
 
 /// A server exits with 0 when dockerd stops it, and `on-failure` then leaves it down. That happens only in some restarts.
-fn note_on_clean_exit(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<String> {
+fn note_on_clean_exit(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<String> {
     let service = outlook.present_service(&fate.service.name)?;
     let mut reasons = fate
         .stopped
@@ -227,7 +231,7 @@ fn note_on_clean_exit(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<String> 
     })
 }
 
-fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
+fn add_lost_tasks(fate: &Rescheduling<'_>, forecast: &mut Forecast) {
     let name = &fate.service.name;
     if let Some(obstacle) = fate.stranded.first() {
         let remaining_tasks = fate.elsewhere + fate.moved.len();
@@ -256,9 +260,9 @@ fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
 
 fn plain_containers_lost(
     site: &Site<'_>,
-    outlook: &Outlook<'_>,
+    outlook: &SimulatedState<'_>,
     notes: &mut Vec<String>,
-) -> Result<Vec<Loss>, Unread> {
+) -> Result<Vec<Loss>, MissingFacts> {
     let mut losses = Vec::new();
     let mut started_again = Vec::new();
     for container in &site.facts()?.inventory.get()?.plain {

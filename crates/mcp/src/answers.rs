@@ -10,7 +10,7 @@ use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::timeline::Timeline;
 use swarm_diagnosis::why::{Question, explain};
 use swarm_diagnosis::{Examination, show};
-use swarm_examine::asking;
+use swarm_examine::scope_for_question;
 use swarm_model::CheckContext;
 use swarm_options::{Gate, Moment, Scope};
 use swarm_report::{Format as _, Human, Page};
@@ -75,7 +75,7 @@ impl Answers {
             .clone()
             .for_question(interest.unwrap_or_default());
         let scope = match question {
-            Some(question) => asking(&self.scope, question),
+            Some(question) => scope_for_question(&self.scope, question),
             None => self.scope.clone(),
         };
         let save_to = None;
@@ -189,7 +189,7 @@ fn ensure_known_server(
     let ctx = CheckContext::new(&seen.snapshot);
     // A setting that names the host without a port allows any port.
     let is_in_settings = ctx
-        .service_meant(client)
+        .resolve_service(client)
         .into_iter()
         .flat_map(|service| service.named_servers())
         .any(|server| server.host == host && (server.port == port || server.port.is_none()));

@@ -1,6 +1,6 @@
 //! The [`Check`] trait, and the macro that declares a built-in check.
 
-use crate::{CheckContext, Finding, Findings, Role, Severity, Subject};
+use crate::{CausalLinks, CheckContext, Finding, Findings, Severity, Subject};
 use std::borrow::Cow;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::Node;
@@ -14,7 +14,7 @@ pub trait Check: Send + Sync {
     fn meta(&self) -> &Meta;
 
     /// How the check knows of an outage. `None` for a user's rule.
-    fn grounds(&self) -> Option<Grounds> {
+    fn grounds(&self) -> Option<EvidenceKind> {
         None
     }
 
@@ -50,7 +50,7 @@ pub struct Meta {
     /// The facts that the check reads.
     pub needs: Cow<'static, [FactGroup]>,
     /// What its findings say about conditions.
-    pub role: Role,
+    pub role: CausalLinks,
     /// For a user's rule: the checks whose finding on the same subject makes this one a consequence.
     pub caused_by: Cow<'static, [Str]>,
     /// Whether the check runs after all others, with their findings.
@@ -59,7 +59,7 @@ pub struct Meta {
 
 /// How a check knows of the outage that it reports. Its header says `it measures`, `it infers` or `it predicts`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Grounds {
+pub enum EvidenceKind {
     /// A probe has failed, or the engine, the kernel or the program itself reports the failure.
     Measured,
     /// Tables or settings say that something cannot work now. A measurement that shows it working overrules this.
@@ -73,7 +73,7 @@ pub struct BuiltIn {
     pub meta: Meta,
     pub run: Run,
     /// How it knows of an outage. Only a check that raises no error may leave this out.
-    pub grounds: Option<Grounds>,
+    pub grounds: Option<EvidenceKind>,
     /// The source file, which the id has to agree with.
     pub file: &'static str,
 }
@@ -94,7 +94,7 @@ pub enum Run {
 pub type CheckResult = Result<(), Gap>;
 
 impl Check for BuiltIn {
-    fn grounds(&self) -> Option<Grounds> {
+    fn grounds(&self) -> Option<EvidenceKind> {
         self.grounds
     }
 
@@ -168,9 +168,9 @@ fn record_gap(subject: Subject, result: CheckResult, out: &mut Findings<'_>) {
 #[macro_export]
 macro_rules! check {
     (@grounds) => { None };
-    (@grounds measures) => { Some($crate::Grounds::Measured) };
-    (@grounds infers) => { Some($crate::Grounds::Inferred) };
-    (@grounds predicts) => { Some($crate::Grounds::Predicted) };
+    (@grounds measures) => { Some($crate::EvidenceKind::Measured) };
+    (@grounds infers) => { Some($crate::EvidenceKind::Inferred) };
+    (@grounds predicts) => { Some($crate::EvidenceKind::Predicted) };
     (
         $(#[doc = $doc:literal])+
         $id:literal: $severity:ident, $title:literal;
@@ -191,7 +191,7 @@ macro_rules! check {
                 severity: $crate::Severity::$severity,
                 explain: std::borrow::Cow::Borrowed(concat!($($doc, "\n"),+)),
                 needs: std::borrow::Cow::Borrowed(&[$(swarm_facts::FactGroup::$need),+]),
-                role: $crate::Role {
+                role: $crate::CausalLinks {
                     shows: &[$($($crate::Condition::$shown),+)?],
                     explains: &[$($($crate::Condition::$explained),+)?],
                     may_rest_on: &[$($($crate::Condition::$rest),+)?],

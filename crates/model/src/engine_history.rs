@@ -1,6 +1,6 @@
 //! Reads from the log when an engine stopped and started, and whether systemd failed to start it.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::engine::EngineProcess;
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{SignedDuration, Timestamp};
@@ -86,10 +86,10 @@ pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
 
 /// Whether the line shows that dockerd has run, or that systemd has failed to start it, since the boot.
 fn shows_start_attempt(line: &Line, booted: Timestamp) -> bool {
-    const FAILURES: [Kind; 3] = [
-        Kind::UnitRefused,
-        Kind::DependencyFailed,
-        Kind::EngineUnitFailed,
+    const FAILURES: [ErrorClass; 3] = [
+        ErrorClass::UnitRefused,
+        ErrorClass::DependencyFailed,
+        ErrorClass::EngineUnitFailed,
     ];
 
     let seconds_after_boot = -line.age(booted);
@@ -103,28 +103,28 @@ fn shows_start_attempt(line: &Line, booted: Timestamp) -> bool {
         // So soon after the boot, the line may still be from the previous engine. Only a start counts then, or a line without a
         // level, which is how an engine that fails at once writes its error.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
-        Program::Systemd => FAILURES.iter().any(|kind| shows(*kind, &line.message)),
+        Program::Systemd => FAILURES.iter().any(|kind| has_error(*kind, &line.message)),
         Program::Containerd | Program::Kernel => false,
     }
 }
 
 /// The line with which systemd gave up starting the engine.
 pub fn start_limit(log: &Log) -> Option<&Line> {
-    find_systemd_line_since_ready(log, Kind::StartLimit)
+    find_systemd_line_since_ready(log, ErrorClass::StartLimit)
 }
 
 /// Whether the engine's unit has failed since the engine was last ready. The next start may then run into the start limit, because
 /// systemd retries a failed unit by itself and reaches that limit within seconds.
 pub fn has_unit_failed(log: &Log) -> bool {
     start_limit(log).is_some()
-        || find_systemd_line_since_ready(log, Kind::EngineUnitFailed).is_some()
+        || find_systemd_line_since_ready(log, ErrorClass::EngineUnitFailed).is_some()
 }
 
-fn find_systemd_line_since_ready(log: &Log, kind: Kind) -> Option<&Line> {
+fn find_systemd_line_since_ready(log: &Log, kind: ErrorClass) -> Option<&Line> {
     let mut since_ready = log
         .lines
         .iter()
         .rev()
         .take_while(|line| !line.is_engine_ready());
-    since_ready.find(|line| line.program == Program::Systemd && shows(kind, &line.message))
+    since_ready.find(|line| line.program == Program::Systemd && has_error(kind, &line.message))
 }

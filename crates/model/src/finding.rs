@@ -11,8 +11,8 @@ mod output;
 mod sentence;
 mod subject;
 
-use crate::vitals::{Outage, Part};
-use crate::{Condition, Remedy, Role, Str};
+use crate::vitals::{Component, InferredFailure};
+use crate::{CausalLinks, Condition, Remedy, Str};
 use swarm_catalogue::{ErrorMatch, Row, Severity};
 use swarm_facts::{NodeName, Source, Timestamp};
 
@@ -44,7 +44,7 @@ impl Confidence {
 
 /// How far a check has followed a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Depth {
+pub enum ExplanationDepth {
     /// The check knows what fails, but not why.
     Symptom,
     /// The check knows what the error means, but not which setting causes it.
@@ -66,6 +66,8 @@ pub struct Finding {
     /// The object that has the problem.
     pub subject: Subject,
     /// One sentence that names the object and its values. Advice belongs in the remedy.
+    ///
+    /// It is written from a headline and clauses, and is only for showing.
     pub summary: String,
     /// Never empty, because [`Findings::report`] demands the first piece.
     pub evidence: Vec<Evidence>,
@@ -79,8 +81,8 @@ pub struct Finding {
     pub gist: Option<String>,
     /// The service whose last update the remedy describes.
     pub named_update: Option<String>,
-    /// Below [`Depth::Setting`], the diagnosis looks further for the cause.
-    pub depth: Depth,
+    /// Below [`ExplanationDepth::Setting`], the diagnosis looks further for the cause.
+    pub depth: ExplanationDepth,
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
     pub(crate) sentence: sentence::Sentence,
@@ -90,7 +92,7 @@ pub struct Finding {
 
     // What links the finding to its cause and its consequences.
     /// The conditions that the finding shows to be broken, or explains.
-    pub role: Role,
+    pub role: CausalLinks,
     /// Further conditions that its evidence points to.
     pub rests_on: Vec<Condition>,
     /// A service that the subject depends on. An error of that service becomes the cause.
@@ -110,11 +112,11 @@ pub struct Finding {
     /// Limits the finding to these ports and protocols. Empty means all traffic.
     pub flows: Vec<Flow>,
     /// The outages that the check infers without having tested them. The finding is overruled if all of them are seen to work.
-    pub outages: Vec<Outage>,
+    pub outages: Vec<InferredFailure>,
     /// A broken vital that the finding reports without a reason. Any finding that explains this vital takes precedence.
-    pub restates: Option<Part>,
+    pub restates: Option<Component>,
     /// The vitals that this finding puts in doubt, unless the user ignores the finding.
-    pub doubts: Vec<Part>,
+    pub doubts: Vec<Component>,
     /// Distinguishes findings of one check about the same subject, for example by the ID of an entry in the node list.
     pub object: Option<String>,
     /// Other affected objects, besides the subject.
@@ -122,10 +124,11 @@ pub struct Finding {
 
     // What the diagnosis adds after the check has run.
     /// How its check knows of the outage.
-    pub grounds: Option<crate::Grounds>,
+    pub grounds: Option<crate::EvidenceKind>,
     /// Names something unknown that may be the real root cause, and how to find out.
     pub unsettled: Option<String>,
     /// The nodes that hold settings which may be the cause, and were not examined.
+    #[doc(hidden)]
     pub unread_on: Vec<NodeName>,
     /// Differences and changes that may be the cause, and that no second fact confirms.
     pub leads: Vec<String>,
@@ -168,7 +171,7 @@ impl Finding {
     pub fn unexplained_service(&self) -> Option<&str> {
         match &self.subject {
             Subject::Service(name)
-                if self.depth == Depth::Symptom && self.severity > Severity::Info =>
+                if self.depth == ExplanationDepth::Symptom && self.severity > Severity::Info =>
             {
                 Some(name)
             }
@@ -181,7 +184,7 @@ impl Finding {
     }
 
     /// Returns the subject, and then the other affected objects.
-    pub fn places(&self) -> impl Iterator<Item = &Subject> {
+    pub fn affected_subjects(&self) -> impl Iterator<Item = &Subject> {
         std::iter::once(&self.subject).chain(&self.also_affected)
     }
 
@@ -212,7 +215,7 @@ impl Finding {
     }
 
     /// Adds a condition that the evidence points to. The check must list it under `may rest on`.
-    pub fn rests_on(&mut self, condition: Condition) -> &mut Self {
+    pub fn may_be_caused_by(&mut self, condition: Condition) -> &mut Self {
         debug_assert!(
             self.role.may_rest_on.contains(&condition),
             "{}: {condition:?}",
@@ -226,6 +229,12 @@ impl Finding {
     pub fn known_error<'f>(&mut self, error: impl Into<Option<&'f ErrorMatch>>) -> &mut Self {
         self.known_error = error.into().map(|error| error.row.id.as_str());
         self
+    }
+
+    /// What lets its program run while the cause of its known error lasts.
+    #[doc(hidden)]
+    pub fn workaround(&self) -> Option<&'static str> {
+        swarm_catalogue::workaround(self.known_error?)
     }
 
     /// Adds the conditions of these catalogue rows, skipping any that the check does not list under `may rest on`.
@@ -277,7 +286,7 @@ impl Finding {
     }
 
     /// Adds an outage that the check infers from a table, a file or a log.
-    pub fn infers(&mut self, outage: Outage) -> &mut Self {
+    pub fn infers(&mut self, outage: InferredFailure) -> &mut Self {
         self.outages.push(outage);
         self
     }

@@ -7,7 +7,7 @@ use crate::tasks::state::ServiceState;
 use crate::tasks::task_slots::IndexedSlot;
 use crate::vitals::Measured;
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::sync::OnceLock;
 use swarm_facts::app::Program;
@@ -21,6 +21,7 @@ use swarm_facts::{NodeId, ServiceId, TaskId};
 pub struct Index {
     tasks_by_service: Table<ServiceId>,
     pub(crate) slots: OnceLock<HashMap<ServiceId, Vec<IndexedSlot>>>,
+    pub(crate) awaiting_room: OnceLock<HashSet<TaskId>>,
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
     named_servers: OnceLock<Vec<Vec<Dependency>>>,
@@ -127,7 +128,7 @@ impl<'a> CheckContext<'a> {
     }
 
     /// Finds a service by its full name, or by its name without the stack's prefix if that is unambiguous.
-    pub fn service_meant(&self, typed: &str) -> Option<&'a Service> {
+    pub fn resolve_service(&self, typed: &str) -> Option<&'a Service> {
         let services = items_or_empty(&self.snapshot.services);
         let by_short_name = services.iter().filter(|service| {
             service

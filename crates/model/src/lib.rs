@@ -19,6 +19,9 @@
 //! [`remedies`] has the tables of remedies, and builds those that several checks offer.
 
 #[macro_use]
+#[doc(hidden)]
+pub mod headline;
+#[macro_use]
 pub mod remedies;
 
 mod check;
@@ -59,11 +62,14 @@ pub mod tasks;
 pub mod vitals;
 pub mod workloads;
 
-pub use check::{BuiltIn, Check, CheckResult, Grounds, Meta, Run, Str};
-pub use conditions::{Condition, Role};
+pub use check::{BuiltIn, Check, CheckResult, EvidenceKind, Meta, Run, Str};
+pub use conditions::{CausalLinks, Condition};
 pub use context::{CheckContext, Interest};
-pub use finding::{Clause, Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};
+pub use finding::{
+    Clause, Confidence, Evidence, ExplanationDepth, Finding, Findings, Flow, Subject,
+};
 pub use firewall_change::{FirewallChange, FirewallPurpose};
+pub use headline::Headline;
 pub use index::Index;
 pub use kernel_effect::KernelEffect;
 pub use links::overlay_echo::OverlayEcho;
@@ -83,4 +89,7 @@ pub use thresholds::Thresholds;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
-pub use self::{CheckContext as View, CheckResult as Judged};
+pub use self::{
+    CausalLinks as Role, CheckContext as View, CheckResult as Judged, EvidenceKind as Grounds,
+    ExplanationDepth as Depth,
+};

@@ -3,7 +3,7 @@
 use crate::ServiceChange;
 use std::net::IpAddr;
 use swarm_facts::Availability;
-use swarm_facts::host::Address;
+use swarm_facts::host::{Address, Protocol};
 use swarm_facts::service::{Platform, Service};
 use swarm_facts::swarm::{Node, NodeState};
 
@@ -187,6 +187,20 @@ pub fn has_to_run(service: &Service, node: &Node) -> bool {
     accepts_tasks(node)
         && satisfies_constraints(&service.placement.constraints, node)
         && fits_platform(&service.placement.platforms, node)
+}
+
+/// The ports that a task occupies on its node. Ingress ports occupy none, and for the port 0 the engine chooses a free one.
+pub fn occupied_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
+    let fixed = service
+        .ports
+        .iter()
+        .filter(|port| !port.ingress && port.published != 0);
+    fixed.map(|port| (port.published, port.protocol))
+}
+
+/// Whether two services ask for the same host port, so that no node can run both.
+pub fn share_host_port(one: &Service, other: &Service) -> bool {
+    occupied_ports(one).any(|wanted| occupied_ports(other).any(|port| port == wanted))
 }
 
 #[cfg(test)]

@@ -74,7 +74,7 @@ impl Remedy {
     }
 
     /// The losses of its steps, without those that only an alternative has.
-    pub fn losses_of_main_way(&self) -> impl Iterator<Item = &StatedLoss> {
+    pub fn losses_of_main_steps(&self) -> impl Iterator<Item = &StatedLoss> {
         self.losses.iter().filter(|loss| !loss.in_alternative)
     }
 
@@ -84,7 +84,7 @@ impl Remedy {
     }
 
     /// Adds commands that a check computes to the first step.
-    pub fn running(mut self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
+    pub fn with_commands(mut self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
         if let Some(Step::Manual(first)) = self.steps.first_mut() {
             first.commands.extend(more.into_iter().map(Into::into));
         }
@@ -93,7 +93,7 @@ impl Remedy {
 
     /// Adds repairs to the first step, with the commands that make them.
     #[doc(hidden)]
-    pub fn making(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+    pub fn with_repairs(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
         if let Some(Step::Manual(first)) = self.steps.first_mut() {
             first.add_repairs(repairs);
         }
@@ -101,7 +101,7 @@ impl Remedy {
     }
 
     /// Declares the repairs that do the same as the commands of the first step.
-    pub fn offering(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+    pub fn with_offered_repairs(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
         if let Some(Step::Manual(first)) = self.steps.first_mut() {
             first.repairs.extend(repairs);
         }

@@ -51,7 +51,7 @@ impl Step {
     ) -> Self {
         let changes = Vec::from_iter(changes);
         let command = (!changes.is_empty()).then(|| update_command(changes, service));
-        Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None).running(command)
+        Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None).with_commands(command)
     }
 
     /// Moves a service update to the examined manager, and adds a reminder that the next deploy would undo it.

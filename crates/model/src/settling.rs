@@ -251,7 +251,7 @@ fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
     let Subject::Service(name) = subject else {
         return false;
     };
-    ctx.service_meant(name)
+    ctx.resolve_service(name)
         .is_some_and(|service| service.restart == RestartCondition::None)
 }
 

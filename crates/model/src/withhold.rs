@@ -12,8 +12,7 @@ impl Finding {
     pub fn withhold(&mut self, withheld: &Withheld, snapshot: &Snapshot) {
         let mask = |text: &mut String| *text = withheld.mask(text);
 
-        mask(&mut self.summary);
-        self.sentence.mask(mask);
+        self.mask_sentence(mask);
         if let Some(suspicion) = &mut self.suspicion {
             mask(suspicion);
         }

@@ -50,7 +50,7 @@ pub struct Fleet {
     #[arg(
         long,
         value_name = "ARGUMENTS",
-        value_parser = values::parse_ssh_arguments,
+        value_parser = parse_ssh_arguments,
         allow_hyphen_values = true,
         hide_short_help = true,
         requires = "all_nodes"
@@ -116,5 +116,15 @@ pub struct SshArguments(pub Vec<String>);
 impl Default for SshArguments {
     fn default() -> Self {
         Self(vec!["{addr}".to_owned()])
+    }
+}
+
+/// Parses the arguments of ssh, split as a shell does it.
+fn parse_ssh_arguments(text: &str) -> Result<SshArguments, String> {
+    let words = shlex::split(text).ok_or("a quote is not closed")?;
+    match words.last() {
+        Some(last) if last.contains("{addr}") || last.contains("{name}") => Ok(SshArguments(words)),
+        _ => Err("the last word is expected to be a destination with {addr} or {name}, such as admin@{addr}"
+            .into()),
     }
 }

@@ -1,6 +1,5 @@
 //! Options of the output.
 
-use super::values;
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
@@ -23,7 +22,7 @@ pub struct Output {
     /// Also write a report to a file (repeatable)
     ///
     /// Such as sarif=swarm.sarif. The file is complete or unchanged.
-    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = values::parse_report_file, hide_short_help = true)]
+    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = parse_report_file, hide_short_help = true)]
     pub reports: Vec<Wanted>,
     /// Show all evidence and every check
     #[arg(short, long)]
@@ -149,4 +148,30 @@ impl Default for TableOutput {
             color: When::Auto,
         }
     }
+}
+
+/// Parses `FORMAT=PATH`.
+pub(super) fn parse_report_file(text: &str) -> Result<Wanted, String> {
+    let Some((format, path)) = text.split_once('=').filter(|(_, path)| !path.is_empty()) else {
+        return Err("FORMAT=PATH is expected, such as sarif=swarm.sarif".into());
+    };
+
+    let Ok(format) = Format::from_str(format, false) else {
+        return Err(format!(
+            "{format:?} is not one of {}",
+            format_names().join(", ")
+        ));
+    };
+    Ok(Wanted {
+        format,
+        path: path.into(),
+    })
+}
+
+fn format_names() -> Vec<String> {
+    Format::value_variants()
+        .iter()
+        .filter_map(Format::to_possible_value)
+        .map(|value| value.get_name().to_owned())
+        .collect()
 }

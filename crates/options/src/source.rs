@@ -65,7 +65,7 @@ pub struct Source {
     /// Treat a service as an application, such as nifi=ingest
     ///
     /// For services whose image is not recognised. Repeatable.
-    #[arg(long = "app", value_name = "PROGRAM=SERVICE", value_parser = values::parse_app, hide_short_help = true)]
+    #[arg(long = "app", value_name = "PROGRAM=SERVICE", value_parser = parse_app, hide_short_help = true)]
     pub apps: Vec<App>,
     /// Also probe this connection, such as web=db:5432
     ///
@@ -132,4 +132,28 @@ pub struct App {
     pub program: String,
     /// The service, by name.
     pub service: String,
+}
+
+/// Parses `PROGRAM=SERVICE`.
+fn parse_app(text: &str) -> Result<App, String> {
+    let Some((program, service)) = text
+        .split_once('=')
+        .filter(|(_, service)| !service.is_empty())
+    else {
+        return Err("PROGRAM=SERVICE is expected, such as nifi=stack1_ingest".into());
+    };
+
+    match swarm_facts::app::Program::named(program) {
+        Some(program) => Ok(App {
+            program: program.name.to_owned(),
+            service: service.to_owned(),
+        }),
+        None => {
+            let known: Vec<_> = swarm_facts::app::PROGRAMS
+                .iter()
+                .map(|program| program.name)
+                .collect();
+            Err(format!("{program:?} is not one of {}", known.join(", ")))
+        }
+    }
 }

@@ -75,7 +75,7 @@ pub struct WhyCommand {
     /// Also write the answer to a file (repeatable)
     ///
     /// Such as junit=deploy.xml or sarif=deploy.sarif. It has the findings that bear on the question, and no others.
-    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = crate::values::parse_report_file, hide_short_help = true)]
+    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = crate::output::parse_report_file, hide_short_help = true)]
     pub reports: Vec<crate::Wanted>,
     /// How the answer is written.
     #[command(flatten)]

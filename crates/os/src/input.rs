@@ -1,4 +1,4 @@
-//! Reads the files that the user names. Each kind of file has a size limit, which docs/limits.md states.
+//! Reads the files that the user names. Each kind of file has a size limit, which docs/reference/limits.md states.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -13,7 +13,6 @@ pub const BASELINE: Limit = Limit(64 << 20);
 pub const CONFIGURATION: Limit = Limit(1 << 20);
 pub const HOSTS: Limit = Limit(1 << 20);
 pub const NODE_KEY: Limit = Limit(1 << 20);
-pub const PASTE: Limit = Limit(16 << 20);
 pub const RULE: Limit = Limit(64 << 10);
 pub const STACK: Limit = Limit(1 << 20);
 pub const TOKEN: Limit = Limit(64 << 10);

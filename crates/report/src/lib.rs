@@ -16,6 +16,7 @@ mod machine;
 mod markdown;
 mod parts;
 mod progress;
+mod steps;
 
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
@@ -41,6 +42,8 @@ pub use machine::nagios::Nagios;
 pub use machine::prometheus::Prometheus;
 pub use markdown::Markdown;
 pub use progress::Progress;
+#[doc(hidden)]
+pub use steps::{loss, losses, risk_label, risk_line, steps};
 pub use swarm_terminal::Terminal;
 
 pub use commands::show::{
@@ -79,7 +82,7 @@ fn is_built_in(check: &str) -> bool {
 fn manual_page(check: &str) -> String {
     // This ID stands for the nodes that could not be examined, and has no page of its own.
     if check == NOT_EXAMINED {
-        return format!("{MANUAL}/fleet.md");
+        return format!("{MANUAL}/reference/fleet.md");
     }
     if is_built_in(check) {
         format!("{MANUAL}/checks/{check}.md")

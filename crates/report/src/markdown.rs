@@ -4,12 +4,12 @@ use crate::parts::headline::headline;
 use crate::parts::incomplete::reasons;
 use crate::parts::tally::Tally;
 use crate::parts::{evidence, finding, grouping, names};
+use crate::risk_line;
 use crate::{Format, TOOL_VERSION};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored};
 use swarm_facts::Timestamp;
 use swarm_model::{Finding, Step};
-use swarm_terminal::risk_line;
 use swarm_terminal::text::{clean, count, cut, utc};
 
 /// How many consequences of one cause are listed.

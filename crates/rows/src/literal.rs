@@ -5,7 +5,7 @@ use crate::text::Form;
 
 const SPECIAL: &str = r"\.+*?()|[]{}^$";
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Literal {
     /// In lower case, unless the pattern is case-sensitive.
     pub(super) words: String,

@@ -3,7 +3,7 @@
 //! [`instrument`] rewrites an expression so that it calls counting functions, which fail once a limit is reached. Their names
 //! start with `@`, so they cannot clash with a name in a rule.
 
-use super::expression::{children, operands};
+use super::tree::{children, operands};
 use super::values;
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::common::types::{CelBool, CelBytes};

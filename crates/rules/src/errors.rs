@@ -3,7 +3,7 @@
 use super::rule_error::RuleError;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use swarm_catalogue::{ErrorSource, Kind, KnownErrors, Row};
+use swarm_catalogue::{ErrorClass, ErrorSource, KnownErrors, Row};
 use swarm_checks::built_in;
 use swarm_terminal::spelling::hint;
 use swarm_terminal::toml_place::describe_error;
@@ -130,7 +130,7 @@ fn validate_user_row(row: &Row, is_taken: &dyn Fn(&str) -> bool) -> Result<(), S
     }
 
     // Checks recognize errors by their kind, so a kind that no built-in row of this place has would have no effect.
-    let is_used_in_place = |kind: Kind| place.rows().iter().any(|row| row.kind == Some(kind));
+    let is_used_in_place = |kind: ErrorClass| place.rows().iter().any(|row| row.kind == Some(kind));
     if row.kind.is_none_or(is_used_in_place) {
         Ok(())
     } else {

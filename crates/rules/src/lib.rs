@@ -13,6 +13,7 @@ mod errors;
 mod expression;
 mod facts;
 mod file;
+mod headline;
 mod log_lines;
 mod message;
 mod never_equal;
@@ -22,6 +23,7 @@ mod rule_error;
 mod schema;
 mod serializer;
 mod subjects;
+mod tree;
 mod unset_text;
 mod values;
 

@@ -2,6 +2,7 @@
 
 use super::answer::{Answer, Found};
 use super::rule::manual_remedy;
+use crate::headline::read_headline;
 use serde::Deserialize;
 use swarm_facts::program::Program;
 use swarm_facts::program::{ProgramEnd, ProgramRun};
@@ -97,8 +98,9 @@ impl ProgramCheck {
         // A finding needs evidence, so the summary stands in if the program gave none.
         let first = pieces.next().unwrap_or_else(|| summary.clone());
 
-        let finding = out.report(subject, summary, Evidence::value(runs, first));
-        finding.on_nodes([host.name.clone()]);
+        let headline = read_headline(&summary, &subject);
+        let finding = out.report(subject, headline, Evidence::value(runs, first));
+        finding.may_omit_subject().on_nodes([host.name.clone()]);
         // The program may lower the severity that the rule file states, but not raise it.
         if let Some(severity) = severity {
             finding.severity = finding.severity.min(severity.into());

@@ -11,6 +11,7 @@ use super::facts::{Facts, HostFacts};
 use super::log_lines::LogLines;
 use super::message::{Message, format_value};
 use super::subjects::Subjects;
+use crate::headline::read_headline;
 use cases::Case;
 use cel::{Context, Value};
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
@@ -39,7 +40,7 @@ pub(super) fn manual_remedy(
         "run these commands".to_owned()
     };
     let step = swarm_model::Step::manual(node, Effect::Varies, text, None)
-        .running(commands.into_iter().map(swarm_model::Command::parse));
+        .with_commands(commands.into_iter().map(swarm_model::Command::parse));
     swarm_model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
 
@@ -164,9 +165,10 @@ impl Rule {
         // A finding cannot be reported without evidence.
         let Some(first) = evidence.next() else { return };
 
-        let summary = self.message.render(&context, str::to_owned);
-        let finding = out.report(case.subject, summary, first);
-        finding.on_nodes(case.nodes);
+        let message = self.message.render(&context, str::to_owned);
+        let headline = read_headline(&message, &case.subject);
+        let finding = out.report(case.subject, headline, first);
+        finding.may_omit_subject().on_nodes(case.nodes);
         for piece in evidence {
             finding.with(piece);
         }

@@ -1,8 +1,8 @@
 //! A text that is not set counts as empty. It still equals `null`, which released rules test for.
 
 use super::budget::call;
-use super::expression::{children, operands};
 use super::schema::Shape;
+use super::tree::{children, operands};
 use cel::common::ast::{Expr, IdedExpr, LiteralValue, operators};
 use serde_json::json;
 

@@ -8,7 +8,6 @@ mod console;
 pub mod error;
 pub mod exit;
 pub mod spelling;
-mod steps;
 pub mod text;
 pub mod toml_place;
 pub mod writer;
@@ -18,7 +17,6 @@ use std::env;
 use std::io::{self, IsTerminal};
 
 pub use console::{Console, MessageKind, Stream};
-pub use steps::{loss, losses, risk_label, risk_line, steps};
 pub use text::Printable;
 
 /// When to use colour.

@@ -5,7 +5,7 @@ use super::text::{clean, columns, is_wider, split_at_column};
 use std::borrow::Cow;
 use std::io::{self, Write};
 use std::rc::Rc;
-use swarm_model::Severity;
+use swarm_catalogue::Severity;
 
 /// The limits of the page width. On a narrower page wrapping does more harm than good, and wider lines are hard to read.
 const WIDTHS: std::ops::RangeInclusive<usize> = 40..=120;

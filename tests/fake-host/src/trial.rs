@@ -5,10 +5,11 @@ use super::RECEIPTS;
 use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
-use swarm_fix::decision::{Assessment, Permission, Preview, Terms};
+use swarm_fix::decision::{ConsentTerms, Permission, PlanForecast, Preview};
 use swarm_fix::error::Result;
 use swarm_fix::sequence::{
-    Heading, Outcome, Planned, Record, Sequence, Shown, Verification, prepare,
+    FixDescription, FixRunner, Outcome, PlannedOperations, Record, ShownChanges, Verification,
+    prepare,
 };
 use swarm_fix::spec::diff::ServiceDiff;
 use swarm_fix::system::System as _;
@@ -47,7 +48,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Prepares the steps without applying them.
-    pub async fn plan(&self, steps: &[Step]) -> Result<Planned> {
+    pub async fn plan(&self, steps: &[Step]) -> Result<PlannedOperations> {
         prepare(steps, Path::new(RECEIPTS), &self.context().await).await
     }
 
@@ -63,7 +64,7 @@ impl<'a> Trial<'a> {
     pub async fn apply_and_verify(
         &self,
         steps: &[Step],
-        verify: impl AsyncFnOnce(&Planned, &FixContext<'_>) -> Result<Verification>,
+        verify: impl AsyncFnOnce(&PlannedOperations, &FixContext<'_>) -> Result<Verification>,
     ) -> Result<Option<Outcome>> {
         let context = self.context().await;
         let planned = prepare(steps, Path::new(RECEIPTS), &context).await?;
@@ -75,8 +76,8 @@ impl<'a> Trial<'a> {
 
     async fn carry_out(
         &self,
-        planned: Planned,
-        verify: impl AsyncFnOnce(&Planned, &FixContext<'_>) -> Result<Verification>,
+        planned: PlannedOperations,
+        verify: impl AsyncFnOnce(&PlannedOperations, &FixContext<'_>) -> Result<Verification>,
         context: &FixContext<'_>,
     ) -> Result<Option<Outcome>> {
         let permission = Permission {
@@ -84,21 +85,21 @@ impl<'a> Trial<'a> {
             level: None,
             confirm: &[],
         };
-        let terms = Terms::new(permission, Level::Destructive, "a/b", context);
+        let terms = ConsentTerms::new(permission, Level::Destructive, "a/b", context);
         let assessment =
-            Assessment::of_this_host(&Preview::new(&planned, context).await?, context).await?;
+            PlanForecast::of_this_host(&Preview::new(&planned, context).await?, context).await?;
         let planned = assessment
             .decide(&terms, async |_| Result::Ok(()))
             .await?
             .admit(planned)?;
 
-        let mut sequence = Sequence::new(context, Path::new(RECEIPTS), &self.console);
-        let heading = Heading {
+        let mut sequence = FixRunner::new(context, Path::new(RECEIPTS), &self.console);
+        let heading = FixDescription {
             check: "a/b".into(),
             subject: "node1".into(),
             title: "title".into(),
             is_shared: false,
-            shown: Shown::default(),
+            shown: ShownChanges::default(),
         };
         match sequence.begin(heading, &planned).await? {
             ControlFlow::Break(failed) => Ok(failed.outcome),
@@ -121,7 +122,7 @@ impl<'a> Trial<'a> {
         path: &Path,
         diff: &ServiceDiff,
     ) -> Result<Option<Outcome>> {
-        let (context, mut planned) = (self.context().await, Planned::default());
+        let (context, mut planned) = (self.context().await, PlannedOperations::default());
         planned.write_stack_file(path, diff, &context)?;
         self.carry_out(planned, async |_, _| Ok(Verification::Fixed), &context)
             .await
@@ -131,7 +132,7 @@ impl<'a> Trial<'a> {
     pub async fn recover(&self) -> Result<Option<Outcome>> {
         let context = self.context().await;
         let verify = async |record: &Record| Ok(verdict(record.is_complete(&context).await));
-        Ok(Sequence::new(&context, Path::new(RECEIPTS), &self.console)
+        Ok(FixRunner::new(&context, Path::new(RECEIPTS), &self.console)
             .resume(verify)
             .await?
             .pop())

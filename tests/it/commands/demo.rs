@@ -30,8 +30,8 @@ const DEMOS: [(&str, &str, &str); 7] = [
     ),
     (
         "vip",
-        "dns/vip-pinned-in-hosts",
-        "... update the service shop_web",
+        "service/dependency-unreachable",
+        "... update the service shop_client",
     ),
     (
         "nifi",
@@ -100,4 +100,41 @@ fn a_demo_without_a_repair_says_so() {
     for words in [&["why", "--fix"], &["ports", "web"]] {
         assert_eq!(demo(words).status.code(), Some(2), "{words:?}");
     }
+}
+
+#[test]
+fn each_trouble_is_an_error_and_each_repair_ends_well() {
+    for (name, ..) in DEMOS {
+        assert_eq!(demo(&[name]).status.code(), Some(1), "{name}");
+        let repaired = demo(&[name, "--fix"]);
+        let said = String::from_utf8(repaired.stdout).unwrap();
+        let (_, afterwards) = said.split_once("`run` said:").unwrap();
+        let is_well = ["Healthy", "No fault found", "No errors or warnings"]
+            .iter()
+            .any(|words| afterwards.contains(words));
+        assert!(is_well && repaired.status.success(), "{said}");
+    }
+}
+
+#[test]
+fn a_rule_can_be_tried_on_a_recording() {
+    let folder = tempfile::tempdir().unwrap();
+    let rule = "id = 'site/team'\ntitle = 'no team'\nseverity = 'error'\nsubject = 'service'\n\
+                when = '!(\"team\" in service.labels)'\nmessage = '{service.name} has no team'\n";
+    std::fs::write(folder.path().join("team.toml"), rule).unwrap();
+    let tried = demo(&["healthy", "--checks", folder.path().to_str().unwrap()]);
+    assert_eq!(tried.status.code(), Some(1));
+    assert!(
+        String::from_utf8(tried.stdout)
+            .unwrap()
+            .contains("has no team")
+    );
+}
+
+#[test]
+fn first_guesses_do_what_was_meant() {
+    let folder = super::file_cases::folder();
+    super::files::expect(&folder, &["nifi-loopback.yml"], 1, "stack/app-address");
+    super::files::expect(&folder, &["demo", "--list"], 0, "live-restore");
+    super::files::expect(&folder, &["explain", "4789"], 0, "vxlan-blocked");
 }

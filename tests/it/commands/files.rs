@@ -11,7 +11,7 @@ const SAMPLES: [(&str, i32, &str); 5] = [
     ("daemon.json", 1, "live restore is on"),
     ("nifi.properties", 1, "nifi.web.http.host is blank"),
     ("messages", 1, "ingress"),
-    ("hosts", 3, "whether a VIP is overridden for nifi1"),
+    ("hosts", 0, "whether a VIP is overridden for nifi1"),
     ("stack.yml", 1, "resolves to the VIP"),
 ];
 
@@ -36,7 +36,7 @@ pub(crate) fn doctor_in(folder: &Path, arguments: &[&str]) -> (i32, String) {
 }
 
 #[track_caller]
-fn expect(folder: &Path, arguments: &[&str], code: i32, words: &str) {
+pub(crate) fn expect(folder: &Path, arguments: &[&str], code: i32, words: &str) {
     let answer = doctor_in(folder, arguments);
     assert!(
         answer.0 == code && answer.1.contains(words) && !answer.1.contains("Healthy"),

@@ -2,6 +2,7 @@
 
 mod demo;
 mod explain;
+pub(crate) mod file_cases;
 pub(crate) mod files;
 mod monitoring;
 mod policy;

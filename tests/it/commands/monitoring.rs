@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use swarm_diagnosis::diagnose;
-use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::judge::{Diagnosis, ExaminedHost};
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::explain;
 use swarm_examine::fleet::{Gathered, Missing};
@@ -132,7 +132,7 @@ fn healthy(path: &str) -> Bundle {
 
 #[tokio::test]
 async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
-    let run = |members: &[&Member], missing: &str| {
+    let run = |members: &[&ExaminedHost], missing: &str| {
         let why = GapReason::Unreachable {
             what: "Connection refused".into(),
         };
@@ -148,8 +148,8 @@ async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
         };
         swarm_examine::all_nodes(gathered, &Policy::default()).unwrap()
     };
-    let [node1, node2] =
-        ["three-managers/node1", "three-managers/node2"].map(|path| Member::of(healthy(path)));
+    let [node1, node2] = ["three-managers/node1", "three-managers/node2"]
+        .map(|path| ExaminedHost::of(healthy(path)));
     let mut faulty = node2.clone();
     let Fact::Seen(info) = &mut faulty.snapshot.hosts[0].info else {
         panic!("no info")
@@ -207,7 +207,7 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
             unsent: Vec::new(),
         };
         snapshot.hosts[0].site_requests = snapshot.hosts[0].request.clone().map(|_| requests);
-        swarm_diagnosis::judged(&snapshot, &site.bundle.manifest, &Policy::default())
+        swarm_diagnosis::diagnose_snapshot(&snapshot, &site.bundle.manifest, &Policy::default())
     });
     assert_eq!(notified(check, &[&down, &up, &down]), "+-+");
     assert_eq!(notified(check, &[&down, &limited, &down]), "+");
@@ -215,11 +215,11 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
 
 #[test]
 fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
-    let Member {
+    let ExaminedHost {
         mut snapshot,
         manifest,
-    } = Member::of(crashing("fires-last-error").bundle.clone());
-    let without = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
+    } = ExaminedHost::of(crashing("fires-last-error").bundle.clone());
+    let without = swarm_diagnosis::diagnose_snapshot(&snapshot, &manifest, &Policy::default());
     let Fact::Seen(services) = &mut snapshot.services else {
         panic!("no services")
     };
@@ -227,7 +227,7 @@ fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
         .value
         .iter_mut()
         .for_each(|service| service.secrets.push(("key".into(), "key".into())));
-    let with = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
+    let with = swarm_diagnosis::diagnose_snapshot(&snapshot, &manifest, &Policy::default());
     for (run, has_secret) in [(without, false), (with, true)] {
         assert_eq!(
             events(CRASH, &[&run])[0].to_string().contains("FLAVOUR"),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use swarm_diagnosis::judge::{Diagnosis, Status, judge};
+use swarm_diagnosis::judge::{Diagnosis, Status, run_checks};
 use swarm_diagnosis::offline;
 use swarm_diagnosis::policy::{Baseline, Ignore, Policy, Selection};
 use swarm_facts::bundle::{Bundle, Manifest};
@@ -40,7 +40,7 @@ impl Scripted {
         Self(
             Meta {
                 caused_by: causes.into(),
-                role: swarm_model::Role::NONE,
+                role: swarm_model::CausalLinks::NONE,
                 ..meta.clone()
             },
             found,
@@ -93,7 +93,7 @@ fn judged(policy: &Policy, checks: &[Scripted]) -> Diagnosis {
         manifest: manifest.clone(),
         artifacts: BTreeMap::new(),
     });
-    judge(
+    run_checks(
         checks.iter().map(|check| check as &dyn Check),
         &snapshot,
         &manifest,

@@ -42,14 +42,14 @@ fn a_wrong_name_gets_the_right_one() {
 
 #[test]
 fn no_title_closes_the_block_of_markdown() {
-    use swarm_diagnosis::show::{Section, Sheet};
+    use swarm_diagnosis::show::{FactSheet, Section};
     let section = Section {
         title: "/etc/```.conf".into(),
         rows: Vec::new(),
         omitted: 0,
         untrusted: true,
     };
-    let sheet = Sheet {
+    let sheet = FactSheet {
         kind: "service",
         name: "```".into(),
         taken: Default::default(),

@@ -6,7 +6,7 @@ use crate::support::isolated::doctor;
 use jiff::tz::{TimeZone, offset};
 use serde_json::Value;
 use swarm_doctor::cli::Moment;
-use swarm_doctor::examine::members;
+use swarm_doctor::examine::read_hosts;
 use swarm_doctor::timeline::{Kind, Timeline, Window};
 use swarm_facts::{Fact, SignedDuration, Snapshot, Timestamp};
 use swarm_support::fixtures;
@@ -101,7 +101,7 @@ fn at(time: &str) -> Timestamp {
 }
 
 fn recorded() -> Vec<Snapshot> {
-    members(&[fixtures().join("timeline/incidents.tar.zst")])
+    read_hosts(&[fixtures().join("timeline/incidents.tar.zst")])
         .unwrap()
         .into_iter()
         .map(|it| it.snapshot)

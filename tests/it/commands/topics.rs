@@ -48,7 +48,7 @@ fn selecting(word: &str) -> Policy {
 }
 
 fn narrowed(seen: &Examination, word: &str) -> Diagnosis {
-    swarm_diagnosis::judged(&seen.snapshot, &seen.manifest, &selecting(word))
+    swarm_diagnosis::diagnose_snapshot(&seen.snapshot, &seen.manifest, &selecting(word))
 }
 
 /// The words that do not fail, although the plain run fails because of their trouble.
@@ -180,7 +180,7 @@ fn a_required_swarm_is_not_met_by_a_host_outside_one() {
     let outside = Scenario::named("join/already-a-member/near-miss").examination();
     let policy = selecting("live-restore");
     let judge = |policy: &Policy| {
-        swarm_diagnosis::judged(&outside.snapshot, &outside.manifest, policy).outcome()
+        swarm_diagnosis::diagnose_snapshot(&outside.snapshot, &outside.manifest, policy).outcome()
     };
 
     assert_eq!(judge(&policy), Outcome::OutsideSwarm);
@@ -189,7 +189,8 @@ fn a_required_swarm_is_not_met_by_a_host_outside_one() {
         require_swarm: true,
         api_only: false,
     });
-    let diagnosis = swarm_diagnosis::judged(&outside.snapshot, &outside.manifest, &strict);
+    let diagnosis =
+        swarm_diagnosis::diagnose_snapshot(&outside.snapshot, &outside.manifest, &strict);
     assert_eq!(diagnosis.outcome(), Outcome::Incomplete);
     assert_eq!(
         diagnosis.exit_code(strict.fail_on, true),

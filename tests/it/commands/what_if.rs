@@ -8,7 +8,7 @@
 
 use std::path::Path;
 use swarm_doctor::cli::Change;
-use swarm_doctor::examine::members;
+use swarm_doctor::examine::read_hosts;
 use swarm_doctor::exit::{ExitCode, FailOn};
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
@@ -20,7 +20,7 @@ fn predicted(base: &str, change: &Change, edit: impl FnOnce(&mut Snapshot)) -> D
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("fixtures/healthy")
         .join(base);
-    let mut members = members(&[path]).unwrap();
+    let mut members = read_hosts(&[path]).unwrap();
     edit(&mut members[0].snapshot);
     predict(change, members, &Policy::default()).unwrap()
 }

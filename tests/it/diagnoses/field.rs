@@ -492,8 +492,11 @@ fn a_task_whose_container_has_just_exited_is_not_missed_in_discovery() {
             .for_each(|task| task.node.clone_from(&own));
     }
 
-    let diagnosis =
-        swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Policy::default());
+    let diagnosis = swarm_diagnosis::diagnose_snapshot(
+        &snapshot,
+        &scenario.bundle.manifest,
+        &Policy::default(),
+    );
     assert!(
         diagnosis
             .all_findings()

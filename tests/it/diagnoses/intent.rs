@@ -24,8 +24,8 @@ fn a_drained_node_that_is_off_is_a_warning() {
 }
 
 #[test]
-fn a_task_that_ended_with_its_engine_is_said_to_have() {
-    assert!(warnings("dead-worker").contains("sender ended with its engine"));
+fn a_task_that_ended_with_its_engine_is_no_finished_job() {
+    assert!(only_error("dead-worker").contains("sender ended with its engine"));
 }
 
 #[test]
@@ -57,6 +57,7 @@ fn the_effect_that_takes_the_site_down_is_on_the_first_screen() {
     screen.render(&diagnosis, &mut text).unwrap();
     let text = String::from_utf8(text).unwrap();
     assert!(text.contains("Effect: shop_app crashes"), "{text}");
+    assert!(text.contains("Meanwhile: HAProxy starts"), "{text}");
 }
 
 #[test]

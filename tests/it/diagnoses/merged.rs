@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 use std::time::Duration;
-use swarm_doctor::judge::{Member, judge_swarm};
+use swarm_doctor::judge::{ExaminedHost, judge_swarm};
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Bundle;
 use swarm_support::{fixtures, folder_bundle};
@@ -12,7 +12,7 @@ use swarm_support::{fixtures, folder_bundle};
 fn notes(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles
         .iter()
-        .map(|bundle| Member::of((*bundle).clone()))
+        .map(|bundle| ExaminedHost::of((*bundle).clone()))
         .collect();
     judge_swarm(std::iter::empty(), members, &Policy::default())
         .unwrap()
@@ -149,7 +149,7 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
     let summaries = |bundles: &[&Bundle]| -> Vec<String> {
         let members = bundles
             .iter()
-            .map(|bundle| Member::of((*bundle).clone()))
+            .map(|bundle| ExaminedHost::of((*bundle).clone()))
             .collect();
         let checks =
             swarm_checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
@@ -180,7 +180,7 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
 fn different_swarms(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles
         .iter()
-        .map(|bundle| Member::of((*bundle).clone()))
+        .map(|bundle| ExaminedHost::of((*bundle).clone()))
         .collect();
     let checks = swarm_checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
     let checks = checks.map(|check| check as &dyn swarm_model::Check);
@@ -211,7 +211,7 @@ fn a_manager_that_was_split_off_from_its_swarm_is_a_finding() {
 #[test]
 fn a_host_of_another_swarm_is_a_finding() {
     let folder = fixtures().join("healthy");
-    let member = |path: &str| Member::of(folder_bundle(&folder.join(path)));
+    let member = |path: &str| ExaminedHost::of(folder_bundle(&folder.join(path)));
     let members = vec![
         member("one-manager/node1"),
         member("one-manager/node2"),
@@ -268,8 +268,9 @@ fn shared_ids_and_different_kernels_are_named() {
 
 /// The checks of the root causes, without the lack of IPVS in the kernel of the lab.
 fn causes(bundles: [Bundle; 2]) -> Vec<String> {
-    let members = bundles.into_iter().map(Member::of).collect();
-    let (_, diagnosis) = swarm_doctor::examine::together(members, &Policy::default()).unwrap();
+    let members = bundles.into_iter().map(ExaminedHost::of).collect();
+    let (_, diagnosis) =
+        swarm_doctor::examine::diagnose_hosts(members, &Policy::default()).unwrap();
     diagnosis
         .findings
         .iter()

@@ -13,3 +13,4 @@ mod rollout;
 mod routes;
 pub(crate) mod stories;
 mod troubles;
+mod worker_tasks;

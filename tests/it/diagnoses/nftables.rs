@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use swarm_doctor::judge::{Diagnosis, Outcome};
+use swarm_doctor::report::{Format as _, Human, Page};
 use swarm_model::Severity;
 use swarm_support::{Scenario, fixtures, folder_bundle};
 
@@ -199,6 +200,20 @@ fn a_worker_does_not_pass_over_a_task_that_refuses_the_routing_mesh() {
 #[test]
 fn a_udp_port_that_the_map_lacks_is_named() {
     let diagnosis = diagnosis("udp-port-lost");
-    assert_eq!(diagnosis.outcome(), Outcome::Unhealthy);
+    // No connection can confirm what the table says about UDP.
+    assert_eq!(diagnosis.outcome(), Outcome::Incomplete);
     assert!(diagnosis.findings[0].finding.summary.contains("5300/udp"));
+}
+
+#[test]
+fn a_vip_that_could_not_be_tried_is_listed_and_fails_nothing() {
+    let diagnosis = diagnosis("vip-untried");
+    let mut shown = Vec::new();
+    let report = Human { page: Page::PLAIN };
+    report.render(&diagnosis, &mut shown).unwrap();
+    let shown = String::from_utf8(shown).unwrap();
+    let untried = shown.split_once("Not tried:").unwrap().1;
+    assert!(untried.contains("the VIP of guarded"), "{shown}");
+    assert!(!untried.contains("the VIP of web"), "{shown}");
+    assert_eq!(diagnosis.outcome(), Outcome::Healthy);
 }

@@ -11,8 +11,8 @@ use swarm_support::{Scenario, fixtures};
 fn ask(recording: &str, words: &[&str]) -> Diagnosis {
     let words = Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
     let policy = Policy::from(Selection::of(&words, "a test", &Catalogue::default()).unwrap());
-    let members = swarm_diagnosis::members(&[fixtures().join(format!("{recording}.tar.zst"))]);
-    swarm_diagnosis::together(members.unwrap(), &policy)
+    let members = swarm_diagnosis::read_hosts(&[fixtures().join(format!("{recording}.tar.zst"))]);
+    swarm_diagnosis::diagnose_hosts(members.unwrap(), &policy)
         .unwrap()
         .1
 }
@@ -150,7 +150,8 @@ fn lost_overlay_packets_are_no_fault_in_the_first_seconds_after_a_join() {
             .clone();
         join.at = Some(host.taken - SignedDuration::from_secs(seconds));
         log.value.lines.push(join);
-        swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Policy::default()).outcome()
+        swarm_diagnosis::diagnose_snapshot(&snapshot, &scenario.bundle.manifest, &Policy::default())
+            .outcome()
     };
     assert_eq!(
         [3, 60].map(outcome_after),

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use swarm_checks::what_if::Change;
-use swarm_diagnosis::judged;
+use swarm_diagnosis::diagnose_snapshot;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
@@ -26,7 +26,7 @@ fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis
     ]
     .map(str::to_owned);
     let policy = Policy::from(Selection::of(&excluded, "a test", &Catalogue::default()).unwrap());
-    let diagnosis = judged(&snapshot, &bundle.manifest, &policy);
+    let diagnosis = diagnose_snapshot(&snapshot, &bundle.manifest, &policy);
     (snapshot, diagnosis)
 }
 

@@ -331,3 +331,24 @@ fn a_proxy_fails_for_its_wrong_route_and_not_for_a_dead_backend_of_another_deplo
         );
     }
 }
+
+#[test]
+fn a_release_is_not_blamed_for_the_failures_that_it_repairs() {
+    let errors = errors(&judged("repairing-releases", |_| {})).join("\n");
+    // The job failed on one node, and its next release completed on another.
+    assert!(!errors.contains("e_job"), "{errors}");
+    // Only the earlier version has crashed.
+    assert!(!errors.contains("a_web crashes"), "{errors}");
+    assert!(errors.contains("b_web cannot resolve"), "{errors}");
+}
+
+#[test]
+fn a_firewall_that_drops_the_clients_of_a_port_fails_the_deployment() {
+    let bundle = swarm_doctor::bundle::read(&path("port-dropped-in-docker-user")).unwrap();
+    let examination = Examination::of(vec![bundle.into()]).unwrap();
+    let progress = Deployment::find("shop", &examination)
+        .unwrap()
+        .verdict(&examination);
+    assert_eq!(progress.answer.state(), State::Broken);
+    assert_eq!(progress.answer.causes[0].finding.check, "host/forward-drop");
+}

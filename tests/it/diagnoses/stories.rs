@@ -36,7 +36,7 @@ pub(crate) fn judged(name: &str, change: impl FnOnce(&mut Snapshot)) -> Diagnosi
     let bundle = read(&path(name)).unwrap();
     let mut snapshot = Snapshot::from_bundle(&bundle);
     change(&mut snapshot);
-    swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default())
+    swarm_diagnosis::diagnose_snapshot(&snapshot, &bundle.manifest, &Policy::default())
 }
 
 /// `CHECK: SUMMARY => TITLE: TEXT $ COMMANDS`, with the last two for each step.
@@ -390,7 +390,7 @@ fn an_empty_folder_is_no_remedy_where_the_service_needs_its_content() {
             (twin.slot, twin.state, twin.desired) = (2, TaskState::Running, TaskState::Running);
             tasks.push(twin);
         }
-        errors(&swarm_diagnosis::judged(
+        errors(&swarm_diagnosis::diagnose_snapshot(
             &snapshot,
             &bundle.manifest,
             &Policy::default(),

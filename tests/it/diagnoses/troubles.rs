@@ -3,23 +3,30 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::fixes::harm::seen;
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::host::Firewalld;
-use swarm_model::{Finding, Severity};
+use swarm_model::{Finding, Severity, Subject};
 use swarm_support::{Scenario, fixtures};
 
 fn bundle(name: &str) -> Bundle {
     swarm_doctor::bundle::read(&fixtures().join(format!("troubles/{name}.tar.zst"))).unwrap()
 }
 
-/// The findings of a bundle, after a change of its facts.
-fn findings_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Vec<Finding> {
+/// The diagnosis of a bundle, after a change of its facts.
+fn diagnosis_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Diagnosis {
     let mut snapshot = Snapshot::from_bundle(bundle);
     change(&mut snapshot);
-    let diagnosis = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
-    diagnosis.all_findings().cloned().collect()
+    swarm_diagnosis::diagnose_snapshot(&snapshot, &bundle.manifest, &Policy::default())
+}
+
+fn findings_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Vec<Finding> {
+    diagnosis_after(bundle, change)
+        .all_findings()
+        .cloned()
+        .collect()
 }
 
 fn findings(name: &str) -> Vec<Finding> {
@@ -72,12 +79,13 @@ fn one_plan_with_one_restart_gives_nifi_all_that_it_needs() {
 #[test]
 fn the_hostname_that_nifi_binds_is_not_taken_away() {
     let all = findings("nifi-hostname");
-    let line = all
-        .iter()
-        .find(|finding| finding.check == "dns/vip-pinned-in-hosts")
-        .unwrap();
 
-    assert_eq!(commands(line), "swarm-doctor show flow_nifi1");
+    assert!(!all.is_empty());
+    for finding in &all {
+        assert_ne!(finding.check, "dns/vip-pinned-in-hosts");
+        let is_changed = finding.remedy.is_some() && commands(finding).contains("--hostname");
+        assert!(!is_changed, "{}", commands(finding));
+    }
 }
 
 #[test]
@@ -324,4 +332,109 @@ fn a_task_that_was_cancelled_while_it_was_prepared_is_not_rejected() {
     assert!(!is_rejected(
         "failed to read config content: context canceled"
     ));
+}
+
+#[test]
+fn an_update_may_wait_for_its_old_task_to_release_a_host_port_but_not_forever() {
+    let bundle = bundle("update-awaits-host-port");
+    let errors_after = |seconds| {
+        let mut all = findings_after(&bundle, |snapshot| {
+            snapshot.taken += swarm_facts::SignedDuration::from_secs(seconds);
+        });
+        all.retain(|finding| finding.severity == Severity::Error);
+        all
+    };
+
+    // The old task has a grace period of 20 s, and the new one has waited for 14.
+    for seconds in [0, 60] {
+        assert_eq!(errors_after(seconds), [], "after {seconds} s");
+    }
+    let late = errors_after(120);
+    let stuck = late.iter().find(|it| it.check == "service/unschedulable");
+    assert_eq!(commands(stuck.unwrap()), "docker service ps shop_web");
+}
+
+#[test]
+fn a_task_waits_only_for_room_that_will_become_free() {
+    use swarm_facts::TaskState::{Pending, Running, Shutdown};
+
+    let bundle = bundle("update-awaits-host-port");
+    // The old task belongs to another service here. Its state, whether that service gives the port up, and the new task's memory:
+    for (desired, gives_port_up, reserved_gib, is_stuck) in [
+        (Shutdown, true, 0, false),
+        (Running, true, 0, false),
+        (Running, false, 0, true),
+        (Shutdown, true, 100, true),
+    ] {
+        let all = findings_after(&bundle, |snapshot| {
+            let services = seen(&mut snapshot.services);
+            let mut other = services[0].clone();
+            (other.id, other.name) = ("other".into(), "other".into());
+            if gives_port_up {
+                other.ports.clear();
+            } else {
+                other.update = None;
+            }
+            services.push(other);
+
+            for task in seen(&mut snapshot.tasks) {
+                if task.state == Pending {
+                    task.reserved.memory_bytes = reserved_gib << 30;
+                } else {
+                    (task.service, task.desired) = ("other".into(), desired.clone());
+                }
+            }
+        });
+
+        let is_reported = all.iter().any(|it| it.check == "service/unschedulable");
+        assert_eq!(
+            is_reported, is_stuck,
+            "{desired:?}, {gives_port_up}, {reserved_gib}"
+        );
+    }
+}
+
+#[test]
+fn an_update_that_lacks_room_is_stuck_only_if_it_cannot_go_on() {
+    for (name, stuck) in [
+        // Another service has the same number for UDP.
+        ("update-beside-udp-port", &[][..]),
+        // Two large tasks become four small ones, and the first large one is stopping.
+        ("update-splits-tasks", &[]),
+        // The only change of the other service is its port, and its update pauses between two nodes.
+        ("update-hands-over-port", &[]),
+        // Both start their new task first, on a node with room for two.
+        ("updates-block-each-other", &["mutual_a", "mutual_b"]),
+        // A third replica has taken the port that the first replacement needs. The service has no update settings.
+        ("update-loses-its-port", &["three_a"]),
+    ] {
+        let diagnosis = diagnosis_after(&bundle(name), |_| {});
+        let reported = diagnosis
+            .all_findings()
+            .filter(|finding| finding.check == "service/unschedulable")
+            .map(|finding| finding.subject.clone());
+        let expected = stuck
+            .iter()
+            .map(|name| Subject::Service((*name).to_owned()));
+
+        assert_eq!(Vec::from_iter(reported), Vec::from_iter(expected), "{name}");
+        let exit_code = if stuck.is_empty() { 3 } else { 1 };
+        assert_eq!(diagnosis.outcome().exit_code() as u8, exit_code, "{name}");
+    }
+}
+
+#[test]
+fn a_network_that_the_engine_is_still_setting_up_is_waited_for() {
+    for name in [
+        "network/load-balancer-down/fires",
+        "network/bridge-down/fires",
+        "host/bridge-route-missing/fires",
+    ] {
+        let diagnosis = diagnosis_after(&Scenario::named(name).bundle, |snapshot| {
+            for network in seen(&mut snapshot.hosts[0].networks) {
+                network.created = Some(snapshot.taken);
+            }
+        });
+        assert!(!diagnosis.is_settled(), "{name}");
+    }
 }

@@ -11,7 +11,7 @@ use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
-use swarm_forecast::printed::{forecast_steps, review_remedies, step_indexes_by_way};
+use swarm_forecast::printed::{forecast_steps, review_remedies, step_indexes_by_alternative};
 use swarm_forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_model::{CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
@@ -297,7 +297,7 @@ fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagno
         .clone();
     let finding = &mut diagnosis.findings[0].finding;
     let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, "update it", None)
-        .running([Command::parse(command.to_owned())]);
+        .with_commands([Command::parse(command.to_owned())]);
     finding.remedy = Some(Remedy::new("Update it", "", vec![step]));
     review_remedies(
         std::slice::from_mut(finding),
@@ -355,7 +355,7 @@ fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
             .all_findings()
             .flat_map(|finding| &finding.remedy)
         {
-            for way in step_indexes_by_way(remedy) {
+            for way in step_indexes_by_alternative(remedy) {
                 let losses = forecast_steps(
                     way.iter().map(|index| &remedy.steps[*index]),
                     &ctx,
@@ -551,8 +551,11 @@ fn errors_with_dropped_original_port(original_port: u16) -> (Snapshot, Vec<swarm
         },
     ];
 
-    let diagnosis =
-        swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Default::default());
+    let diagnosis = swarm_diagnosis::diagnose_snapshot(
+        &snapshot,
+        &scenario.bundle.manifest,
+        &Default::default(),
+    );
     let errors = diagnosis
         .all_findings()
         .filter(|finding| {
@@ -743,7 +746,8 @@ fn a_row_or_a_rule_is_read_into_changes_and_an_unknown_option_is_an_unknown() {
     let snapshot = with_volume();
     let losses_of = |options: &str| {
         let command = Command::parse(format!("docker service update {options} {DATABASE}"));
-        let step = Step::manual(Target::AnyManager, Effect::Varies, "", None).running([command]);
+        let step =
+            Step::manual(Target::AnyManager, Effect::Varies, "", None).with_commands([command]);
         forecast_steps([&step], &CheckContext::new(&snapshot), &BUILT_IN).losses
     };
 

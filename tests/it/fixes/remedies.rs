@@ -153,7 +153,10 @@ fn extra() -> impl Iterator<Item = Case> {
         id: Some("id2".into()),
     };
     let offered = |repair| {
-        vec![Step::manual(node(), Effect::Configures, "", [String::new()]).offering([repair])]
+        vec![
+            Step::manual(node(), Effect::Configures, "", [String::new()])
+                .with_offered_repairs([repair]),
+        ]
     };
     let edit = LineEdit {
         line: 2,

@@ -10,7 +10,7 @@
 )]
 
 use serde_json::Value;
-use swarm_doctor::judge::judge;
+use swarm_doctor::judge::run_checks;
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Manifest;
 use swarm_facts::host::{Address, ModuleState};
@@ -110,7 +110,7 @@ fn scaled(snapshot: &Snapshot, replicas: Option<u64>) -> Snapshot {
 
 fn findings(snapshot: &Snapshot, manifest: &Manifest) -> Vec<Finding> {
     let policy = Policy::default();
-    judge(policy.catalogue.checks(), snapshot, manifest, &policy)
+    run_checks(policy.catalogue.checks(), snapshot, manifest, &policy)
         .all_findings()
         .cloned()
         .collect()

@@ -7,6 +7,7 @@ use serde_json::Value;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Output;
+use swarm_harness::sweep;
 use swarm_support::fixtures;
 use tempfile::TempDir;
 
@@ -105,7 +106,9 @@ fn judged(when: &str, bundle: &str) -> Value {
 #[test]
 fn a_file_without_an_end_is_refused() {
     let bundle = bundle();
-    for (words, limit) in [
+    // A debug build needs many seconds to reach this limit, so a sample leaves it out.
+    let stream = (!sweep::is_sampled()).then_some((&["preflight", "--stack"][..], "256 MiB"));
+    let files = [
         (&["run", "--bundle", &bundle, "--baseline"][..], "64 MiB"),
         (&["run", "--bundle", &bundle, "--config"], "1 MiB"),
         (
@@ -124,8 +127,8 @@ fn a_file_without_an_end_is_refused() {
             &["preflight", "--join", "192.0.2.1", "--token-file"],
             "64 KiB",
         ),
-        (&["preflight", "--stack"], "1 MiB"),
-    ] {
+    ];
+    for (words, limit) in files.into_iter().chain(stream) {
         let output = doctor().args(words).arg("/dev/zero").output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(

@@ -15,8 +15,8 @@ use swarm_facts::connection::Dependency;
 use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_harness::sweep;
-use swarm_model::conditions::{Layer, Model};
-use swarm_model::paths::client_services;
+use swarm_model::conditions::{ConditionModel, Layer};
+use swarm_model::paths::running_workloads;
 use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 use swarm_support::{fixtures, folder_bundle, hide, swept_scenarios};
 
@@ -103,7 +103,7 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
         questions.insert(Asked::Name(service.name.clone(), service.into()));
         questions.extend(service.ports.iter().map(|port| Asked::Port(port.published)));
     }
-    for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
+    for client_service in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
         questions.extend(
             client_service
                 .published()
@@ -139,7 +139,7 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
 /// Lets a request to a published port end in a way that the seed picks. Returns its URL.
 fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<Asked> {
     let mut entrances = Vec::new();
-    for client_service in client_services(&CheckContext::new(snapshot), |_, _| ()) {
+    for client_service in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
         let backend =
             |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
         let backends = Vec::from_iter(
@@ -175,7 +175,7 @@ fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<As
 
 fn judge(bundle: &Bundle) -> (Snapshot, Diagnosis) {
     let snapshot = Snapshot::from_bundle(bundle);
-    let run = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
+    let run = swarm_diagnosis::diagnose_snapshot(&snapshot, &bundle.manifest, &Policy::default());
     (snapshot, run)
 }
 
@@ -215,7 +215,7 @@ fn disagreement(
     snapshot: &Snapshot,
 ) -> Option<String> {
     let found: Vec<_> = run.all_findings().cloned().collect();
-    let model = Model {
+    let model = ConditionModel {
         ctx: &CheckContext::new(snapshot),
         observed: &run.observed,
         found: &found,
@@ -295,7 +295,11 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
         }
         let mut requested = snapshot.clone();
         if let Some(url) = add_request(&mut requested, &mut random) {
-            let run = swarm_diagnosis::judged(&requested, &bundle.manifest, &Policy::default());
+            let run = swarm_diagnosis::diagnose_snapshot(
+                &requested,
+                &bundle.manifest,
+                &Policy::default(),
+            );
             ask(&requested, &run, &[url].into(), &mut wrong);
             requests += 1;
         }
@@ -346,7 +350,8 @@ fn a_failed_lookup_gets_no_tick() {
                 .clone();
             crate::diagnoses::stories::seen(&mut stopped.tasks)
                 .retain(|task| task.service != server);
-            let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
+            let run =
+                swarm_diagnosis::diagnose_snapshot(&stopped, &bundle.manifest, &Policy::default());
             for (snapshot, run) in [without_list, (stopped, run)] {
                 let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();
                 let hops = ask(&snapshot, &run, &questions, &mut Vec::new());

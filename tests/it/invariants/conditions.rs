@@ -6,7 +6,7 @@
 
 use swarm_checks::built_in;
 use swarm_model::CheckContext;
-use swarm_model::conditions::{Basis, EDGES, Model, Observation, State};
+use swarm_model::conditions::{Basis, ConditionModel, EDGES, Observation, State};
 use swarm_model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 use swarm_support::{fixtures, folder_bundle};
 
@@ -173,7 +173,7 @@ fn roots(found: &[Finding], observed: &[Observation]) -> Vec<Finding> {
     let snapshot = swarm_facts::Snapshot::from_bundle(&folder_bundle(
         &fixtures().join("healthy/one-manager/node1"),
     ));
-    let model = Model {
+    let model = ConditionModel {
         ctx: &CheckContext::new(&snapshot),
         observed,
         found,

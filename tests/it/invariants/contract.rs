@@ -11,7 +11,7 @@ use swarm_doctor::rules::Catalogue;
 use swarm_facts::{FactGroup, NodeName, Snapshot};
 use swarm_harness::sweep;
 use swarm_model::Severity;
-use swarm_model::{Check, CheckContext, Findings, Grounds, Target};
+use swarm_model::{Check, CheckContext, EvidenceKind, Findings, Target};
 use swarm_support::{
     Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, report_by, scenarios,
     swept_scenarios,
@@ -421,7 +421,7 @@ fn no_near_miss_becomes_an_error_for_want_of_a_fact() {
             continue;
         }
         let check = scenario.own_check();
-        if check.grounds == Some(Grounds::Measured) {
+        if check.grounds == Some(EvidenceKind::Measured) {
             continue;
         }
         for need in check.meta.needs.iter() {

@@ -4,6 +4,7 @@ pub(crate) mod agreement;
 mod catalogue;
 mod conditions;
 mod contract;
+mod headlines;
 mod imports;
 mod laws;
 mod no_engine;

@@ -15,7 +15,7 @@ use swarm_diagnosis::why::{Deployment, State, explain};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{SignedDuration, Snapshot};
 use swarm_harness::sweep;
-use swarm_model::vitals::{Channel, Health, Outage, Part, Vital};
+use swarm_model::vitals::{Channel, Component, Health, InferredFailure, Vital};
 use swarm_model::{Condition, Finding, Severity, Subject};
 use swarm_options::Gate;
 use swarm_support::{fixtures, folder_bundle, healthy, swept_scenarios};
@@ -63,7 +63,8 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
         .map(|words| Policy::of(&Gate::default(), words).unwrap());
     let (mut kinds, mut passed) = (std::collections::BTreeSet::new(), Vec::new());
     for (name, seen) in sample() {
-        let run = |policy| swarm_diagnosis::judged(&seen.snapshot, &seen.manifest, policy);
+        let run =
+            |policy| swarm_diagnosis::diagnose_snapshot(&seen.snapshot, &seen.manifest, policy);
         let alone = run(&policies[0]);
         let broken: Vec<&Vital> = alone
             .vitals
@@ -92,11 +93,11 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
     for (name, seen) in sample() {
         for vital in seen.diagnosis.vitals.iter() {
             let (first, target) = match &vital.part {
-                Part::Service(service) => (service.clone(), None),
-                Part::Port { port, .. } if *port == swarm_model::Flow::tcp(port.port) => {
+                Component::Service(service) => (service.clone(), None),
+                Component::Port { port, .. } if *port == swarm_model::Flow::tcp(port.port) => {
                     (format!(":{}", port.port), None)
                 }
-                Part::Route(to) | Part::Dependency(to) => {
+                Component::Route(to) | Component::Dependency(to) => {
                     (to.client.clone(), Some(to.target.as_str()))
                 }
                 _ => continue,
@@ -109,7 +110,7 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
             let mut replicas = own.filter(|seen| {
                 seen.condition == Condition::Replicas && seen.subject == vital.part.subject()
             });
-            let is_service = matches!(vital.part, Part::Service(_));
+            let is_service = matches!(vital.part, Component::Service(_));
             if is_service
                 && replicas.any(|seen| seen.state != vital.state() && seen.state != State::Broken)
                 || vital.state() == State::Broken && answer.state() != State::Broken
@@ -128,6 +129,27 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
                 continue;
             };
             let passes = deployment.verdict(seen).answer.state() == State::Holds;
+            let is_own_error = |finding: &&swarm_model::Finding| {
+                let stops_answers = [
+                    Condition::Listening,
+                    Condition::Published,
+                    Condition::Reach,
+                    Condition::Serving,
+                    Condition::Working,
+                ];
+                finding.severity == swarm_model::Severity::Error
+                    && finding.subject == vital.part.subject()
+                    && finding.leads_to.is_empty()
+                    && finding.breaks_any(&stops_answers)
+            };
+            if let Some(error) = seen
+                .diagnosis
+                .all_findings()
+                .find(is_own_error)
+                .filter(|_| passes)
+            {
+                wrong.push(format!("{name}: why --wait passes over {}", error.summary));
+            }
             let is_awaited = seen.diagnosis.awaited().any(|awaited| awaited == vital);
             if passes && (is_awaited || vital.state() == State::Broken) {
                 wrong.push(format!(
@@ -253,18 +275,18 @@ fn add_stale_task(bundle: &mut Bundle, random: &mut Rng) {
 /// Whether a finding says that this does not work, on the path on which it was seen to work.
 fn denies(finding: &Finding, vital: &Vital) -> bool {
     use Condition::{Backends, Entrance, Mesh, MeshRules};
-    let is_about = |subject: &Subject| finding.places().any(|place| place == subject);
+    let is_about = |subject: &Subject| finding.affected_subjects().any(|place| place == subject);
     match &vital.part {
-        Part::Port { port, .. } if vital.is_in_mesh => {
+        Component::Port { port, .. } if vital.is_in_mesh => {
             let mut entrances = vital
                 .hops()
                 .filter(|hop| hop.condition == Entrance && hop.state == State::Holds);
             // No probe tries a UDP port, and one that ends at dockerd's own socket has not seen the mesh.
-            let is_untried = |outage: &Outage| match outage {
-                Outage::Mesh {
+            let is_untried = |outage: &InferredFailure| match outage {
+                InferredFailure::Mesh {
                     port: Some(own), ..
                 } => own.protocol != port.protocol,
-                other => matches!(other, Outage::MeshBypassed { .. }),
+                other => matches!(other, InferredFailure::MeshBypassed { .. }),
             };
             !finding.outages.iter().any(is_untried)
                 && finding.breaks_any(&[MeshRules, Mesh, Backends, Entrance])
@@ -272,11 +294,11 @@ fn denies(finding: &Finding, vital: &Vital) -> bool {
                     hop.subject != Subject::Node(vital.vantage.clone()) && is_about(&hop.subject)
                 })
         }
-        Part::Link {
+        Component::Link {
             channel: Channel::GossipUdp,
             ..
         }
-        | Part::Port { .. } => false,
+        | Component::Port { .. } => false,
         part => finding.subject == part.subject() && finding.breaks_any(part.conditions()),
     }
 }
@@ -384,7 +406,7 @@ fn a_request_that_hangs_over_ipv6_leaves_its_port_undecided_for_a_minute() {
             ignore: ignore.iter().map(ToString::to_string).collect(),
             ..Gate::default()
         };
-        let run = swarm_diagnosis::judged(
+        let run = swarm_diagnosis::diagnose_snapshot(
             &snapshot,
             &manager.manifest,
             &Policy::of(&gate, &[]).unwrap(),
@@ -455,7 +477,7 @@ fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
     let is_nifi = |vital: &&Vital| {
         matches!(
             vital.part,
-            Part::Member {
+            Component::Member {
                 program: "NiFi",
                 ..
             }

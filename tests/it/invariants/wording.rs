@@ -1,4 +1,4 @@
-//! Plain language: no user-facing text has a word that `docs/glossary.md` bans. Titles, summaries, remedies and impacts
+//! Plain language: no user-facing text has a word that `docs/dev/wording.md` bans. Titles, summaries, remedies and impacts
 //! come from the reports of all fixtures; explanations, help and pages are read as they are.
 
 #![expect(clippy::unwrap_used, reason = "a broken page has to stop the test")]
@@ -16,7 +16,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// A banned word and the better one, from the last table of the glossary.
+/// A banned word and the better one, from the table in `docs/dev/wording.md`.
 struct Banned {
     word: Regex,
     never: String,
@@ -24,8 +24,8 @@ struct Banned {
 }
 
 fn banned() -> Vec<Banned> {
-    let glossary = fs::read_to_string(root().join("docs/glossary.md")).unwrap();
-    let (_, table) = glossary.split_once("## Never say").unwrap();
+    let page = fs::read_to_string(root().join("docs/dev/wording.md")).unwrap();
+    let (_, table) = page.split_once("## Never say").unwrap();
     let rows = table.lines().filter_map(|line| {
         line.strip_prefix("| ")?
             .strip_suffix(" |")?
@@ -39,11 +39,7 @@ fn banned() -> Vec<Banned> {
             say: say.to_owned(),
         })
         .collect();
-    assert!(
-        banned.len() >= 20,
-        "the glossary bans {} words",
-        banned.len()
-    );
+    assert!(banned.len() >= 20, "the page bans {} words", banned.len());
     banned
 }
 
@@ -150,10 +146,10 @@ fn no_text_for_users_has_a_banned_word() {
         let written = path
             .extension()
             .is_some_and(|kind| kind == "md" || kind == "txt" || kind == "json");
-        // Pages of checks and errors come from texts that were read above; the glossary names the words.
+        // Pages of checks and errors come from texts that were read above; the page on wording names the words.
         let generated =
             path.starts_with(root().join("docs/checks")) || *path == root().join("docs/errors.md");
-        written && !generated && !path.ends_with("docs/glossary.md")
+        written && !generated && !path.ends_with("docs/dev/wording.md")
     };
     let top = [
         "README.md",

@@ -4,8 +4,8 @@
 
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
-use swarm_doctor::examine::{diagnose, together};
-use swarm_doctor::judge::{Diagnosis, Member, Status};
+use swarm_doctor::examine::{diagnose, diagnose_hosts};
+use swarm_doctor::judge::{Diagnosis, ExaminedHost, Status};
 use swarm_doctor::policy::Policy;
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
@@ -259,11 +259,11 @@ fn withholding_costs_no_live_remedy_its_commands() {
         {
             continue;
         }
-        let member = Member::collected(scenario.bundle.clone());
+        let member = ExaminedHost::collected(scenario.bundle.clone());
         if member.snapshot.hosts[0].withheld.is_empty() {
             continue;
         }
-        let (_, live) = together(vec![member], &Policy::default()).unwrap();
+        let (_, live) = diagnose_hosts(vec![member], &Policy::default()).unwrap();
         for (whole, masked) in steps(scenario.diagnosis()).iter().zip(steps(&live)) {
             rewritten += usize::from(whole.commands() != masked.commands());
             if (whole.kind(), whole.commands().len()) != (masked.kind(), masked.commands().len()) {

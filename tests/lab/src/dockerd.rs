@@ -119,8 +119,10 @@ impl Node {
                 .map(str::trim)
         };
         let dockerd = matches!(field("Name:"), Some("dockerd" | "sh"));
-        let running = !field("State:").is_some_and(|state| state.starts_with(['Z', 'X']));
-        (dockerd && running).then_some(pid)
+        // The state is that of the first thread. The sockets stay open until the last one has ended.
+        let has_ended = field("State:").is_some_and(|state| state.starts_with(['Z', 'X']))
+            && matches!(field("Threads:"), Some("0" | "1"));
+        (dockerd && !has_ended).then_some(pid)
     }
 
     /// Whether the engine's API answers a ping within two seconds.

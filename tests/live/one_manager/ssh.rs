@@ -38,6 +38,29 @@ fn sudo_is_used_only_where_it_needs_no_password() {
     }
 }
 
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn an_unknown_and_a_changed_host_key_each_get_their_next_step() {
+    needs_a_lab!();
+    let lab = start_manager();
+    lab.start_ssh().unwrap();
+    let node = lab.node("node1");
+
+    for (known_host, advice) in [
+        ("", "compare the fingerprint"),
+        ("* $(ssh-keygen -yf id_ed25519)", "ssh-keygen -R"),
+    ] {
+        let write = format!("cd /root/.ssh; echo \"{known_host}\" > known_hosts");
+        node.shell(&write, &[]).unwrap();
+        let run = ["swarm-doctor", "run", "-H", "ssh://root@localhost"];
+        let refusal = node.exec(&run).unwrap();
+        let said = Vec::from_iter(refusal.stderr.split_whitespace()).join(" ");
+
+        assert_eq!(refusal.status.code(), Some(2), "{said}");
+        assert!(said.contains(advice), "{said}");
+    }
+}
+
 /// The script gets a small program here: each copy of swarm-doctor takes seconds.
 #[test]
 #[ignore = "live: cargo xtask live NAME"]

@@ -6,7 +6,7 @@ use crate::Interface;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/previews.md` has a row for each. The list
+/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/upgrade.md` has a row for each. The list
 /// is closed: nothing that a later release has may change.
 const SUPERSEDED: &[&str] = &[
     ".summary.checks number",

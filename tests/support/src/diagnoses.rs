@@ -2,7 +2,7 @@
 
 use crate::hostile;
 use std::collections::BTreeMap;
-use swarm_diagnosis::judge::{Diagnosis, judge};
+use swarm_diagnosis::judge::{Diagnosis, run_checks};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::bundle::{Bundle, Manifest};
 use swarm_model::Check;
@@ -44,7 +44,7 @@ pub fn judge_unknown_host(own: &[&dyn Check], host: &str) -> Diagnosis {
         artifacts: BTreeMap::new(),
     });
     let built_in = swarm_checks::built_in().map(|check| check as &dyn Check);
-    judge(
+    run_checks(
         own.iter().copied().chain(built_in),
         &snapshot,
         &manifest,

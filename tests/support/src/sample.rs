@@ -5,7 +5,7 @@ mod matrix;
 
 use ailments::{EVEN, IPVS, IPVS_MISSING, UPRIGHT, denied, source};
 use std::collections::BTreeMap;
-use swarm_diagnosis::judge::{Diagnosis, judge};
+use swarm_diagnosis::judge::{Diagnosis, run_checks};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::bundle::{Bundle, Manifest};
 use swarm_facts::host::Protocol;
@@ -72,7 +72,7 @@ fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Pr
         value: probes,
         source: source(FactGroup::Probes, "probes.json", "probe"),
     });
-    let mut diagnosis = judge(checks, &snapshot, &manifest, &Policy::default());
+    let mut diagnosis = run_checks(checks, &snapshot, &manifest, &Policy::default());
     let header = &mut diagnosis.header;
     header.role = "manager (leader)".into();
     header.engine = Some("28.5.2".into());

@@ -189,18 +189,12 @@ impl Story {
 
     /// Asks `run` once. It has to find neither an error nor a warning.
     pub(crate) fn doctor_finds_nothing(&self, node: &str) {
-        self.ends_with(node, |finding| finding["severity"] == "info");
-    }
-
-    /// The end of a story in which something is still left for the operator.
-    pub(crate) fn doctor_no_longer_names(&self, node: &str, cause: &Cause<'_>) {
-        self.ends_with(node, |finding| finding["check"] != cause.check);
-    }
-
-    fn ends_with(&self, node: &str, is_allowed: impl Fn(&Value) -> bool) {
         let report = self.examine(node, &[]);
         let findings = report["findings"].as_array().unwrap();
-        assert!(findings.iter().all(is_allowed), "{findings:?}");
+        assert!(
+            findings.iter().all(|finding| finding["severity"] == "info"),
+            "{findings:?}"
+        );
 
         if let Some(recorder) = self.recorder.borrow_mut().take() {
             recorder.at_the_end(self.node(node));

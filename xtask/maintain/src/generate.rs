@@ -63,7 +63,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
             .collect();
         if !broken.is_empty() {
             page.push_str(&format!(
-                "\n[Conditions](../../design/model.md) that it finds broken: {}.\n",
+                "\n[Conditions](../../dev/design/model.md) that it finds broken: {}.\n",
                 broken.join("; ")
             ));
         }

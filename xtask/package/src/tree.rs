@@ -79,7 +79,8 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
     let pages = repository.join("docs");
     for entry in walkdir::WalkDir::new(&pages) {
         let file = entry?.into_path();
-        if file.is_file() {
+        // The pages for contributors stay in the repository.
+        if file.is_file() && !file.starts_with(pages.join("dev")) {
             entries.push((documents.join(file.strip_prefix(&pages)?), read(file)?));
         }
     }

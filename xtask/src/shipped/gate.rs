@@ -9,7 +9,7 @@ fn action() -> Value {
 }
 
 fn example() -> Value {
-    let manual = include_str!("../../../docs/gates.md");
+    let manual = include_str!("../../../docs/reference/gates.md");
     let (_, section) = manual.split_once("## GitHub").unwrap();
     let (_, block) = section.split_once("```yaml\n").unwrap();
     yaml::parse(block.split_once("```").unwrap().0)

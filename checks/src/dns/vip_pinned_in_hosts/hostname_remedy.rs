@@ -32,7 +32,7 @@ pub(super) fn unique_hostname(
     intent: Intent,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    if let Some(remedy) = remedy_for_bound_hostname(service, intent, ctx) {
+    if let Some(remedy) = remedy_for_bound_hostname(service, ctx) {
         return remedy;
     }
 
@@ -41,11 +41,7 @@ pub(super) fn unique_hostname(
 }
 
 /// An application that binds its hostname breaks if only the hostname changes, so its settings must change too.
-fn remedy_for_bound_hostname(
-    service: &str,
-    intent: Intent,
-    ctx: &CheckContext<'_>,
-) -> Option<Remedy> {
+fn remedy_for_bound_hostname(service: &str, ctx: &CheckContext<'_>) -> Option<Remedy> {
     // Members are the instances of known clustered applications. The empty callback ignores facts that could not be read.
     let members = visible_members(ctx, &mut |_, _| {});
     let member = members.iter().find(|member| member.service == service)?;
@@ -56,17 +52,12 @@ fn remedy_for_bound_hostname(
         .map(|(_, setting)| setting)
         .filter(|setting| is_from_hostname(&setting.host, hostname))
         .collect();
-    let first = settings.first()?;
+    (!settings.is_empty()).then(|| use_own_hostname(member, &settings, ctx))
+}
 
-    Some(match intent {
-        Intent::MaybeDeliberate => remedy!(
-            "dns/keep-hostname",
-            Target::AnyManager,
-            service,
-            setting = first.setting.name
-        ),
-        Intent::Mistake => use_own_hostname(member, &settings, ctx),
-    })
+/// Whether the only task of an application needs this entry to bind its name. That is how it works, and nothing is to be changed.
+pub(super) fn is_relied_on(service: &str, intent: Intent, ctx: &CheckContext<'_>) -> bool {
+    intent == Intent::MaybeDeliberate && remedy_for_bound_hostname(service, ctx).is_some()
 }
 
 fn steps_to_change_hostname(service: &str, spec: Option<&Service>, intent: Intent) -> Vec<Step> {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use swarm_facts::container::{Container, HostsFile};
 use swarm_facts::service::Service;
 use swarm_facts::{Gap, Host, NetworkId, Sourced, TaskState};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Severity, Subject};
 
 /// A service that an entry hides from its client.
 struct HiddenService<'a> {
@@ -152,9 +152,11 @@ fn compare_with_services(
     }
 
     let summary = if hidden.addresses.is_empty() {
-        format!(
+        headline!(
             "/etc/hosts in container {} maps {name} to {}, which is not the address of {}",
-            container.name, line.addr, hidden.service.name
+            Headline::with_ids(&container.name),
+            line.addr,
+            hidden.service.name
         )
     } else {
         entry.describe_mismatch(&hidden.addresses)

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use swarm_facts::TaskState;
 use swarm_facts::network::Network;
-use swarm_model::paths::client_services;
+use swarm_model::paths::running_workloads;
 use swarm_model::remedies::host_entry::remove_entry;
 use swarm_model::{CheckContext, Remedy, Severity};
 
@@ -35,7 +35,7 @@ pub(super) fn severity_of_pin(
     pinned: IpAddr,
     ctx: &CheckContext<'_>,
 ) -> Severity {
-    let clients = client_services(ctx, |_, _| ());
+    let clients = running_workloads(ctx, |_, _| ());
     let own = clients.iter().filter(|other| other.name == client);
     let mut uses = own
         .flat_map(|client| &client.dependencies)

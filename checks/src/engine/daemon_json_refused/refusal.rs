@@ -2,9 +2,10 @@
 
 use crate::engine::directives::{
     Directive, closest_option, count_closest_options, directive, flattened, is_daemon_option,
-    json_pointer,
 };
+use crate::engine::value_form::json_pointer;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
 use swarm_facts::engine::{DaemonJson, Process};
@@ -96,8 +97,13 @@ pub(super) fn find_refusals(
     let mut refusals = Vec::new();
     for (key, value) in flattened(config) {
         let refusal = match directive(key) {
+            Some(option) if option.is_in_group && config.contains_key(key) => {
+                check_version(key, value, option, version)
+                    .or_else(|| check_flag_conflict(key, value, option, process?))
+            }
             Some(option) => check_version(key, value, option, version)
                 .or_else(|| check_type(key, value, option))
+                .or_else(|| check_value(key, value, option, version))
                 .or_else(|| check_labels(key, value))
                 .or_else(|| check_flag_conflict(key, value, option, process?)),
             // The key is not an option, but the name of an option's flag, such as `host` for `hosts`. dockerd ignores it.
@@ -196,24 +202,93 @@ fn check_type(key: &str, value: &Value, option: &Directive) -> Option<Refusal> {
     })
 }
 
+fn check_value(
+    key: &str,
+    value: &Value,
+    option: &Directive,
+    version: Option<EngineVersion>,
+) -> Option<Refusal> {
+    let (refusal, since) = find_wrong_value(key, value, option)?;
+    let is_checked = since.is_none_or(|since| version >= Some(since));
+    is_checked.then_some(refusal)
+}
+
+/// A value of the right type that dockerd refuses, with the first release that does so, unless all do.
+pub(super) fn find_wrong_value(
+    key: &str,
+    value: &Value,
+    option: &Directive,
+) -> Option<(Refusal, Option<EngineVersion>)> {
+    let refusal = |place: String, wanted: &str, value: &Value, edits| Refusal {
+        key: key.to_owned(),
+        reason: Reason::Invalid,
+        problem: format!("{place} must be {wanted}, and is {value}"),
+        advice: format!("make {place} {wanted}"),
+        edits,
+    };
+
+    if let Some(shape) = &option.shape {
+        let misfit = shape.find_misfit(value)?;
+        let place = match misfit.pointer.rsplit_once('/') {
+            Some((_, index)) if index.parse::<usize>().is_ok() => format!("each item of \"{key}\""),
+            Some((_, field)) => format!("\"{field}\" in \"{key}\""),
+            None => format!("\"{key}\""),
+        };
+        let pointer = json_pointer(key) + &misfit.pointer;
+        let edits = Vec::from_iter(misfit.corrected.map(|to| Edit::set(pointer, &to)));
+        return Some((
+            refusal(place, misfit.wanted, misfit.value, edits),
+            option.checked_since,
+        ));
+    }
+
+    let text = value
+        .as_str()
+        .filter(|text| !text.is_empty() && !option.words.is_empty())?;
+    let is_text =
+        |word: &String| word == text || (option.any_case && word.eq_ignore_ascii_case(text));
+    if option.words.iter().any(is_text) {
+        return None;
+    }
+    let since = option
+        .checked_since
+        .filter(|_| option.older_words.iter().any(is_text));
+    let wanted = format!("one of {}", option.words.join(", "));
+    Some((
+        refusal(format!("\"{key}\""), &wanted, value, Vec::new()),
+        since,
+    ))
+}
+
 fn check_labels(key: &str, value: &Value) -> Option<Refusal> {
     if key != "labels" {
         return None;
     }
 
-    // Find a label without `=`. Skip one with `*`, because redaction may have replaced its equals sign.
-    let label = value
-        .as_array()?
-        .iter()
-        .filter_map(Value::as_str)
-        .find(|label| !label.contains(['=', '*']))?;
-    Some(Refusal {
-        key: key.to_owned(),
-        reason: Reason::Invalid,
-        problem: format!("the label \"{label}\" needs the form NAME=VALUE"),
-        advice: format!("give the label a value, such as \"{label}=true\""),
-        edits: Vec::new(),
-    })
+    // Redaction may have replaced the equals sign or the value of a label with `*`.
+    let labels = value.as_array()?.iter().filter_map(Value::as_str);
+    let mut values = BTreeMap::new();
+    for label in labels.filter(|label| !label.contains('*')) {
+        let (problem, advice) = match label.split_once('=') {
+            None => (
+                format!("the label \"{label}\" needs the form NAME=VALUE"),
+                format!("give the label a value, such as \"{label}=true\""),
+            ),
+            Some((name, value)) if *values.entry(name).or_insert(value) != value => (
+                format!("the label \"{name}\" has two different values"),
+                "keep one of them".to_owned(),
+            ),
+            Some(_) => continue,
+        };
+        return Some(Refusal {
+            key: key.to_owned(),
+            reason: Reason::Invalid,
+            problem,
+            advice,
+            edits: Vec::new(),
+        });
+    }
+    None
 }
 
 fn check_flag_conflict(

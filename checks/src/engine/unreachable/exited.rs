@@ -4,7 +4,7 @@ use crate::engine::exit_cause::{containerd_cause, exit_cause};
 use crate::engine::exit_reason::own_containerd_crash;
 use crate::engine::panic::{is_database_panic, panicking_package, stack_frames};
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, has_error};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::KnownRemedy as _;
@@ -85,7 +85,7 @@ pub(super) fn report_failure(
     }
 
     if may_lack_kernel_module(&messages, host) {
-        finding.rests_on(Condition::Modules);
+        finding.may_be_caused_by(Condition::Modules);
     }
     finding
         .known_error(&known_error)
@@ -229,7 +229,7 @@ fn find_storage_error<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
         .rev()
         .filter(|line| line.program == Program::Engine)
         .take_while(|line| !line.is_engine_start())
-        .find(|line| shows(Kind::OverlayRefused, &line.message))
+        .find(|line| has_error(ErrorClass::OverlayRefused, &line.message))
         .map(|line| line.message.as_str())
 }
 

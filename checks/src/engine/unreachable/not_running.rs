@@ -4,7 +4,7 @@ use super::exited::{report_exit, report_failure, report_panic};
 use crate::engine::exit_reason::{
     ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated, time_between,
 };
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Vantage;
 use swarm_facts::engine::{EngineProcess, EngineService};
 use swarm_facts::log::{Line, Log, Program};
@@ -192,7 +192,9 @@ fn stopped_with_containerd(log: &Log, signal: &Line) -> bool {
     log.lines.iter().any(|line| {
         let near =
             time_between(line, signal).is_some_and(|delay| delay.as_secs() <= max_seconds_apart);
-        line.program == Program::Systemd && near && shows(Kind::ContainerdStops, &line.message)
+        line.program == Program::Systemd
+            && near
+            && has_error(ErrorClass::ContainerdStops, &line.message)
     })
 }
 
@@ -250,9 +252,10 @@ fn start_engine(
         .iter()
         .map(|unit| format!("systemctl unmask {unit}"));
     let mut remedy = remedy!("engine/unmask-and-start", host);
-    remedy
-        .steps
-        .insert(0, step!("engine/unmask-units", host).running(commands));
+    remedy.steps.insert(
+        0,
+        step!("engine/unmask-units", host).with_commands(commands),
+    );
     remedy
 }
 

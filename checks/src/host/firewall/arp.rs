@@ -7,7 +7,9 @@ use swarm_facts::host::{Interface, NeighbourState};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Remedy, Subject,
+};
 
 /// The rule or policy that drops ARP packets.
 struct ArpDrop<'a> {
@@ -57,9 +59,10 @@ pub(in crate::host) fn report_dropped_arp(
         .map(|reach| ctx.name_of_peer(reach.peer))
         .collect();
     let list = joined(names.iter());
-    let summary = format!(
-        "the firewall of {} drops ARP packets, and {list} does not answer ARP: {shown}",
-        host.name
+    let summary = headline!(
+        "the firewall of {} drops ARP packets, and {list} does not answer ARP: {}",
+        host.name,
+        Headline::with_ids(&shown)
     );
 
     let finding = out.report(host, summary, Evidence::value(firewall, shown));
@@ -111,7 +114,7 @@ impl ArpDrop<'_> {
             Some(rule) => format!("nft delete rule arp {table} {chain} handle {}", rule.handle),
             None => format!("nft chain arp {table} {chain} '{{ policy accept; }}'"),
         };
-        remedy!("host/let-arp-pass", host, shell_table = table).running([change])
+        remedy!("host/let-arp-pass", host, shell_table = table).with_commands([change])
     }
 }
 

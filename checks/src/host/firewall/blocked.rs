@@ -20,10 +20,10 @@ use swarm_model::links::senders::Sender;
 use swarm_model::phrase::{counted, joined};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
-use swarm_model::vitals::{Channel, Outage};
+use swarm_model::vitals::{Channel, InferredFailure};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Severity,
-    Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Headline,
+    Severity, Step, Subject, Target,
 };
 
 /// Selects the echoes of overlays without encryption, which travel as plain VXLAN.
@@ -351,12 +351,12 @@ fn report<'out>(
         0 => String::new(),
         more => format!(", and {}", counted(more, "more rule")),
     };
-    let summary = format!(
+    let summary = headline!(
         "{} on {} {verb} {}: {}{more_rules}",
         owner.name(),
         host.name,
         describe_blocked_flows(ctx, blocked, peer_count),
-        describe_rule(owner, &first.location)
+        Headline::with_ids(&describe_rule(owner, &first.location))
     );
 
     let finding = out.report(host, summary, quote_rule(first, firewall));
@@ -431,7 +431,7 @@ fn add_affected_links(
     if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data_port(port)) {
         finding
             .outages
-            .extend(peers.iter().map(|peer| Outage::Link {
+            .extend(peers.iter().map(|peer| InferredFailure::Link {
                 node: host.name.clone(),
                 peers: vec![peer.clone()],
                 channel: Channel::Overlay,
@@ -510,7 +510,7 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
             .command()
         }
     });
-    step!("host/review-rule", node.clone()).running(std::iter::once(list).chain(delete))
+    step!("host/review-rule", node.clone()).with_commands(std::iter::once(list).chain(delete))
 }
 
 fn forget_redirected_flows(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {

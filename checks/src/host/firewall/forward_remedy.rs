@@ -124,7 +124,7 @@ impl Obstacle<'_> {
 
         let text =
             "accept the connections now, and in the file that the rules are loaded from at boot";
-        let step = Step::manual(self.host, Effect::GrantsAccess, text, None).making(repairs);
+        let step = Step::manual(self.host, Effect::GrantsAccess, text, None).with_repairs(repairs);
         let port_list = joined(
             opened
                 .iter()
@@ -234,7 +234,7 @@ impl Obstacle<'_> {
                 }
             }
         };
-        Some(step!("host/delete-blocking-rule", self.host).running([command]))
+        Some(step!("host/delete-blocking-rule", self.host).with_commands([command]))
     }
 
     /// The remedy for rules that another program writes. `banned` is the address to unban, if that program bans addresses.
@@ -301,7 +301,7 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         containers.find(|client| ports.iter().any(|port| port.service == client.name))
     {
         return remedy!("host/restore-task-rules", host, services = standalone.name)
-            .running([format!("docker restart {}", shell_quote(&standalone.name))]);
+            .with_commands([format!("docker restart {}", shell_quote(&standalone.name))]);
     }
 
     let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
@@ -310,7 +310,7 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         Target::AnyManager,
         services = Vec::from_iter(services.iter().copied()).join(", ")
     )
-    .making(services.iter().map(|service| Repair::Update {
+    .with_repairs(services.iter().map(|service| Repair::Update {
         service: (*service).to_owned(),
         changes: vec![ServiceChange::Force],
     }))
@@ -319,8 +319,10 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
     let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
-    remedy!("host/route-in-ufw", host).making(opened.map(|(protocol, port)| Repair::AllowPort {
-        protocol: protocol.to_string(),
-        port,
+    remedy!("host/route-in-ufw", host).with_repairs(opened.map(|(protocol, port)| {
+        Repair::AllowPort {
+            protocol: protocol.to_string(),
+            port,
+        }
     }))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::host::{Address, Protocol};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT};
@@ -35,7 +35,7 @@ impl Packet {
     /// A message reads `[UFW BLOCK] IN=ens3 OUT= SRC=192.0.2.11 DST=192.0.2.10 PROTO=UDP DPT=4789`.
     fn parse(message: &str) -> Option<Self> {
         let (prefix, fields) = message.split_once("IN=")?;
-        if !shows(Kind::PacketBlocked, prefix) {
+        if !has_error(ErrorClass::PacketBlocked, prefix) {
             return None;
         }
 
@@ -153,11 +153,11 @@ pub(in crate::host) fn report_logged(
         .collect::<Vec<_>>()
         .join(", ");
     let packets: u32 = blocked.values().map(|tally| tally.packets).sum();
-    let summary = format!(
+    let summary = headline!(
         "the firewall of {} blocks {} from {} ({packets} packets logged in 10 min)",
         host.name,
         ports,
-        peers.into_iter().collect::<Vec<_>>().join(", "),
+        peers.into_iter().collect::<Vec<_>>().join(", ")
     );
 
     let finding = out.report(host, summary, Evidence::log(log, first.last));

@@ -13,7 +13,7 @@ use swarm_model::firewall::engine_rules::{is_engine_chain, is_left_to_engine};
 use swarm_model::firewall::forwarding::{Forwarding, address_on_bridge};
 use swarm_model::networks::gateway_bridge::working_gateway_bridge;
 use swarm_model::networks::mesh_ports::{
-    Certainty, PROTOCOLS, PortHolder, PortInMesh, ingress_sandbox,
+    PROTOCOLS, PortHolder, PortInMesh, ProtocolCertainty, ingress_sandbox,
 };
 
 /// Why the engine's rules do not lead a packet to the load balancer.
@@ -70,7 +70,7 @@ impl<'a> MeshPath<'a> {
         &self,
         port: &PortInMesh<'_>,
     ) -> Result<Option<Obstacle<'_>>, Gap> {
-        let is_protocol_known = port.certainty != Certainty::Assumed;
+        let is_protocol_known = port.certainty != ProtocolCertainty::Assumed;
         if is_protocol_known {
             return self.follow_packet(port);
         }

@@ -1,5 +1,5 @@
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, Sourced};
@@ -148,7 +148,7 @@ fn find_rejected_task<'a>(
 
 /// Whether the task's error says that it got no address or no network attachment.
 fn lacks_address(task: &Task) -> bool {
-    shows(Kind::NoAddress, &task.error)
+    has_error(ErrorClass::NoAddress, &task.error)
 }
 
 fn summarize(service: &Service, task: &Task, node: Option<&Node>, reason: &Reason) -> String {

@@ -42,7 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let inactive = find_inactive_entry(host, ctx);
     let why =
         inactive.map(|(_, node)| format!(": the node's availability is {}", node.availability));
-    let summary = format!(
+    let summary = headline!(
         "a container on {} got no address on its overlay network within 20 s{}",
         host.name,
         why.unwrap_or_default()

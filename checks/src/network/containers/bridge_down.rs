@@ -53,9 +53,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             GATEWAY => "overlay tasks cannot reach the outside, and published ports do not answer",
             _ => "its containers are cut off",
         };
-        let summary = format!(
+        let summary = headline!(
             "bridge {bridge} of the network {} {state} on {}, so {effect}",
-            network.name, host.name
+            network.name,
+            host.name
         );
         let evidence = if is_missing {
             Evidence::absent(interfaces, format!("no interface {bridge}"))

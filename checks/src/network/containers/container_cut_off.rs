@@ -3,7 +3,7 @@ use swarm_facts::Host;
 use swarm_facts::container::{Container, Netns};
 use swarm_facts::host::{Interface, Route};
 use swarm_facts::network::Network;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Subject, Target};
 
 check! {
     /// The container of a running task has lost an interface, an address, a network or a route.
@@ -46,8 +46,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
         let name = &container.name;
         let service = &container.service_name;
-        let summary = format!(
-            "container {name} on {} is cut off because {cause}",
+        let summary = headline!(
+            "container {} on {} is cut off because {cause}",
+            Headline::with_ids(name),
             host.name
         );
         out.report(

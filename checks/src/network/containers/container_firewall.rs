@@ -7,8 +7,8 @@ use swarm_facts::host::{Protocol, Route};
 use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::find_listener_mismatch;
-use swarm_model::paths::{ClientService, Server, client_services};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_model::paths::{RunningWorkload, Server, running_workloads};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Subject};
 
 check! {
     /// A firewall rule inside a container drops connections that the swarm needs.
@@ -48,7 +48,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
 
         // The empty callback ignores the clients that could not be examined.
-        let client_services = cached_clients.get_or_insert_with(|| client_services(ctx, |_, _| {}));
+        let client_services =
+            cached_clients.get_or_insert_with(|| running_workloads(ctx, |_, _| {}));
         let packets = expected_packets(container, netns, client_services, ctx);
         let Some((traffic, location)) = find_first_blocked(packets, firewall) else {
             continue;
@@ -58,9 +59,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
         let name = &container.name;
         let rule = render_rule(&location);
-        let summary = format!(
-            "a firewall rule inside {name} on {} blocks {traffic}: {rule}",
-            host.name
+        let summary = headline!(
+            "a firewall rule inside {} on {} blocks {traffic}: {}",
+            Headline::with_ids(name),
+            host.name,
+            Headline::with_ids(&rule)
         );
         out.report(subject, summary, Evidence::value(netns, rule))
             .on_nodes([host.name.clone()])
@@ -100,7 +103,7 @@ struct Connection {
 fn expected_packets(
     container: &Container,
     netns: &Netns,
-    client_services: &[ClientService<'_>],
+    client_services: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
     let mut connections = Vec::new();
@@ -142,7 +145,7 @@ fn expected_packets(
 /// The connection from `client` to a server that it depends on, if `container` is at either end.
 fn connection_for(
     dependency: &Dependency,
-    client: &ClientService<'_>,
+    client: &RunningWorkload<'_>,
     container: &Container,
     ctx: &CheckContext<'_>,
 ) -> Option<Connection> {
@@ -181,7 +184,7 @@ fn is_needed(packet: &Packet, port: u16, netns: &Netns) -> bool {
 
 /// The address on `network` of the client's container, or else of one of its tasks.
 fn client_address<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     network: &'a str,
     ctx: &CheckContext<'a>,
 ) -> Option<IpAddr> {

@@ -56,9 +56,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "TLS handshakes and large transfers may hang because {} on {} has MTU {}, but tasks use {} for outgoing traffic",
-        bottleneck.name, host.name, bottleneck.mtu, task_veth.mtu
+        bottleneck.name,
+        host.name,
+        bottleneck.mtu,
+        task_veth.mtu
     );
     let sizes = format!(
         "{}: mtu {}; {}: mtu {} master {GATEWAY}",

@@ -48,7 +48,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         }
 
-        let summary = format!(
+        let summary = headline!(
             "a container on {} could not join the network {network}, which is not attachable",
             host.name
         );
@@ -82,7 +82,7 @@ fn make_attachable(network: &str, host: &Host, ctx: &CheckContext<'_>) -> Remedy
     );
     // The commands depend on the services that use the network, and only a manager can list those.
     match ctx.snapshot.services.get() {
-        Ok(_) => remedy.running(create_again_in_use(&[wanted], ctx)),
+        Ok(_) => remedy.with_commands(create_again_in_use(&[wanted], ctx)),
         Err(_) => remedy.then([step!("shared/ask-manager", Target::AnyManager)]),
     }
 }

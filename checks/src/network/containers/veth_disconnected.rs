@@ -142,7 +142,7 @@ fn report(
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
-    let summary = format!(
+    let summary = headline!(
         "interface {} on {}{more}, so {effect}",
         describe(first),
         host.name
@@ -163,7 +163,7 @@ fn report(
         .map(|veth| veth.pair.damage(bridge).repair_command);
     finding.remedy(
         remedy!("network/connect-interfaces", host, gateway = GATEWAY)
-            .running(commands)
+            .with_commands(commands)
             .then([unmanage(&host.name, first.outer)]),
     );
 }

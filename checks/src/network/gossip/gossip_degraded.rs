@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, match_signature};
+use swarm_catalogue::{ErrorClass, match_signature};
 use swarm_facts::log::{Line, Program};
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
@@ -52,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "gossip on {} reported connectivity issues {} times in 5 min (health score {score}, where 0 is healthy and 8 the worst)",
         host.name,
         reports.len()
@@ -71,6 +71,6 @@ fn parse_health_score(line: &Line) -> Option<u32> {
     if line.program != Program::Engine {
         return None;
     }
-    let found = match_signature(Kind::ConnectivityIssues, &line.message)?;
+    let found = match_signature(ErrorClass::ConnectivityIssues, &line.message)?;
     found.value("score")?.parse().ok()
 }

@@ -44,9 +44,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
         let addr = addrs.get(gossip_name);
         let name = addr.map_or_else(|| gossip_name.into(), |addr| ctx.name_of(*addr));
-        let summary = format!(
-            "gossip on {} marked {name} as failed and active again {} times in 10 min",
+        let summary = headline!(
+            "gossip on {} marked {} as failed and active again {} times in 10 min",
             host.name,
+            name,
             lines.len()
         );
         let subject = Subject::link(host, name.clone());

@@ -2,7 +2,7 @@ use regex::Regex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::LazyLock;
-use swarm_catalogue::{Kind, first_sign};
+use swarm_catalogue::{ErrorClass, first_sign};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{GOSSIP_PORT, Node};
@@ -49,7 +49,7 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(150);
 /// The failures that the log has for one address.
 struct Failure<'a> {
     /// The reason in the last line.
-    reason: Kind,
+    reason: ErrorClass,
     times: u32,
     first: &'a Line,
     last: &'a Line,
@@ -58,13 +58,13 @@ struct Failure<'a> {
 }
 
 /// The reasons for which gossip fails.
-const REASONS: [Kind; 6] = [
-    Kind::Refused,
-    Kind::TimedOut,
-    Kind::NoRoute,
-    Kind::Reset,
-    Kind::NotSent,
-    Kind::OtherKeys,
+const REASONS: [ErrorClass; 6] = [
+    ErrorClass::Refused,
+    ErrorClass::TimedOut,
+    ErrorClass::NoRoute,
+    ErrorClass::Reset,
+    ErrorClass::NotSent,
+    ErrorClass::OtherKeys,
 ];
 
 /// Collects the logged failures by peer, and discards those that newer facts overrule. If several peers remain and all fail
@@ -120,9 +120,10 @@ fn report_link_failure<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let peer = ctx.name_of(addr);
-    let summary = format!(
-        "gossip on {} failed to reach {peer} on {GOSSIP_PORT}/tcp {}: {}",
+    let summary = headline!(
+        "gossip on {} failed to reach {} on {GOSSIP_PORT}/tcp {}: {}",
         host.name,
+        peer,
         failure.describe_times(),
         failure.reason.cause()
     );
@@ -168,7 +169,8 @@ fn find_current_failures<'a>(
     for (addr, failure) in collect_failures(log, is_swarm_node) {
         // A probe is newer than the log: either the port is open again, or another check reports it as blocked.
         // Only differing keys are still reported, because a probe cannot detect them.
-        let keys_differ = failure.reason == Kind::OtherKeys && failure.outlasts_key_rotation();
+        let keys_differ =
+            failure.reason == ErrorClass::OtherKeys && failure.outlasts_key_rotation();
         if was_probed(addr) && !keys_differ {
             continue;
         }
@@ -201,12 +203,14 @@ fn report_common_failure<'f>(
 ) -> &'f mut Finding {
     let here = &host.name;
     let summary = match first.reason {
-        Kind::OtherKeys => format!(
-            "{here} cannot exchange task names and addresses with {names} because their gossip keys differ"
+        ErrorClass::OtherKeys => headline!(
+            "{} cannot exchange task names and addresses with {names} because their gossip keys differ",
+            here
         ),
         reason => {
-            format!(
-                "gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}",
+            headline!(
+                "gossip on {} cannot reach {names} on {GOSSIP_PORT}/tcp: {}",
+                here,
                 reason.cause()
             )
         }
@@ -218,7 +222,7 @@ fn report_common_failure<'f>(
         finding.with(Evidence::log(log, second.last));
     }
 
-    if first.reason == Kind::OtherKeys {
+    if first.reason == ErrorClass::OtherKeys {
         return finding
             .confidence(Confidence::Medium)
             .remedy(remedy!("network/refresh-gossip-keys", host));
@@ -298,7 +302,7 @@ impl Failure<'_> {
             .left_at
             .zip(self.first.at)
             .map(|(left, first)| left.duration_since(first).as_secs());
-        self.reason == Kind::Refused
+        self.reason == ErrorClass::Refused
             && until_left.is_some_and(|seconds| seconds <= MAX_DETECTION_DELAY.as_secs())
     }
 
@@ -327,18 +331,20 @@ impl Failure<'_> {
     }
 }
 
-fn remedy(peer: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
+fn remedy(peer: NodeName, addr: IpAddr, reason: ErrorClass, host: &Host) -> Remedy {
     let port = Flow::tcp(GOSSIP_PORT);
     match reason {
-        Kind::NotSent => open_port(host.name.clone(), port, Direction::Out, host),
-        Kind::TimedOut | Kind::NoRoute => open_port(peer, port, Direction::InOnPeer, host),
-        Kind::OtherKeys => remedy!("network/restore-gossip-keys", &peer, port).then([
+        ErrorClass::NotSent => open_port(host.name.clone(), port, Direction::Out, host),
+        ErrorClass::TimedOut | ErrorClass::NoRoute => {
+            open_port(peer, port, Direction::InOnPeer, host)
+        }
+        ErrorClass::OtherKeys => remedy!("network/restore-gossip-keys", &peer, port).then([
             run_on_peer(peer.clone()),
             step!("network/restart-for-keys", peer),
         ]),
         _ => {
             let check = step!("network/check-gossip-peer", &peer, addr, port = GOSSIP_PORT)
-                .running(allow_port_commands(port, host));
+                .with_commands(allow_port_commands(port, host));
             remedy!("network/restore-gossip", &peer, port).then([run_on_peer(peer), check])
         }
     }
@@ -369,7 +375,7 @@ fn collect_failures(
         let other_keys = undecryptable_sender(&line.message).filter(|addr| is_peer(*addr));
         let found = texts
             .flat_map(|text| parse_failures(text))
-            .chain(other_keys.map(|addr| (addr, Kind::OtherKeys)));
+            .chain(other_keys.map(|addr| (addr, ErrorClass::OtherKeys)));
         for (addr, reason) in found {
             let failure = failed.entry(addr).or_insert(Failure {
                 reason,
@@ -403,7 +409,7 @@ static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The addresses that a line reports as not reached, with the reason.
-fn parse_failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
+fn parse_failures(text: &str) -> impl Iterator<Item = (IpAddr, ErrorClass)> {
     // A cheap test spares most lines the regex. "ailed" matches both "Failed" and "failed".
     let may_match = text.contains(":7946: ") || text.contains("ailed to join ");
     let mut found = Vec::new();
@@ -417,7 +423,7 @@ fn parse_failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
     found.into_iter()
 }
 
-fn parse_failure(found: &regex::Captures<'_>) -> Option<(IpAddr, Kind)> {
+fn parse_failure(found: &regex::Captures<'_>) -> Option<(IpAddr, ErrorClass)> {
     let addr = found
         .name("addr")
         .or_else(|| found.name("joined"))?
@@ -434,7 +440,7 @@ fn parse_failure(found: &regex::Captures<'_>) -> Option<(IpAddr, Kind)> {
 mod tests {
     use super::*;
 
-    fn failures_in(text: &str) -> Vec<(String, Kind)> {
+    fn failures_in(text: &str) -> Vec<(String, ErrorClass)> {
         parse_failures(text)
             .map(|(addr, reason)| (addr.to_string(), reason))
             .collect()
@@ -446,31 +452,31 @@ mod tests {
         let lines = [
             (
                 "Failed to join memberlist [172.20.10.3] on retry: 1 error(s) occurred:\n\n* Failed to join 172.20.10.3: dial tcp 172.20.10.3:7946: getsockopt: connection refused",
-                first("172.20.10.3", Kind::Refused),
+                first("172.20.10.3", ErrorClass::Refused),
             ),
             (
                 "could not join node to memberlist: 1 error occurred:\n\t* failed to join 192.0.2.1: dial tcp 192.0.2.1:7946: i/o timeout\n\n",
-                first("192.0.2.1", Kind::TimedOut),
+                first("192.0.2.1", ErrorClass::TimedOut),
             ),
             (
                 "memberlist: Push/Pull with 5f0c failed: dial tcp 192.0.2.1:7946: connect: no route to host",
-                first("192.0.2.1", Kind::NoRoute),
+                first("192.0.2.1", ErrorClass::NoRoute),
             ),
             (
                 "bulk sync to node 5f0c failed: failed to send a TCP message during bulk sync: dial tcp [2001:db8::1]:7946: i/o timeout",
-                first("2001:db8::1", Kind::TimedOut),
+                first("2001:db8::1", ErrorClass::TimedOut),
             ),
             (
                 "Failed to send gossip to 192.0.2.1: write udp [::]:7946->192.0.2.1:7946: sendto: operation not permitted",
-                first("192.0.2.1", Kind::NotSent),
+                first("192.0.2.1", ErrorClass::NotSent),
             ),
             (
                 "memberlist: Push/Pull with 5f0c failed: read tcp 192.0.2.2:49152->192.0.2.1:7946: read: connection reset by peer",
-                first("192.0.2.1", Kind::Reset),
+                first("192.0.2.1", ErrorClass::Reset),
             ),
             (
                 "Failed to join 192.0.2.1: Remote state is encrypted and encryption is not configured",
-                first("192.0.2.1", Kind::OtherKeys),
+                first("192.0.2.1", ErrorClass::OtherKeys),
             ),
             (
                 "dial tcp 192.0.2.1:2377: connect: connection refused",
@@ -489,8 +495,8 @@ mod tests {
         assert_eq!(
             failures_in(both),
             [
-                ("192.0.2.1".into(), Kind::TimedOut),
-                ("192.0.2.2".into(), Kind::Refused)
+                ("192.0.2.1".into(), ErrorClass::TimedOut),
+                ("192.0.2.2".into(), ErrorClass::Refused)
             ]
         );
     }

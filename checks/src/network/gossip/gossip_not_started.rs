@@ -63,7 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Err(log.undecidable("the node is starting its part in the swarm"));
     }
 
-    let summary = format!(
+    let summary = headline!(
         "{} has no overlay networks because dockerd has not started gossip",
         host.name
     );

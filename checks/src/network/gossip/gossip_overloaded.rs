@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, match_signature};
+use swarm_catalogue::{ErrorClass, match_signature};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
@@ -46,7 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "gossip on {} dropped messages {} times in {} min because {cause}",
         host.name,
         signs.len(),
@@ -67,5 +67,5 @@ fn overload_cause(line: &Line) -> Option<String> {
     if !is_from_gossip {
         return None;
     }
-    match_signature(Kind::GossipOverloaded, &line.message).map(|found| found.cause())
+    match_signature(ErrorClass::GossipOverloaded, &line.message).map(|found| found.cause())
 }

@@ -127,9 +127,10 @@ fn report(
         .next()
         .map(|addr| format!(" ({addr})"))
         .unwrap_or_default();
-    let summary = format!(
+    let summary = headline!(
         "gossip on {} does not know {}{addr} on {names}, although that node is Ready and runs tasks there",
-        host.name, node.name
+        host.name,
+        node.name
     );
 
     let mut shown = Vec::new();

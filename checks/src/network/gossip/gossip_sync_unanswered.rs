@@ -76,8 +76,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| ctx.name_of(addr));
-        let summary = format!(
-            "{name} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
+        let summary = headline!(
+            "{} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
+            name,
             host.name,
             lines.len(),
             COUNTING_WINDOW.as_secs() / 60,

@@ -2,7 +2,7 @@
 
 use super::outages_of;
 use swarm_facts::network::VirtualServer;
-use swarm_model::networks::balancers::{LoadBalancer, Trial};
+use swarm_model::networks::balancers::{ConnectionTest, LoadBalancer};
 use swarm_model::phrase::join_names;
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Severity};
 
@@ -11,7 +11,7 @@ use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Severity};
 pub(super) fn let_connections_decide(
     finding: &mut Finding,
     balancer: LoadBalancer<'_>,
-    trials: &[(&VirtualServer, Trial<'_>)],
+    trials: &[(&VirtualServer, ConnectionTest<'_>)],
     ctx: &CheckContext<'_>,
 ) -> CheckResult {
     let LoadBalancer { host, network, .. } = balancer;
@@ -22,9 +22,9 @@ pub(super) fn let_connections_decide(
     for (server, trial) in trials {
         let service = &server.service;
         match trial {
-            Trial::Passed => {}
-            Trial::NotMade => untried.push(service),
-            Trial::Failed(failure) => {
+            ConnectionTest::Passed => {}
+            ConnectionTest::NotMade => untried.push(service),
+            ConnectionTest::Failed(failure) => {
                 failures.push(format!("{service}: {failure}"));
                 finding
                     .outages

@@ -38,7 +38,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
 
-    let summary = format!(
+    let summary = headline!(
         "publishing ports and re-creating the ingress network fail because the network was removed from the swarm but {} still has it",
         host.name
     );

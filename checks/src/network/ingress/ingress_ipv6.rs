@@ -1,7 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::host::{Owner, Protocol};
 use swarm_model::networks::mesh_ports::{PortHolder, has_hanging_request, mesh_ports};
-use swarm_model::vitals::Part;
+use swarm_model::vitals::Component;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
@@ -55,7 +55,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 listener.addr, listener.port
             ));
             if has_hanging_request(listener) {
-                hanging.push(Part::tcp_port(port.service, port.published));
+                hanging.push(Component::tcp_port(port.service, port.published));
             }
         }
     }
@@ -63,7 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
 
-    let summary = format!(
+    let summary = headline!(
         "some connections to {} got no answer on {}",
         ports.join(", "),
         host.name

@@ -1,5 +1,5 @@
 use std::net::{IpAddr, Ipv4Addr};
-use swarm_catalogue::{Kind, first_sign, shows};
+use swarm_catalogue::{ErrorClass, first_sign, has_error};
 use swarm_facts::host::Address;
 use swarm_facts::join_progress::JoinProgress;
 use swarm_facts::log::Line;
@@ -10,10 +10,10 @@ use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, TaskState};
 use swarm_model::members::join_evidence::{describe_join_progress, message_with_error};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::gateway_bridge;
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Grounds, Remedy, Severity, Step,
-    Subject, shell_quote,
+    CheckContext, CheckResult, Confidence, Evidence, EvidenceKind, Findings, Remedy, Severity,
+    Step, Subject, shell_quote,
 };
 
 check! {
@@ -127,7 +127,7 @@ fn report_missing_in_swarm(
         if publishing.is_empty() {
             // The managers are certain to refuse the next such service, and do not log that. Ports in host mode show that the swarm
             // does without the network.
-            finding.grounds = Some(Grounds::Predicted);
+            finding.grounds = Some(EvidenceKind::Predicted);
             if services.iter().any(|service| !service.ports.is_empty()) {
                 finding.severity(Severity::Warning);
             }
@@ -186,7 +186,7 @@ fn report_missing_endpoint(
             shown,
         );
         finding
-            .infers(Outage::of_mesh(&host.name))
+            .infers(InferredFailure::of_mesh(&host.name))
             .with(Evidence::log(log, line))
             .remedy(remedy_for_error(host, &error));
     } else if let Some((service, age)) = find_published_service(ctx) {
@@ -197,12 +197,13 @@ fn report_missing_endpoint(
             )));
         }
         // After the network was created again, a node joins it only with a task of its own that publishes a port.
-        let summary = format!(
+        let summary = headline!(
             "{} has no endpoint on the ingress network, so the published ports of {} do not answer there",
-            host.name, service.name
+            host.name,
+            service.name
         );
         out.report(host, summary, shown)
-            .infers(Outage::of_mesh(&host.name))
+            .infers(InferredFailure::of_mesh(&host.name))
             .remedy(remedy!("network/join-ingress", host));
     } else if let Err(gap) = ctx.snapshot.services.get()
         && gap.why.is_inconclusive()
@@ -243,7 +244,7 @@ fn explain(error: &str, host: &Host) -> String {
 
 /// The local networks that may be the one of the engine's error, each with its subnet. The error names neither.
 fn overlapping_networks<'a>(error: &str, host: &'a Host) -> Vec<(&'a str, Address)> {
-    if !shows(Kind::PoolOverlaps, error) {
+    if !has_error(ErrorClass::PoolOverlaps, error) {
         return Vec::new();
     }
     let networks = host.networks.items();
@@ -319,10 +320,10 @@ fn report_missing_on_worker(
         swarm_facts::log::Log::gap_since(log, last_step_at)?;
     }
 
-    let summary = "this worker has no ingress network";
+    let problem = "this worker has no ingress network";
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {
-            let summary = format!("{summary}{}", explain(&message_with_error(line), host));
+            let summary = format!("{problem}{}", explain(&message_with_error(line), host));
             out.report(host, summary, evidence)
                 .with(Evidence::log(log, line))
         }
@@ -330,7 +331,7 @@ fn report_missing_on_worker(
         (None, Some((_, expected_line)), Some((_, line))) if is_past_join_grace(line, ctx) => out
             .report(
                 host,
-                format!("{summary}: {}", describe_join_progress(&join)),
+                format!("{problem}: {}", describe_join_progress(&join)),
                 evidence,
             )
             .with(Evidence::log(log, line))
@@ -381,11 +382,11 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
     }
 
     let causes = [
-        Kind::BridgeNameTaken,
-        Kind::NoBridgeFilter,
-        Kind::AddressPool,
-        Kind::NoGatewayBridge,
-        Kind::VxlanExists,
+        ErrorClass::BridgeNameTaken,
+        ErrorClass::NoBridgeFilter,
+        ErrorClass::AddressPool,
+        ErrorClass::NoGatewayBridge,
+        ErrorClass::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
         // Without a known cause, gossip is the suspect. If nothing holds its port, a restart is enough to try again.
@@ -401,19 +402,19 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
     };
 
     match kind {
-        Kind::BridgeNameTaken => {
+        ErrorClass::BridgeNameTaken => {
             remedy!(
                 "network/remove-gwbridge-user",
                 host,
                 network = found.filled("{network}")
             )
         }
-        Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
+        ErrorClass::NoBridgeFilter => remedy!("network/load-bridge-module", host),
         // docker_gwbridge exists by now, but the engine creates its ingress network only when it starts or joins.
-        Kind::AddressPool if gateway_bridge::has_gateway_bridge(host) => {
+        ErrorClass::AddressPool if gateway_bridge::has_gateway_bridge(host) => {
             remedy!("shared/restart-engine", host)
         }
-        Kind::AddressPool => match gateway_bridge::create_step(host) {
+        ErrorClass::AddressPool => match gateway_bridge::create_step(host) {
             Some(create) => remedy!("network/create-gwbridge-and-restart", host)
                 .then([create, Step::restart_engine(host)]),
             None => remedy!(
@@ -422,7 +423,7 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
                 shell_free = gateway_bridge::subnet_to_print(host)
             ),
         },
-        Kind::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
+        ErrorClass::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
         // Only `VxlanExists` is left.
         _ => remedy!("network/delete-vxlan-interface", host),
     }

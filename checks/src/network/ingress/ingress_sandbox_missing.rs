@@ -2,7 +2,7 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log, has_part};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, Sourced};
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
@@ -94,13 +94,13 @@ fn report<'f>(
     evidence: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut swarm_model::Finding {
-    let summary = format!(
+    let summary = headline!(
         "published ports do not answer because the ingress namespace {SANDBOX} is missing on {}",
         host.name
     );
     let endpoints = ingress.endpoints.join(", ");
     out.report(host, summary, evidence)
-        .infers(Outage::of_mesh(&host.name))
+        .infers(InferredFailure::of_mesh(&host.name))
         .with(Evidence::value(
             networks,
             format!("{}: endpoints {endpoints}", ingress.name),

@@ -5,7 +5,7 @@ use swarm_facts::balancer::maps::{PORT_MAP, VIP_MAP};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_model::networks::backend::Balancing;
-use swarm_model::networks::balancers::{LoadBalancer, Trial};
+use swarm_model::networks::balancers::{ConnectionTest, LoadBalancer};
 use swarm_model::networks::nsenter;
 use swarm_model::phrase::join_names;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
@@ -107,12 +107,12 @@ fn report(
 }
 
 /// A few handshakes that succeed may have missed a stale backend, or have been answered by whoever has its address now.
-fn trial_of<'a>(difference: &Difference<'_>, balancer: LoadBalancer<'a>) -> Trial<'a> {
+fn trial_of<'a>(difference: &Difference<'_>, balancer: LoadBalancer<'a>) -> ConnectionTest<'a> {
     let Difference { server, stale, .. } = difference;
     let mut followed = balancer.sandbox.followed.iter();
     let was_followed = followed.any(|own| own.service == server.service);
     match balancer.trial(server) {
-        Trial::Passed if !stale.is_empty() && !was_followed => Trial::NotMade,
+        ConnectionTest::Passed if !stale.is_empty() && !was_followed => ConnectionTest::NotMade,
         trial => trial,
     }
 }
@@ -130,7 +130,7 @@ fn remedy(balancer: LoadBalancer<'_>, differences: &[Difference<'_>]) -> Remedy 
                 .iter()
                 .flat_map(|difference| repair_commands(host, sandbox, difference));
             remedy!("network/rewrite-backends", host, network = network.name)
-                .running(commands)
+                .with_commands(commands)
                 .then([step!("network/or-restart-balancers", host)])
         }
         // The engine keeps its own copy of the maps, and its next change would fail on elements that it did not write.

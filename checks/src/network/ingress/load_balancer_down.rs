@@ -4,8 +4,8 @@ use swarm_facts::host::Interface;
 use swarm_facts::network::Network;
 use swarm_model::networks::gateway_bridge::{ensure_set_up, working_gateway_bridge};
 use swarm_model::networks::nsenter;
-use swarm_model::vitals::Outage;
-use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, shell_quote};
+use swarm_model::vitals::InferredFailure;
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Headline, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
@@ -81,9 +81,11 @@ fn report_interface_down(
     ensure_set_up(network, networks, ctx)?;
 
     let dependents = describe_dependents(network);
-    let summary = format!(
+    let summary = headline!(
         "{dependents} do not answer on {} because interface {} of the {} load balancer is down",
-        host.name, interface.name, network.name
+        host.name,
+        interface.name,
+        network.name
     );
     let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
 
@@ -112,7 +114,7 @@ fn report_interface_down(
         interface = interface.name,
         sandbox = sandbox.name
     );
-    report(host, network, summary, evidence, out).remedy(remedy.running(commands));
+    report(host, network, summary, evidence, out).remedy(remedy.with_commands(commands));
     Ok(())
 }
 
@@ -135,7 +137,7 @@ fn report_lost_address(
     };
     ensure_set_up(network, networks, ctx)?;
 
-    let summary = format!(
+    let summary = headline!(
         "{} do not answer on {} because interface {} of the {} load balancer has lost its address",
         describe_dependents(network),
         host.name,
@@ -154,7 +156,7 @@ fn report_lost_address(
 fn report<'f>(
     host: &Host,
     network: &Network,
-    summary: String,
+    summary: Headline,
     evidence: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
@@ -162,7 +164,7 @@ fn report<'f>(
     // An outage is inferred only for the ingress network. For another network, a VIP that answers would not disprove the
     // finding, because that VIP may be on a different network.
     if network.ingress {
-        finding.infers(Outage::of_mesh(&host.name));
+        finding.infers(InferredFailure::of_mesh(&host.name));
     }
     finding
 }
@@ -209,8 +211,9 @@ fn report_missing_default_route(
 
     let name = &sandbox.name;
     let node = &host.name;
-    let summary = format!(
-        "{name} has no default route on {node}: published ports do not answer other hosts there"
+    let summary = headline!(
+        "{name} has no default route on {}: published ports do not answer other hosts there",
+        node
     );
     let evidence = Evidence::value(
         host.sandboxes.get()?,

@@ -1,11 +1,12 @@
 use super::connections_decide::let_connections_decide;
 use swarm_facts::balancer::maps::{Maps, PORT_MAP, TABLE, VIP_MAP};
 use swarm_facts::balancer::{Rules, Sandbox};
+use swarm_facts::host::Protocol;
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::backend::Balancing;
-use swarm_model::networks::balancers::LoadBalancer;
-use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
+use swarm_model::networks::balancers::{ConnectionTest, LoadBalancer};
+use swarm_model::networks::mesh_ports::{PortInMesh, ProtocolCertainty, mesh_ports};
 use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
@@ -41,6 +42,8 @@ struct MissingPart {
     description: String,
     /// None for a rule of the nftables backend, which only the engine should write.
     command: Option<String>,
+    /// Only UDP needs it, so a working TCP connection says nothing about it.
+    is_for_udp: bool,
 }
 
 /// The parts that one load balancer lacks, and the services that fail as a result.
@@ -48,6 +51,8 @@ struct MissingPart {
 struct Damage<'a> {
     missing: Vec<MissingPart>,
     servers: Vec<&'a VirtualServer>,
+    /// Those of them that lack a part for UDP.
+    lacking_udp: Vec<&'a VirtualServer>,
 }
 
 impl<'a> Damage<'a> {
@@ -62,6 +67,9 @@ impl<'a> Damage<'a> {
             let own = missing_for(server);
             if !own.is_empty() || !missing_for_all.is_empty() {
                 damage.servers.push(server);
+            }
+            if own.iter().any(|part| part.is_for_udp) {
+                damage.lacking_udp.push(server);
             }
             damage.missing.extend(own);
         }
@@ -137,6 +145,7 @@ fn damage_with_nftables<'a>(
     let rule = |purpose: String| MissingPart {
         description: format!("the rule of the table {TABLE} that {purpose}"),
         command: None,
+        is_for_udp: false,
     };
     let mut for_all = Vec::new();
     if balancer.lacks_redirect() {
@@ -168,6 +177,7 @@ fn damage_with_nftables<'a>(
                     port.published, port.protocol, port.service
                 ),
                 command: None,
+                is_for_udp: port.protocol == Protocol::Udp,
             }));
         }
         missing
@@ -187,7 +197,7 @@ fn report(
         sandbox,
         ..
     } = balancer;
-    let Damage { missing, servers } = damage;
+    let missing = &damage.missing;
     let Some(first) = missing.first() else {
         return Ok(());
     };
@@ -197,9 +207,11 @@ fn report(
     } else {
         String::new()
     };
-    let summary = format!(
+    let summary = headline!(
         "the load balancer of {} on {} is missing {}{more}",
-        network.name, host.name, first.description
+        network.name,
+        host.name,
+        first.description
     );
     let descriptions: Vec<&str> = missing
         .iter()
@@ -216,7 +228,7 @@ fn report(
     };
     let remedy = match missing.iter().map(in_namespace).collect::<Option<Vec<_>>>() {
         Some(commands) => remedy!("network/complete-balancer", host, network = network.name)
-            .running(commands)
+            .with_commands(commands)
             .then([step!("network/or-restart-balancers", host)]),
         None => remedy!("network/restore-load-balancers", host),
     };
@@ -224,11 +236,11 @@ fn report(
     let finding = out.report(host, summary, evidence);
     finding.also_affects(network).remedy(remedy);
 
-    let trials = Vec::from_iter(
-        servers
-            .iter()
-            .map(|server| (*server, balancer.trial(server))),
-    );
+    let trial = |server| match balancer.trial(server) {
+        ConnectionTest::Passed if damage.lacking_udp.contains(&server) => ConnectionTest::NotMade,
+        trial => trial,
+    };
+    let trials = Vec::from_iter(damage.servers.iter().map(|it| (*it, trial(*it))));
     let decided = let_connections_decide(finding, balancer, &trials, ctx);
     out.known(host, decided);
     Ok(())
@@ -251,6 +263,7 @@ fn missing_vip(server: &VirtualServer, sandbox: &Sandbox) -> Option<MissingPart>
             "ip address add {vip}/32 dev {}",
             shell_quote(&interface.name)
         )),
+        is_for_udp: false,
     })
 }
 
@@ -263,6 +276,7 @@ fn missing_mark(server: &VirtualServer, rules: &Rules) -> Option<MissingPart> {
         command: Some(format!(
             "iptables -t mangle -A INPUT -d {vip}/32 -j MARK --set-mark {mark}"
         )),
+        is_for_udp: false,
     })
 }
 
@@ -274,7 +288,7 @@ fn known_mesh_ports<'a>(
     // A worker that has lost the rule of a port knows its protocol only from the engine's socket, so the sockets are required.
     host.listeners.get()?;
     let mut ports = mesh_ports(host, ctx.known_services())?;
-    ports.retain(|port| port.certainty == Certainty::Known);
+    ports.retain(|port| port.certainty == ProtocolCertainty::Known);
     Ok(ports)
 }
 
@@ -298,6 +312,7 @@ fn missing_for_ports(
                     "iptables -t mangle -A PREROUTING -p {} --dport {} -j MARK --set-mark {}",
                     port.protocol, port.published, server.mark
                 )),
+                is_for_udp: port.protocol == Protocol::Udp,
             });
         }
     }
@@ -329,12 +344,14 @@ fn missing_for_replies(sandbox: &Sandbox, network: &Network, rules: &Rules) -> V
                 "iptables -t nat -A POSTROUTING -d {}/{} -m ipvs --ipvs -j SNAT --to-source {addr}",
                 subnet.addr, subnet.prefix
             )),
+            is_for_udp: false,
         });
     }
     if !rules.conntrack {
         missing.push(MissingPart {
             description: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
             command: Some("sysctl -w net.ipv4.vs.conntrack=1".to_owned()),
+            is_for_udp: false,
         });
     }
     missing

@@ -7,7 +7,7 @@ use swarm_facts::link::Outcome;
 use swarm_facts::{Gap, GapReason, Host, NodeName, TaskId, TaskState};
 use swarm_model::links::gossip::service_discovery::seconds_lasted;
 use swarm_model::networks::balancers::LoadBalancer;
-use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
+use swarm_model::networks::mesh_ports::{PortInMesh, ProtocolCertainty, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
 use swarm_model::paths::startup::start_time;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
@@ -56,7 +56,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         // A `Shared` port number may belong to another service, so a refusal could be blamed on the wrong one.
-        ports.retain(|port| port.protocol == Protocol::Tcp && port.certainty != Certainty::Shared);
+        ports.retain(|port| {
+            port.protocol == Protocol::Tcp && port.certainty != ProtocolCertainty::Shared
+        });
 
         for (port, Connect { addr, outcome, .. }) in sandboxes
             .iter()
@@ -238,7 +240,7 @@ fn find_started_container<'a>(
     let mut balancers = LoadBalancer::steady(host)?.into_iter();
     let is_in_service = balancers.any(|it| it.network.ingress && it.sends_connections_to(addr));
     // The port may be one for UDP.
-    if !is_in_service || port.certainty != Certainty::Known {
+    if !is_in_service || port.certainty != ProtocolCertainty::Known {
         return Ok(None);
     }
 

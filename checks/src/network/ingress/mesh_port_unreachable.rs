@@ -10,7 +10,7 @@ use swarm_model::networks::backend::Balancing;
 use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::networks::gateway_bridge::working_gateway_bridge;
 use swarm_model::phrase::joined;
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Flow};
 
 check! {
@@ -192,11 +192,13 @@ fn report(
     let ports = joined(ports);
     let node = &host.name;
     let summary = match failures.len() {
-        1 => format!(
-            "port {ports} does not answer through the routing mesh of {node}, although its tasks do"
+        1 => headline!(
+            "port {ports} does not answer through the routing mesh of {}, although its tasks do",
+            node
         ),
-        count => format!(
-            "{count} ports do not answer through the routing mesh of {node}, although their tasks do: {ports}"
+        count => headline!(
+            "{count} ports do not answer through the routing mesh of {}, although their tasks do: {ports}",
+            node
         ),
     };
     let evidence = failures.iter().map(|(server, attempt)| {
@@ -220,7 +222,7 @@ fn report(
         let port = Flow::tcp(attempt.port);
         finding.flows.push(port);
         // A probe of the node's own port may have been answered by docker-proxy.
-        finding.outages.push(Outage::MeshBypassed {
+        finding.outages.push(InferredFailure::MeshBypassed {
             node: node.clone(),
             port,
         });

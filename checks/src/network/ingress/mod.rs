@@ -19,7 +19,7 @@ use swarm_facts::{Gap, Host};
 use swarm_model::networks::backend::Balancing;
 use swarm_model::networks::balancers::is_unused;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
-use swarm_model::vitals::Outage;
+use swarm_model::vitals::InferredFailure;
 use swarm_model::{CheckContext, Flow};
 
 /// What fails if the load balancer of a network on this host does not serve a service.
@@ -28,10 +28,10 @@ fn outages_of(
     network: &Network,
     host: &Host,
     ctx: &CheckContext<'_>,
-) -> Vec<Outage> {
+) -> Vec<InferredFailure> {
     let node = || host.name.clone();
     if !network.ingress {
-        return vec![Outage::Vip {
+        return vec![InferredFailure::Vip {
             node: node(),
             service: service.to_owned(),
         }];
@@ -40,7 +40,7 @@ fn outages_of(
     let ports = mesh_ports(host, ctx.known_services()).unwrap_or_default();
     let service_ports = ports.iter().filter(|port| port.service == service);
     service_ports
-        .map(|port| Outage::Mesh {
+        .map(|port| InferredFailure::Mesh {
             node: node(),
             port: Some(Flow {
                 protocol: port.protocol,

@@ -9,7 +9,7 @@ use swarm_model::networks::balancers::LoadBalancer;
 use swarm_model::phrase::joined;
 use swarm_model::service_change::update_command;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Remedy, Severity, Target,
 };
 
 check! {
@@ -27,7 +27,7 @@ check! {
     /// `tasks.NAME` avoid the VIP.
     ///
     /// ## When it is wrong
-    /// The service may have only just been created. The check reports nothing if the tasks do not answer either.
+    /// The service may have only just been created. If the tasks do not answer either, the VIP is listed as not tried.
     ///
     /// Source: moby#25219, moby#28564; libnetwork `service_linux.go`.
     "network/vip-unreachable": Error, "the VIP of a service does not answer, while its tasks do";
@@ -56,7 +56,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
     }
     if silent.is_empty() {
-        return Ok(());
+        return ensure_all_were_tried(host);
     }
 
     let summary = summarize(host, &silent);
@@ -83,18 +83,30 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip>) -> String {
+/// An untried VIP does not fail the run, but the check cannot say that all of them answer.
+fn ensure_all_were_tried(host: &Host) -> CheckResult {
+    let balancers = LoadBalancer::seen_on(host);
+    let untried = balancers.iter().flat_map(LoadBalancer::untried_vips);
+    let names = BTreeSet::from_iter(untried.map(|server| &server.service));
+    if names.is_empty() {
+        return Ok(());
+    }
+    let reason = format!("the VIP of {} could not be tried", joined(names));
+    Err(host.sandboxes.get()?.not_applicable(reason))
+}
+
+fn summarize(host: &Host, silent: &BTreeMap<&str, SilentVip>) -> Headline {
     let names = joined(
         silent
             .iter()
             .map(|(name, vip)| format!("{name} ({})", joined(&vip.addrs))),
     );
     match silent.len() {
-        1 => format!(
+        1 => headline!(
             "the VIP of the service {names} does not answer from {}, although its tasks do",
             host.name
         ),
-        count => format!(
+        count => headline!(
             "from {} the VIPs of {count} services do not answer, while their tasks do: {names}",
             host.name
         ),
@@ -194,5 +206,5 @@ fn describe_attempts(attempts: &[&Connect], vips: &[IpAddr]) -> String {
 fn switch_to_dnsrr<'a>(services: impl Iterator<Item = &'a str>) -> Remedy {
     let commands =
         services.map(|name| update_command([UpdateOption::EndpointMode.with("dnsrr")], name));
-    remedy!("network/use-dnsrr", Target::AnyManager).running(commands)
+    remedy!("network/use-dnsrr", Target::AnyManager).with_commands(commands)
 }

@@ -5,7 +5,7 @@ use swarm_model::links::overlay_echo::{
     NodeEchoes, data_path_addr, echoes_by_node, is_on_underlay, is_up, nodes_without_fdb_entry,
 };
 use swarm_model::links::reachability::probes_by_peer;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Subject};
 
 check! {
     /// This node cannot reach the address at which another node receives overlay packets.
@@ -97,8 +97,8 @@ fn report(
 ) -> CheckResult {
     let here = &host.name;
     let (to, owner) = match candidates {
-        [only] => (ctx.name_of(*only), ctx.name_of(*only).to_string()),
-        _ => (ctx.name_of(addr), "another node".to_owned()),
+        [only] => (ctx.name_of(*only), Headline::name(ctx.name_of(*only))),
+        _ => (ctx.name_of(addr), "another node".into()),
     };
     let is_held_here = host
         .interfaces
@@ -106,12 +106,18 @@ fn report(
         .iter()
         .any(|interface| interface.holds(addr));
     let summary = if is_held_here {
-        format!(
-            "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
+        headline!(
+            "overlay packets for {} never leave {} because {} itself has {}, that node's data path address",
+            owner,
+            here,
+            here,
+            Headline::name(addr)
         )
     } else {
-        format!(
-            "overlay packets are lost because {here} cannot reach {addr}, the data path address of {owner}"
+        headline!(
+            "overlay packets are lost because {} cannot reach {addr}, the data path address of {}",
+            here,
+            owner
         )
     };
 

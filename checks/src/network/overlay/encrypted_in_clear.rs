@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::firewall::{Expr, Hook, Rule, Ruleset, Xt};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log};
@@ -95,7 +95,7 @@ fn clears_mark(rule: &Rule) -> bool {
 fn find_refused_rule(log: &Log) -> Option<&Line> {
     since_start(log)
         .iter()
-        .rfind(|line| shows(Kind::MarkRefused, &line.message))
+        .rfind(|line| has_error(ErrorClass::MarkRefused, &line.message))
 }
 
 fn report(
@@ -116,7 +116,7 @@ fn report(
             .iter()
             .filter_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.vni.to_string())),
     );
-    let summary = format!(
+    let summary = headline!(
         "packets of the encrypted network {names} leave {} without encryption because no firewall rule marks them",
         host.name
     );

@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::overlay::EchoPath;
 use swarm_facts::{Host, NodeName};
@@ -93,8 +93,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let (subject, peers) = subject_and_peers(host, &to, affects_all);
         let here = &host.name;
         let network = &first_echo.overlay.name;
-        let summary = format!(
-            "the encrypted network {network} is blocked between {here} and {peers} because {}",
+        let summary = headline!(
+            "the encrypted network {network} is blocked between {} and {} because {}",
+            here,
+            peers,
             describe_cause(here, cause)
         );
 
@@ -166,7 +168,7 @@ fn find_key_error(log: &Log) -> Option<&Line> {
         .iter()
         .rev()
         .take_while(|line| !line.is_engine_start());
-    lines.find(|line| shows(Kind::KeysRefused, &line.message))
+    lines.find(|line| has_error(ErrorClass::KeysRefused, &line.message))
 }
 
 fn describe_cause(here: &NodeName, cause: Cause) -> String {
@@ -204,7 +206,7 @@ fn allow_esp(host: &Host, to: Option<&NodeName>, cause: Cause) -> Remedy {
         port: 0,
     };
     let allow = |node: &NodeName| {
-        step!("network/allow-esp", node).running(open_port::allow_port_commands(esp, host))
+        step!("network/allow-esp", node).with_commands(open_port::allow_port_commands(esp, host))
     };
     // Packets are captured before the incoming rules. If none arrives, this node's firewall is not the cause.
     let allow_here = (path != Some(EchoPath::Lost)).then(|| allow(here));

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
-use swarm_catalogue::{Kind, match_signature};
+use swarm_catalogue::{ErrorClass, match_signature};
 use swarm_facts::host::mac_bytes;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::link::Outcome;
@@ -15,7 +15,7 @@ use swarm_model::links::overlay_echo::{
 use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::phrase::joined;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target, freshness,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Subject, Target, freshness,
 };
 
 check! {
@@ -160,9 +160,13 @@ fn report_wrong_entry(
             NodeName("one of the nodes without an entry".into()),
         ),
     };
-    let summary = format!(
-        "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {name}",
-        host.name, peer.endpoint, overlay.name, peer.node
+    let summary = headline!(
+        "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {}",
+        host.name,
+        peer.endpoint,
+        overlay.name,
+        peer.node,
+        name
     );
 
     let listed = joined(nodes_without_entry.iter());
@@ -201,9 +205,11 @@ fn report_lost_entries(
 
         let to = ctx.name_of(peer.node);
         let name = &network.name;
-        let summary = format!(
-            "packets are dropped because {} has no forwarding entry for {lost} on {to}, on the network {name}",
-            host.name
+        let summary = headline!(
+            "packets are dropped because {} has no forwarding entry for {} on {}, on the network {name}",
+            host.name,
+            Headline::with_ids(&lost),
+            to
         );
         let entries = format!(
             "{name}: neighbours without a forwarding entry: {}",
@@ -260,9 +266,12 @@ fn report_refused_entries(
         }
 
         let to = ctx.name_of(node);
-        let summary = format!(
-            "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}",
-            host.name, record.name, network.name
+        let summary = headline!(
+            "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {}, on the network {}",
+            host.name,
+            Headline::with_ids(&record.name),
+            to,
+            network.name
         );
         out.report(Subject::link(host, to), summary, Evidence::log(log, line))
             .with(Evidence::value(
@@ -348,7 +357,7 @@ fn find_repeated_misses<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Vec<(Ipv4Ad
         .iter()
         .filter(|line| age(line) <= COUNTING_WINDOW.as_secs())
     {
-        let found = match_signature(Kind::EndpointUnknown, &line.message);
+        let found = match_signature(ErrorClass::EndpointUnknown, &line.message);
         let Some(addr) = found.and_then(|found| found.value("addr")?.parse().ok()) else {
             continue;
         };
@@ -389,9 +398,10 @@ fn report_unknown_endpoints(
             Some(record) => format!("the address of {}", record.name),
             None => "an address that no task has".to_owned(),
         };
-        let summary = format!(
+        let summary = headline!(
             "containers on {} send packets to {addr} on the network {}, {owner}, but dockerd has no forwarding entry for it",
-            host.name, network.name
+            host.name,
+            network.name
         );
         out.report(host, summary, Evidence::log(log, last))
             .also_affects(network)
@@ -431,7 +441,7 @@ fn report_missing_nodes(
         _ => Subject::Node(here),
     };
     let name = &overlay.name;
-    let listed = joined(names.iter());
+    let listed = Headline::names(&names);
     let (effect, entries) = match plane.peers.as_slice() {
         [] => (
             " (all the entries for other nodes are missing)",
@@ -445,9 +455,10 @@ fn report_missing_nodes(
             ),
         ),
     };
-    let summary = format!(
-        "{} has no forwarding entry for {listed} on the network {name}{effect}",
-        host.name
+    let summary = headline!(
+        "{} has no forwarding entry for {} on the network {name}{effect}",
+        host.name,
+        listed
     );
 
     let addresses = joined(settled.iter());

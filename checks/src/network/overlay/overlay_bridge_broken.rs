@@ -92,14 +92,14 @@ fn report(
     } = damage;
 
     let name = &network.name;
-    let summary = format!(
+    let summary = headline!(
         "{effect} because {part} of the overlay network {name} {state} on {}",
         host.name
     );
     let remedy = if commands.is_empty() {
         remedy!("network/rebuild-overlay-bridge", host, part, name)
     } else {
-        remedy!("network/repair-overlay-bridge", host, part, name).running(
+        remedy!("network/repair-overlay-bridge", host, part, name).with_commands(
             commands
                 .iter()
                 .map(|command| format!("{} {command}", nsenter(host, namespace))),

@@ -87,7 +87,7 @@ fn report(
     } else {
         String::new()
     };
-    let summary = format!(
+    let summary = headline!(
         "overlay TCP from {} does not reach {peer_names}, but ICMP does{reason}",
         host.name
     );

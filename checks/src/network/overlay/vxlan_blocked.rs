@@ -9,8 +9,8 @@ use swarm_model::links::overlay_echo::{
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Remedy, Step,
-    Subject, Target,
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Headline,
+    Remedy, Step, Subject, Target,
 };
 
 check! {
@@ -221,7 +221,7 @@ struct Blockage<'a> {
 }
 
 impl Blockage<'_> {
-    fn describe_block(&self, peers: impl std::fmt::Display) -> String {
+    fn describe_block(&self, peers: Headline) -> Headline {
         let Self { host, echo, .. } = *self;
         let port = echo.port();
         let custom = match echo.plane.port {
@@ -229,7 +229,11 @@ impl Blockage<'_> {
             _ => format!(" (data-path port of this swarm, default {DATA_PATH_PORT})"),
         };
         let here = &host.name;
-        format!("{port} (VXLAN){custom} is blocked between {here} and {peers}")
+        headline!(
+            "{port} (VXLAN){custom} is blocked between {} and {}",
+            here,
+            peers
+        )
     }
 
     fn report_all_peers<'f>(
@@ -240,7 +244,7 @@ impl Blockage<'_> {
         let Self { host, echo, path } = *self;
         let port = echo.port();
         let here = host.name.clone();
-        let blocked = self.describe_block("every other node");
+        let blocked = self.describe_block("every other node".into());
         let why = match path {
             Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
             Some(EchoPath::ReplyDropped) => {
@@ -254,7 +258,7 @@ impl Blockage<'_> {
             Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
             None => String::new(),
         };
-        let summary = format!("{blocked}, although the hosts answer other probes{why}");
+        let summary = headline!("{}, although the hosts answer other probes{why}", blocked);
 
         let open_here = open_port(here.clone(), port, Direction::In, host);
         let is_vmware = is_vmware(host);
@@ -298,8 +302,8 @@ impl Blockage<'_> {
         if let more @ 1.. = nodes.len().saturating_sub(MAX_LISTED) {
             listed.push(format!("{more} more"));
         }
-        let blocked = self.describe_block(listed.join(", "));
-        let summary = format!("{blocked}, but not to the other nodes");
+        let blocked = self.describe_block(listed.join(", ").into());
+        let summary = headline!("{}, but not to the other nodes", blocked);
 
         let mut remedy = open_port(here.clone(), port, Direction::In, host);
         remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
@@ -322,7 +326,7 @@ impl Blockage<'_> {
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
         let here = self.host.name.clone();
-        let blocked = self.describe_block(&to);
+        let blocked = self.describe_block(Headline::name(&to));
         let why = match self.path {
             Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
             Some(EchoPath::ReplyDropped) => {
@@ -334,7 +338,7 @@ impl Blockage<'_> {
             Some(EchoPath::Lost) => format!(": packets leave {here}, and none arrives from {to}"),
             None => String::new(),
         };
-        let summary = format!("{blocked}, although the host answers other probes{why}");
+        let summary = headline!("{}, although the host answers other probes{why}", blocked);
 
         let remedy = self.open_port_to_peer(&to);
         out.report(Subject::Link { from: here, to }, summary, evidence)

@@ -201,7 +201,7 @@ fn report_device<'f>(
     let of_network = network
         .map(|network| format!(" of the network {}", network.name))
         .unwrap_or_default();
-    let summary = format!(
+    let summary = headline!(
         "{} cannot create the overlay because VNI {vni}{of_network} is used by the VXLAN device {name} in {place}",
         host.name
     );
@@ -213,7 +213,7 @@ fn report_device<'f>(
         finding.also_affects(network);
     }
 
-    let mut remedy = remedy!("network/delete-vxlan-device", host, name).running(commands);
+    let mut remedy = remedy!("network/delete-vxlan-device", host, name).with_commands(commands);
     // The engine sets up the ingress network once, at its start. An unknown network may be the ingress network.
     if network.is_none_or(|network| network.ingress) {
         remedy.steps.push(Step::restart_engine(host));
@@ -263,7 +263,7 @@ fn report_logged_conflict(
     let vni = vni
         .map(|vni| format!("VNI {vni}"))
         .unwrap_or_else(|| "the VNI".to_owned());
-    let summary = format!(
+    let summary = headline!(
         "tasks are rejected (file exists) because {vni}{of_network} is used by another VXLAN device on {}",
         host.name
     );

@@ -55,7 +55,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
 
         let name = &network.name;
-        let summary = format!(
+        let summary = headline!(
             "local tasks cannot reach other nodes because the overlay network {name} has no VXLAN device on {}",
             host.name
         );

@@ -94,7 +94,7 @@ fn report_own_source(
 
     let (summary, remedy) = match advertised_on_other_network(advertised, route, interfaces) {
         Some(local) => (
-            format!(
+            headline!(
                 "{} advertises {advertised} and {} advertises {}, which are in different networks",
                 host.name,
                 ctx.name_of(peer.node),
@@ -103,9 +103,10 @@ fn report_own_source(
             join_one_network(host, local, source, &ctx.name_of(peer.node), ctx),
         ),
         None => (
-            format!(
+            headline!(
                 "VXLAN packets to {} leave from {source}, but the other nodes accept {}'s packets only from {advertised}",
-                peer.node, host.name
+                peer.node,
+                host.name
             ),
             remedy!(
                 "network/set-route-source",
@@ -266,10 +267,6 @@ fn report_peer_source(
         return Ok(());
     };
 
-    let summary = format!(
-        "{} connects to the managers from {session_addr}, but its VXLAN packets are accepted from {} only",
-        node.name, peer.node
-    );
     let is_worker = node.manager.is_none();
     // If the kernel merely preferred another source, the advertised address would still answer. So its silence points to NAT.
     let behind_nat = is_worker && matches!(echo.peer.underlay, Some(Echo::Lost));
@@ -278,12 +275,13 @@ fn report_peer_source(
     } else {
         ""
     };
+    let summary = headline!(
+        "{} connects to the managers from {session_addr}, but its VXLAN packets are accepted from {} only{nat_note}",
+        node.name,
+        peer.node
+    );
     let finding = out
-        .report(
-            node,
-            summary + nat_note,
-            Evidence::value(overlays, echo.describe()),
-        )
+        .report(node, summary, Evidence::value(overlays, echo.describe()))
         .with(Evidence::value(
             nodes,
             format!("{} {}: Status.Addr: {session_addr}", node.name, node.id),

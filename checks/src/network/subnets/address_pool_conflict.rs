@@ -1,5 +1,5 @@
 use std::net::Ipv4Addr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::host::{Address, Route};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
@@ -97,7 +97,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 fn is_no_pool_error(line: &Line) -> bool {
-    shows(Kind::NoPool, line.error())
+    has_error(ErrorClass::NoPool, line.error())
 }
 
 fn find_repeated_conflict<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
@@ -107,9 +107,9 @@ fn find_repeated_conflict<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'
         .filter(|line| line.program == Program::Engine)
         .collect();
 
-    let last = lines
-        .iter()
-        .rfind(|line| is_no_pool_error(line) || shows(Kind::PoolOverlaps, line.error()))?;
+    let last = lines.iter().rfind(|line| {
+        is_no_pool_error(line) || has_error(ErrorClass::PoolOverlaps, line.error())
+    })?;
     let times = lines
         .iter()
         .filter(|line| line.error() == last.error())
@@ -177,7 +177,7 @@ fn report_no_free_pool<'f>(
         }
     };
 
-    let summary = format!("{} cannot start tasks because {reason}", host.name);
+    let summary = headline!("{} cannot start tasks because {reason}", host.name);
     let finding = out.report(host, summary, proof);
     if !covering_routes.is_empty() {
         finding.with(Evidence::value(routes, covering_routes.join(", ")));
@@ -226,7 +226,7 @@ fn report_overlap<'f>(
         let (overlays, bridges): (Vec<_>, Vec<_>) = overlays_on_bridge_subnets(networks)
             .map(|(network, bridge)| (name_with_subnets(network), name_with_subnets(bridge)))
             .unzip();
-        let summary = format!(
+        let summary = headline!(
             "{} cannot start tasks: the overlay {} overlaps its bridge network {}",
             host.name,
             overlays.join(", "),
@@ -235,7 +235,7 @@ fn report_overlap<'f>(
         return out.report(host, summary, proof).with(shown).remedy(remedy);
     }
 
-    let summary = format!(
+    let summary = headline!(
         "{} cannot start tasks because their overlay subnet overlaps the local bridge network {}",
         host.name,
         listed.join(", ")
@@ -255,7 +255,7 @@ fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
     let mut steps = Vec::new();
     if !user_defined.is_empty() {
         steps.push(
-            step!("network/move-bridge-subnet", host).running(
+            step!("network/move-bridge-subnet", host).with_commands(
                 user_defined
                     .iter()
                     .map(|network| save_and_remove(&network.name)),
@@ -329,7 +329,7 @@ fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy>
             Target::manager(ctx.manager()),
             names
         )
-        .running(create_again_in_use(&moved, ctx)),
+        .with_commands(create_again_in_use(&moved, ctx)),
     )
 }
 
@@ -375,7 +375,7 @@ fn report_overlapping_overlays<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let both = pair.map(name_with_subnets).join(" and ");
-    let summary = format!(
+    let summary = headline!(
         "{} cannot start tasks because the subnets of the overlay networks {both} overlap",
         host.name
     );
@@ -403,7 +403,7 @@ fn report_leftover_subnet<'f>(
     proof: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let summary = format!(
+    let summary = headline!(
         "{} cannot start tasks: the subnet of their network is in use on the node",
         host.name
     );

@@ -1,4 +1,4 @@
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, SignedDuration, TaskState};
 use swarm_model::networks::address_demand::{Demand, uses_network};
@@ -130,7 +130,8 @@ fn seconds_in_state(task: &Task, ctx: &CheckContext<'_>) -> i64 {
 }
 
 fn was_just_rejected(task: &Task, ctx: &CheckContext<'_>) -> bool {
-    seconds_in_state(task, ctx) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error)
+    seconds_in_state(task, ctx) <= MAX_FAILURE_AGE.as_secs()
+        && has_error(ErrorClass::NoAddress, &task.error)
 }
 
 fn is_stuck_as_new(task: &Task, ctx: &CheckContext<'_>) -> bool {

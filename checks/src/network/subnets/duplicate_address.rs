@@ -7,7 +7,9 @@ use swarm_model::links::gossip::service_discovery::is_live;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use swarm_model::remedies::remove_network::save_and_remove;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Headline, Remedy, Subject, Target,
+};
 
 check! {
     /// Two tasks, or a task and a VIP, have the same address on one network.
@@ -236,10 +238,10 @@ fn report(
 ) {
     let network = network_name(id.as_str(), ctx);
     let texts: Vec<String> = holders.iter().map(|holder| holder.describe(ctx)).collect();
-    let summary = format!(
+    let summary = headline!(
         "{addr} on {network} is assigned {}, to {}",
         swarm_model::phrase::times(holders.len()),
-        texts.join(" and ")
+        Headline::with_ids(&texts.join(" and "))
     );
     let shown = holders
         .iter()

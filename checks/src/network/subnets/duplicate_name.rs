@@ -113,7 +113,7 @@ fn report(
     }
 
     let commands = removal_commands(duplicates, &ids);
-    finding.remedy(remedy!("network/remove-unused-network", host, name).running(commands));
+    finding.remedy(remedy!("network/remove-unused-network", host, name).with_commands(commands));
 }
 
 fn describe_network(network: &Network) -> String {

@@ -77,5 +77,5 @@ fn recreate_without_ipv6(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
         network = network.name,
         services = about_services(ctx)
     )
-    .running(create_again_in_use(std::slice::from_ref(network), ctx))
+    .with_commands(create_again_in_use(std::slice::from_ref(network), ctx))
 }

@@ -126,18 +126,16 @@ fn summarize(network: &Network, node_names: &[String], ranges: &[(String, String
         Some((_, range)) => format!("{each} assigns addresses from {range} by itself"),
         None => format!("{each} assigns its addresses by itself"),
     };
-    let summary = format!(
-        "the {} network {} has tasks on {}, and {assignment}",
+    let lack = match network.config_from {
+        Some(_) => "",
+        None => "; it lacks --config-from",
+    };
+    format!(
+        "the {} network {} has tasks on {}, and {assignment}{lack}",
         network.driver,
         network.name,
         node_names.join(", ")
-    );
-
-    if network.config_from.is_some() {
-        summary
-    } else {
-        format!("{summary}; it lacks --config-from")
-    }
+    )
 }
 
 /// The name of each examined node with its range of the network: the IP range, otherwise the subnet.

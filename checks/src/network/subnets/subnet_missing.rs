@@ -166,5 +166,5 @@ fn recreate_with_subnet(
         network = network.name,
         text
     )
-    .running(commands)
+    .with_commands(commands)
 }

@@ -398,7 +398,7 @@ fn move_subnet(
             network = name,
             services = about_services(ctx)
         )
-        .running(create_again_in_use(
+        .with_commands(create_again_in_use(
             &[Network {
                 subnets: vec![free],
                 ..network.clone()

@@ -125,9 +125,13 @@ fn report(
     } else {
         "no UDP packet"
     };
-    let summary = format!(
-        "the path between {here} and {to} works one way only ({} from {to} arrive, but {lost} from {here} is answered)",
+    let summary = headline!(
+        "the path between {} and {} works one way only ({} from {} arrive, but {lost} from {} is answered)",
+        here,
+        to,
         arriving.join(" and "),
+        to,
+        here
     );
     let link = Subject::Link {
         from: here.clone(),

@@ -85,9 +85,9 @@ fn report(
     let name = &interface.name;
     let is_in_advertised_subnet = is_beside_own(host, addr)?;
     let summary = if is_in_advertised_subnet {
-        format!("{name} of {} has {addr}, the address of {owner}", host.name)
+        headline!("{name} of {} has {addr}, the address of {owner}", host.name)
     } else {
-        format!(
+        headline!(
             "{owner} advertises {addr}, but {name} of {} has the same address",
             host.name
         )

@@ -3,7 +3,7 @@ use swarm_facts::host::{Interface, Neighbour};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, Sourced};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Headline, Subject};
 
 check! {
     /// Two nodes on one network have the same MAC address.
@@ -106,11 +106,16 @@ fn report(
         .iter()
         .map(|reach| ctx.name_of_peer(reach.peer))
         .collect();
-    let mut labels: Vec<_> = names.iter().map(ToString::to_string).collect();
-    if is_local_mac {
-        labels.push(format!("{} (this node)", host.name));
-    }
-    let summary = format!("{} have the same MAC address {mac}", labels.join(" and "));
+    let this_node = is_local_mac.then(|| headline!("{} (this node)", host.name));
+    let labels: Vec<_> = names.iter().map(Headline::name).chain(this_node).collect();
+    let all = swarm_model::phrase::joined(labels.iter().map(Headline::text));
+    let owners = labels
+        .into_iter()
+        .reduce(|first, next| headline!("{} and {}", first, next));
+    let summary = headline!(
+        "{} have the same MAC address {mac}",
+        owners.unwrap_or_default()
+    );
     let shown = entries
         .iter()
         .map(|entry| format!("{} dev {device} lladdr {mac}", entry.addr))
@@ -129,11 +134,7 @@ fn report(
     } else {
         finding.confidence(Confidence::Medium);
     }
-    finding.remedy(remedy!(
-        "network/change-mac-address",
-        names[0].clone(),
-        all = labels.join(", ")
-    ));
+    finding.remedy(remedy!("network/change-mac-address", names[0].clone(), all));
 }
 
 /// Finds the nodes behind these neighbour entries, without counting a node twice.

@@ -1,5 +1,5 @@
 use std::collections::BTreeMap;
-use swarm_catalogue::{Kind, first_sign};
+use swarm_catalogue::{ErrorClass, first_sign};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Host, SignedDuration, Timestamp};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, freshness};
@@ -37,17 +37,20 @@ const MIN_EVENT_GAP: SignedDuration = SignedDuration::from_secs(30);
 
 /// The interface and the event of a line: `e1000e 0000:00:1f.6 eno1: Detected Hardware Unit Hang:`, `r8169 0000:02:00.0 enp2s0: Link
 /// is Down`, `NETDEV WATCHDOG: eth0 (e1000e): transmit queue 0 timed out`.
-fn parse_link_event(line: &Line) -> Option<(String, Kind)> {
+fn parse_link_event(line: &Line) -> Option<(String, ErrorClass)> {
     if line.program != Program::Kernel {
         return None;
     }
-    let (event, found) = first_sign(&[Kind::LinkLost, Kind::InterfaceHang], &line.message)?;
+    let (event, found) = first_sign(
+        &[ErrorClass::LinkLost, ErrorClass::InterfaceHang],
+        &line.message,
+    )?;
     Some((found.value("interface")?.to_owned(), event))
 }
 
 /// The first line of each recent event, by interface and kind of event.
-fn group_recent_events(log: &Log, now: Timestamp) -> BTreeMap<(String, Kind), Vec<&Line>> {
-    let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
+fn group_recent_events(log: &Log, now: Timestamp) -> BTreeMap<(String, ErrorClass), Vec<&Line>> {
+    let mut events: BTreeMap<(String, ErrorClass), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
         let Some(at) = line
             .at
@@ -82,10 +85,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let times = lines.len();
 
         let remedy = match event {
-            Kind::LinkLost => remedy!("network/check-cable", host, name),
+            ErrorClass::LinkLost => remedy!("network/check-cable", host, name),
             _ => remedy!("network/disable-segmentation-offload", host, name),
         };
-        let summary = format!(
+        let summary = headline!(
             "the network interface {name} of {} {} {times} times within an hour",
             host.name,
             event.cause()
@@ -141,44 +144,44 @@ mod tests {
             (
                 "e1000e 0000:00:1f.6 eno1: Detected Hardware Unit Hang:",
                 "eno1",
-                Kind::InterfaceHang,
+                ErrorClass::InterfaceHang,
             ),
             (
                 "e1000 0000:00:03.0 enp0s3: Detected Tx Unit Hang",
                 "enp0s3",
-                Kind::InterfaceHang,
+                ErrorClass::InterfaceHang,
             ),
             (
                 "e1000e 0000:00:1f.6 eno1: Reset adapter unexpectedly",
                 "eno1",
-                Kind::InterfaceHang,
+                ErrorClass::InterfaceHang,
             ),
             (
                 "NETDEV WATCHDOG: eth0 (e1000e): transmit queue 0 timed out",
                 "eth0",
-                Kind::InterfaceHang,
+                ErrorClass::InterfaceHang,
             ),
             (
                 "r8169 0000:02:00.0 enp2s0: NETDEV WATCHDOG: CPU: 3: transmit queue 0 timed out 5012 ms",
                 "enp2s0",
-                Kind::InterfaceHang,
+                ErrorClass::InterfaceHang,
             ),
             (
                 "igb 0000:01:00.0 eno1: igb: eno1 NIC Link is Down",
                 "eno1",
-                Kind::LinkLost,
+                ErrorClass::LinkLost,
             ),
             (
                 "tg3 0000:02:00.0 eth0: Link is down",
                 "eth0",
-                Kind::LinkLost,
+                ErrorClass::LinkLost,
             ),
             (
                 "mlx5_core 0000:03:00.0 ens1f0np0: Link down",
                 "ens1f0np0",
-                Kind::LinkLost,
+                ErrorClass::LinkLost,
             ),
-            ("ens192: NIC Link is Down", "ens192", Kind::LinkLost),
+            ("ens192: NIC Link is Down", "ens192", ErrorClass::LinkLost),
         ] {
             assert_eq!(
                 event_in(message),

@@ -122,7 +122,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .map(|reach| ctx.name_of_peer(reach.peer))
             .collect();
         let list = joined(names.iter());
-        let summary = format!("{} has no route to {list}: {}", host.name, describe(reason));
+        let summary = headline!("{} has no route to {list}: {}", host.name, describe(reason));
         let Some(first) = peers.first() else { continue };
 
         let finding = out.report(host, summary, Evidence::value(probes, first.describe()));

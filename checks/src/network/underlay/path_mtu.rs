@@ -8,7 +8,9 @@ use swarm_model::links::overlay_echo::{
     NodeEchoes, OverlayEcho, echoes_by_node, probed_overlays, underlay_interface,
 };
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Headline, Remedy, Severity, Step, Target,
+};
 
 check! {
     /// Small overlay packets pass between two nodes, and packets of the overlay's MTU do not.
@@ -110,16 +112,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn summarize(host: &Host, peers: &str, echo: &OverlayEcho<'_>, limit: Limit) -> String {
+fn summarize(host: &Host, peers: &Headline, echo: &OverlayEcho<'_>, limit: Limit) -> Headline {
     let network = &echo.overlay.name;
     let mtu = echo.plane.mtu;
     let sizes = match limit.passes {
         Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
         None => format!("{} bytes do not pass, small packets do", limit.stops),
     };
-    format!(
-        "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({sizes})",
-        host.name
+    headline!(
+        "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {} ({sizes})",
+        host.name,
+        peers
     )
 }
 
@@ -189,7 +192,7 @@ fn align_mtu(
                 Target::AnyManager,
                 services = about_services(ctx)
             )
-            .running(create_again_in_use(&resized, ctx)),
+            .with_commands(create_again_in_use(&resized, ctx)),
         );
     }
     // The narrow interface may be on the other node, which only a run there can show.

@@ -12,7 +12,8 @@ use swarm_model::links::reachability::{
 use swarm_model::members::managers::Managers;
 use swarm_model::remedies::rejoin::join_command;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Severity, Subject,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Headline, Remedy, Severity,
+    Subject,
 };
 
 check! {
@@ -148,14 +149,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn explain_departed_manager(to: &NodeName) -> (String, Remedy) {
-    let summary = format!("the manager {to} is no longer in the swarm");
+fn explain_departed_manager(to: &NodeName) -> (Headline, Remedy) {
+    let summary = headline!("the manager {} is no longer in the swarm", to);
     (summary, remedy!("swarm/replace-departed-manager", to))
 }
 
-fn explain_stopped_engine(to: &NodeName) -> (String, Remedy) {
-    let summary = format!(
-        "{to} is up, but no engine listens on its swarm ports: it has left the swarm, or dockerd is stopped"
+fn explain_stopped_engine(to: &NodeName) -> (Headline, Remedy) {
+    let summary = headline!(
+        "{} is up, but no engine listens on its swarm ports: it has left the swarm, or dockerd is stopped",
+        to
     );
     (summary, remedy!("network/start-peer-engine", to))
 }
@@ -165,10 +167,12 @@ fn explain_unreachable_address(
     reach: &Reach<'_>,
     to: &NodeName,
     join_addr: SocketAddr,
-) -> (String, Remedy) {
-    let summary = format!(
-        "{to} does not answer at its advertised address {} ({} joined the swarm through {join_addr})",
-        reach.peer.addr, host.name
+) -> (Headline, Remedy) {
+    let summary = headline!(
+        "{} does not answer at its advertised address {} ({} joined the swarm through {join_addr})",
+        to,
+        reach.peer.addr,
+        host.name
     );
     (summary, remedy!("network/advertise-reachable-address", to))
 }
@@ -191,8 +195,11 @@ fn explain_silence(
     reach: &Reach<'_>,
     to: &NodeName,
     arp_entry: Option<&Neighbour>,
-) -> (String, Remedy) {
-    let no_answer = format!("{to} does not answer on its swarm ports or to any other probe");
+) -> (Headline, Remedy) {
+    let no_answer = headline!(
+        "{} does not answer on its swarm ports or to any other probe",
+        to
+    );
     let in_gossip = is_in_gossip(host, reach).unwrap_or(false);
     let got_icmp_error = reach.gossip()
         == Some(&Outcome::Unreachable {
@@ -205,29 +212,32 @@ fn explain_silence(
 
     match arp_entry.map(|arp_entry| arp_entry.state) {
         Some(NeighbourState::Failed) => (
-            format!(
-                "{no_answer}, and no host on this network answers ARP for {}",
+            headline!(
+                "{}, and no host on this network answers ARP for {}",
+                no_answer,
                 reach.peer.addr
             ),
             remedy!("network/restore-host-without-arp", to),
         ),
         // Without root, no echo can be sent, so ARP or gossip has to show that the host is up.
         state if is_rejected && (state == Some(NeighbourState::Reachable) || in_gossip) => (
-            format!(
-                "{GOSSIP_PORT}/tcp from {} to {to} is rejected with an ICMP error, as firewalls do",
-                host.name
+            headline!(
+                "{GOSSIP_PORT}/tcp from {} to {} is rejected with an ICMP error, as firewalls do",
+                host.name,
+                to
             ),
             remedy!("network/open-peer-firewall", to),
         ),
         Some(NeighbourState::Reachable) => (
-            format!(
-                "{no_answer}, although the host answers ARP for {}",
+            headline!(
+                "{}, although the host answers ARP for {}",
+                no_answer,
                 reach.peer.addr
             ),
             remedy!("network/restore-connectivity", to),
         ),
         _ if in_gossip => (
-            format!("{no_answer}, although gossip lists it"),
+            headline!("{}, although gossip lists it", no_answer),
             remedy!("network/restore-path", to, here = host.name),
         ),
         _ => (no_answer, remedy!("network/restore-host", to)),

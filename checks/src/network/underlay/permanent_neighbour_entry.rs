@@ -40,9 +40,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             let name = ctx.name_of_peer(reach.peer);
             let addr = entry.addr;
             let device = &entry.interface;
-            let summary = format!(
+            let summary = headline!(
                 "{} has a permanent neighbour entry {addr} -> {} on {device} for {name}, but no host answers at that MAC address",
-                host.name, entry.mac
+                host.name,
+                entry.mac
             );
             let shown = format!("{addr} dev {device} lladdr {} PERMANENT", entry.mac);
 

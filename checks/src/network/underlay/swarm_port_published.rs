@@ -85,7 +85,7 @@ fn report(conflict: Conflict, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             port,
             service
         )
-        .running(commands),
+        .with_commands(commands),
     );
 }
 

@@ -5,7 +5,7 @@ use swarm_facts::SignedDuration;
 use swarm_facts::usage::{Gauge, Resource};
 use swarm_model::CheckContext;
 use swarm_model::apps::workload::is_stateful;
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::tasks::usage::usage_of;
 
 const MAX_CHAIN_LENGTH: usize = 5;
@@ -16,7 +16,7 @@ pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15)
 
 /// The other services that a workload connects to, each once.
 pub fn servers_of<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
@@ -36,11 +36,11 @@ pub fn servers_of<'a>(
 
 /// Starts at `first`, and follows its connections for as long as the next server fails too.
 pub fn follow_failure<'a, 'c>(
-    first: &'c ClientService<'a>,
+    first: &'c RunningWorkload<'a>,
     symptom: Symptom,
-    client_services: &'c [ClientService<'a>],
+    client_services: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
-) -> Vec<&'c ClientService<'a>> {
+) -> Vec<&'c RunningWorkload<'a>> {
     let mut chain = vec![first];
     let mut last = first;
     while chain.len() < MAX_CHAIN_LENGTH {
@@ -63,13 +63,13 @@ pub fn follow_failure<'a, 'c>(
     chain
 }
 
-fn connects_to<'a>(client: &ClientService<'a>, name: &str, ctx: &CheckContext<'a>) -> bool {
+fn connects_to<'a>(client: &RunningWorkload<'a>, name: &str, ctx: &CheckContext<'a>) -> bool {
     servers_of(client, ctx)
         .iter()
         .any(|server| server.name == name)
 }
 
-fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
+fn is_failing(server: &RunningWorkload<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
     // A CPU limit slows requests down, but does not make them fail.
     let explains_symptom = |gauge: &Gauge| {
         gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay)
@@ -87,7 +87,7 @@ fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'
     !is_database && logs_recent_failure(server, ctx)
 }
 
-fn logs_recent_failure(server: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
+fn logs_recent_failure(server: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> bool {
     let Some((client, _)) = server.log_source else {
         return false;
     };

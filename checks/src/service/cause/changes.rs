@@ -5,7 +5,7 @@ use super::{Cause, quoted_setting, servers_of};
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::EditedFile;
 use swarm_facts::service::Service;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::format_minute;
 use swarm_model::remedies::roll_back::{
     describe_rollback, has_way_back, roll_back, roll_back_or, rollback_in,
@@ -143,7 +143,7 @@ impl Cause {
 
 /// Of a service and its servers, the one with the latest update.
 fn last_updated_service<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
     let on_path = servers_of(client_service, ctx)
@@ -167,7 +167,7 @@ pub(super) fn describe_server_update(
     let (_, connection) = vitals
         .connections()
         .find(|(_, connection)| connection.client == *client && connection.target == *target)?;
-    let server = ctx.service_meant(&connection.server)?;
+    let server = ctx.resolve_service(&connection.server)?;
     if !server.was_just_updated(ctx.snapshot.taken) {
         return None;
     }
@@ -196,7 +196,7 @@ pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option
 
 /// Describes a recent edit of a mounted file, if it came after the last deployment.
 pub(super) fn edited_file(
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
     let (client, node) = client_service.log_source?;
@@ -211,7 +211,7 @@ pub(super) fn edited_file(
 
 /// Describes a recent boot of the workload's node, if it came after the last deployment.
 pub(super) fn recent_boot(
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
     let (_, node) = client_service.log_source?;

@@ -4,13 +4,13 @@ use super::Symptom;
 use super::lines::{known_cause, remedy_for, without_time};
 use super::overrides::is_due_to_override;
 use super::settings::{Needed, correct_file, find_needed_service, find_refusing_server};
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_catalogue::claim::Writer;
 use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::Client;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, Sourced, TaskState};
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::tasks::exit_output::{
     Explained, exit_output, explain_last_lines, failed_health_check, find_exited_container,
@@ -20,7 +20,7 @@ use swarm_model::tasks::health_output::{self, HealthOutput, health_output};
 use swarm_model::tasks::last_update::SuspectUpdate;
 use swarm_model::tasks::task_slots::{never_started, nodes_of};
 use swarm_model::vitals::Health;
-use swarm_model::{CheckContext, Clause, Depth, Effect, Finding, Remedy, Target};
+use swarm_model::{CheckContext, Clause, Effect, ExplanationDepth, Finding, Remedy, Target};
 
 /// How many of the last errors count.
 const MAX_ERRORS: usize = 3;
@@ -37,7 +37,7 @@ pub(super) enum Manner<'a> {
 
 pub(in crate::service) struct Failure<'a> {
     /// It has no service if the failed task had another specification than the present one.
-    pub(super) workload: ClientService<'a>,
+    pub(super) workload: RunningWorkload<'a>,
     pub(super) manner: Manner<'a>,
     pub(super) node: Option<NodeName>,
     /// The newest first.
@@ -56,11 +56,11 @@ pub(in crate::service) struct Failure<'a> {
     /// Whether the advice leads to the place of the error in a file.
     pub(super) has_place: bool,
     /// How much is known without an explainer.
-    pub(super) depth: Depth,
+    pub(super) depth: ExplanationDepth,
 }
 
 impl<'a> Failure<'a> {
-    fn new(workload: ClientService<'a>, manner: Manner<'a>, advice: Remedy) -> Self {
+    fn new(workload: RunningWorkload<'a>, manner: Manner<'a>, advice: Remedy) -> Self {
         Self {
             node: workload.log_source.map(|(_, node)| node.clone()),
             workload,
@@ -73,7 +73,7 @@ impl<'a> Failure<'a> {
             quote: None,
             advice,
             has_place: false,
-            depth: Depth::Symptom,
+            depth: ExplanationDepth::Symptom,
         }
     }
 
@@ -107,7 +107,7 @@ impl<'a> Failure<'a> {
             let known = explain_last_lines(&exited.lines, Writer::Exited, ctx.errors)?;
             // A program that waits for a name to resolve does not listen yet, so its health check is refused.
             let explains_kill = matches!(health_cause, Some(health_output::Cause::Refused(_)))
-                && known.error.is(Kind::Unresolved);
+                && known.error.is(ErrorClass::Unresolved);
             // An overridden default explains the error better than a general entry of the catalogue does.
             let is_outweighed = known.is_general() && is_due_to_override(known.line, service);
             ((!is_killed(last) || explains_kill) && !is_outweighed).then_some(known)
@@ -129,7 +129,7 @@ impl<'a> Failure<'a> {
             .container
             .is_some_and(|(_, exited)| exited.exit_code == 0);
         if failure.meaning.is_some() || is_killed(last) || ended_cleanly {
-            failure.depth = Depth::Meaning;
+            failure.depth = ExplanationDepth::Meaning;
         }
         if let Some(advice) = failure.advice_for_file(service, last) {
             failure.advice = advice;
@@ -147,11 +147,11 @@ impl<'a> Failure<'a> {
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         // An ended task has no running container, so prefer the output that the manager has fetched.
-        let fetched = ClientService::find(
+        let fetched = RunningWorkload::find(
             |client| client.service == service.name && client.elsewhere.is_some(),
             ctx,
         );
-        let workload = fetched.or_else(|| ClientService::of_service(service, ctx))?;
+        let workload = fetched.or_else(|| RunningWorkload::of_service(service, ctx))?;
         Some(Self {
             node: nodes_of([task], ctx).pop(),
             ..Self::new(workload, Manner::Exit(task), advice)
@@ -180,7 +180,7 @@ impl<'a> Failure<'a> {
 
     /// A running program that has written this line, which may be a `known` error.
     pub(in crate::service) fn of_line(
-        workload: &ClientService<'a>,
+        workload: &RunningWorkload<'a>,
         line: &'a str,
         known: Option<Explained<'a>>,
         ctx: &CheckContext<'a>,
@@ -202,9 +202,9 @@ impl<'a> Failure<'a> {
             errors: vec![line],
             meaning: known.as_ref().map(|known| known.error.cause()),
             depth: if known.is_some() {
-                Depth::Meaning
+                ExplanationDepth::Meaning
             } else {
-                Depth::Symptom
+                ExplanationDepth::Symptom
             },
             known,
             ..Self::new(workload.clone(), Manner::Errors, advice)
@@ -213,7 +213,7 @@ impl<'a> Failure<'a> {
 
     /// A program that has written an error, and nothing since. `None` if none of its last lines is an error.
     pub(in crate::service) fn of_halt(
-        workload: &ClientService<'a>,
+        workload: &RunningWorkload<'a>,
         client: &'a Client,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
@@ -249,13 +249,13 @@ impl<'a> Failure<'a> {
     }
 
     pub(super) fn of_requests(
-        workload: &ClientService<'a>,
+        workload: &RunningWorkload<'a>,
         symptom: Symptom,
         ctx: &CheckContext<'a>,
     ) -> Self {
         // Another replica may have got the request.
-        let workload =
-            ClientService::failing_replica(workload.name, ctx).unwrap_or_else(|| workload.clone());
+        let workload = RunningWorkload::failing_replica(workload.name, ctx)
+            .unwrap_or_else(|| workload.clone());
         let name = workload.name;
         let advice = if workload.is_plain() {
             remedy!("service/read-container-output", workload.node(), name)
@@ -289,7 +289,7 @@ impl<'a> Failure<'a> {
         {
             failure.meaning = Some(known.error.cause());
             failure.advice = remedy_for(known, &failure.workload, ctx);
-            failure.depth = Depth::Meaning;
+            failure.depth = ExplanationDepth::Meaning;
         }
         failure
     }
@@ -308,8 +308,8 @@ impl<'a> Failure<'a> {
                 ..Self::of_ended_task(service, task, advice, ctx)?
             }
         } else {
-            let workload = ClientService::failing_replica(name, ctx)
-                .or_else(|| ClientService::of_service(service, ctx))?;
+            let workload = RunningWorkload::failing_replica(name, ctx)
+                .or_else(|| RunningWorkload::of_service(service, ctx))?;
             Self {
                 errors: workload
                     .log_source
@@ -345,7 +345,7 @@ impl<'a> Failure<'a> {
     /// Whether the remedy is a command that repairs an error whose meaning is known.
     pub(super) fn is_repaired_by(&self, remedy: &Remedy) -> bool {
         let mut main_steps = remedy.steps.iter().filter(|step| !step.is_alternative());
-        self.depth > Depth::Symptom
+        self.depth > ExplanationDepth::Symptom
             && main_steps.any(|step| {
                 !matches!(step.effect(), Effect::Reads | Effect::Varies)
                     && !step.commands().is_empty()

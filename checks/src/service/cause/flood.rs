@@ -4,7 +4,7 @@ use super::Cause;
 use swarm_facts::connection::access::Requests;
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::Clause;
-use swarm_model::paths::{ClientService, Server, client_services};
+use swarm_model::paths::{RunningWorkload, Server, running_workloads};
 use swarm_model::{CheckContext, Target};
 
 /// A lower rate overloads no server.
@@ -16,7 +16,7 @@ const MAX_CLIENT_AGE: SignedDuration = SignedDuration::from_mins(30);
 /// Looks for a new client that sends many requests, in the access logs of the proxies in front of a server.
 pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
     let ignore_unread_facts = |_, _| ();
-    for proxy in &client_services(ctx, ignore_unread_facts) {
+    for proxy in &running_workloads(ctx, ignore_unread_facts) {
         let Some((log, _)) = proxy.log_source else {
             continue;
         };
@@ -33,7 +33,7 @@ pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Opti
 
 fn backend_of<'a>(
     requests: &Requests,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a str> {
     let host = proxy.only_backend(&requests.route)?;
@@ -61,7 +61,7 @@ fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Op
     let age = ctx.age_of(client.updated);
     let is_flood = *count >= MIN_REQUESTS && rate >= MIN_REQUESTS_PER_SECOND;
     // If the server was updated after the client came, that update may have made it slow instead.
-    let is_new = age <= MAX_CLIENT_AGE && client.updated > ctx.service_meant(server)?.updated;
+    let is_new = age <= MAX_CLIENT_AGE && client.updated > ctx.resolve_service(server)?.updated;
     if !is_flood || !is_new {
         return None;
     }

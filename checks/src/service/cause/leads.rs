@@ -3,7 +3,7 @@
 use super::{
     changes, describe_gauge, known_cause, overrides, peers, remedy_for, servers_of, without_time,
 };
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::tasks::exit_output::is_error;
 use swarm_model::tasks::usage::usage_of;
 use swarm_model::{CheckContext, Clause, Finding};
@@ -43,14 +43,14 @@ pub fn find_leads(name: &str, finding: Option<&Finding>, ctx: &CheckContext<'_>)
 }
 
 /// Prefers a replica that fails, then any examined container of that name, and last the bare specification of the service.
-fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<ClientService<'a>> {
-    ClientService::failing_replica(name, ctx)
-        .or_else(|| ClientService::called(name, ctx))
-        .or_else(|| ClientService::of_service(ctx.service_meant(name)?, ctx))
+fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<RunningWorkload<'a>> {
+    RunningWorkload::failing_replica(name, ctx)
+        .or_else(|| RunningWorkload::called(name, ctx))
+        .or_else(|| RunningWorkload::of_service(ctx.resolve_service(name)?, ctx))
 }
 
 fn recent_events(
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     said: &[Clause],
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
@@ -103,7 +103,7 @@ fn recent_events(
 /// The catalogue's explanation of a line, as sentences to append to it.
 fn explain_line(
     line: &String,
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
     // An ambiguous line has several possible causes, so it gets no explanation.

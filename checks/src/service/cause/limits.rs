@@ -66,7 +66,7 @@ fn find_stopped_processes(name: &str, ctx: &CheckContext<'_>) -> Option<Cause> {
         [Clause::Because(format!(
             "a signal has stopped processes of {name} on {node}"
         ))],
-        remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]),
+        remedy!("service/unpause", node, name).with_commands([format!("kill -CONT {pids}")]),
     ))
 }
 

@@ -1,14 +1,14 @@
 //! Looks up the lines of a program that keeps running.
 
 use swarm_catalogue::claim::Writer;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::tasks::exit_output::{Explained, explain_last_lines};
 use swarm_model::{CheckContext, Remedy};
 
 /// What to do about a known error of a service or a plain container that keeps running.
 pub(in crate::service) fn remedy_for(
     cause: &Explained<'_>,
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let title = format!("Fix the error that {} logs", client_service.name);
@@ -27,7 +27,7 @@ pub(in crate::service) fn remedy_for(
 /// The known error in the lines of a running program, unless its specification rules that out.
 pub(in crate::service) fn known_cause<'l>(
     lines: &'l [String],
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Explained<'l>> {
     explain_last_lines(lines, Writer::Running, ctx.errors).filter(|cause| {

@@ -220,7 +220,7 @@ pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Cause {
 
     if let Some(Removable { obstacle, command }) = find_removable_obstacle(loss) {
         let remedy = remedy!("paths/remove-obstacle", host, place)
-            .running([format!("{nsenter_prefix}{command}")]);
+            .with_commands([format!("{nsenter_prefix}{command}")]);
         return Cause {
             clauses: vec![Clause::Also(format!(
                 "packets end in {place}, at {obstacle}"
@@ -421,14 +421,16 @@ pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Cause> 
     let hides_docker_rule =
         next_match.chain.name.starts_with("DOCKER") || next_match.table.name.starts_with("docker");
     hides_docker_rule.then(|| Cause {
-        clauses: vec![Clause::Also(format!(
-            "on {} a NAT rule takes port {} before Docker's own: {}",
-            host.name,
-            published.port(),
-            render_rule(&first_match)
-        ))],
+        clauses: vec![Clause::Quote {
+            source: format!(
+                "on {} a NAT rule takes port {} before Docker's own",
+                host.name,
+                published.port()
+            ),
+            line: render_rule(&first_match),
+        }],
         remedy: remedy!("paths/remove-obstacle", host, place = host.name)
-            .running([removal_command(&first_match, rules)]),
+            .with_commands([removal_command(&first_match, rules)]),
         is_reason: true,
     })
 }

@@ -33,8 +33,8 @@ pub(super) use relayed::Relayed;
 pub use remaining::explain_remaining;
 pub use route::{explain_missing_route, scaled_down};
 
-use swarm_model::paths::ClientService;
-use swarm_model::{CheckContext, Clause, Confidence, Depth, Effect, Finding, Remedy};
+use swarm_model::paths::RunningWorkload;
+use swarm_model::{CheckContext, Clause, Confidence, Effect, ExplanationDepth, Finding, Remedy};
 
 type Explainer = for<'a> fn(&Failure<'a>, &CheckContext<'a>) -> Option<Cause>;
 
@@ -88,17 +88,17 @@ impl Cause {
     pub fn complete(self, finding: &mut Finding) {
         // A remedy that only reads, such as showing the log, means that not even the meaning of the error is known.
         let depth_of_hint = if self.remedy.effect() == Effect::Reads {
-            Depth::Symptom
+            ExplanationDepth::Symptom
         } else {
-            Depth::Meaning
+            ExplanationDepth::Meaning
         };
         self.write(finding, depth_of_hint);
         finding.confidence(Confidence::Medium);
     }
 
-    fn write(self, finding: &mut Finding, depth_of_hint: Depth) {
+    fn write(self, finding: &mut Finding, depth_of_hint: ExplanationDepth) {
         finding.depth = if self.is_reason {
-            Depth::Setting
+            ExplanationDepth::Setting
         } else {
             depth_of_hint
         };
@@ -130,7 +130,7 @@ impl<'a> Failure<'a> {
 
 /// The cause of failing or slow requests at this workload.
 pub fn explain_requests<'a>(
-    workload: &ClientService<'a>,
+    workload: &RunningWorkload<'a>,
     symptom: Symptom,
     ctx: &CheckContext<'a>,
 ) -> Cause {

@@ -38,7 +38,9 @@ pub fn find_overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -
     }
 
     // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
-    let has_no_vip = ctx.service_meant(name).is_some_and(|service| service.dnsrr);
+    let has_no_vip = ctx
+        .resolve_service(name)
+        .is_some_and(|service| service.dnsrr);
     let is_uneven = has_no_vip && usage_of(name, ctx).any(|(_, other)| !other.is_overloaded);
     let remedy = match (client, limit) {
         (Some(client), _) if is_uneven => {

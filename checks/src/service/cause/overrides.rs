@@ -9,7 +9,7 @@ use swarm_facts::hidden::harmless_command;
 use swarm_facts::service::Service;
 use swarm_model::Command;
 use swarm_model::shell_quote;
-use swarm_model::{CheckContext, Clause, Depth, Effect, Remedy, Step, Target};
+use swarm_model::{CheckContext, Clause, Effect, ExplanationDepth, Remedy, Step, Target};
 
 /// A row of `overrides.toml`, which describes the keys.
 #[derive(Deserialize)]
@@ -58,7 +58,7 @@ impl Override {
                 shell_quote(name)
             ))
         });
-        let mut step = Step::update_by_hand(name, text, None).running(reset);
+        let mut step = Step::update_by_hand(name, text, None).with_commands(reset);
         if self.protects {
             step = step.with_effect(Effect::GrantsAccess);
         }
@@ -132,7 +132,7 @@ pub(super) fn explain_by_command<'a>(
     };
     let program = words.first()?;
 
-    let is_named_by_error = failure.depth == Depth::Symptom
+    let is_named_by_error = failure.depth == ExplanationDepth::Symptom
         && failure
             .errors
             .iter()
@@ -148,7 +148,7 @@ pub(super) fn explain_by_command<'a>(
         return None;
     }
 
-    let remedy = if failure.depth == Depth::Symptom {
+    let remedy = if failure.depth == ExplanationDepth::Symptom {
         remedy!(
             "paths/check-setting",
             Target::AnyManager,

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, TaskState};
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::requests::sent_requests;
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, freshness};
@@ -27,7 +27,7 @@ const MAX_DIFFERENCES: usize = 3;
 
 /// Compares a node on which the service fails with one on which it does not.
 pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<String> {
-    let service = ctx.service_meant(name)?;
+    let service = ctx.resolve_service(name)?;
     let failing = failing_nodes(service, ctx);
     let running = ctx
         .tasks_of(service)
@@ -163,7 +163,7 @@ fn describe_differences(
 
 /// Compares the variables for a server with those of another of its clients, which logs no error.
 pub(super) fn client_differences<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
     client_service
@@ -174,7 +174,7 @@ pub(super) fn client_differences<'a>(
 
 fn compare_with_working_client<'a>(
     dependency: &Dependency,
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
     let service = client_service.service?;
@@ -209,7 +209,7 @@ fn compare_with_working_client<'a>(
 }
 
 fn is_working_client(service: &Service, server: &str, ctx: &CheckContext<'_>) -> bool {
-    let Some(client) = ClientService::called(&service.name, ctx) else {
+    let Some(client) = RunningWorkload::called(&service.name, ctx) else {
         return false;
     };
     let is_quiet = client

@@ -5,9 +5,9 @@ use super::{Cause, Failure};
 use std::path::Path;
 use swarm_facts::connection::{FileLine, ServerSetting, quoted_words};
 use swarm_facts::service::{Changed, Service};
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::tasks::last_update::changed_files;
-use swarm_model::{CheckContext, Clause, Depth, Target};
+use swarm_model::{CheckContext, Clause, ExplanationDepth, Target};
 
 /// A shorter word may be in an error by chance.
 const MIN_WORD_LENGTH: usize = 5;
@@ -42,7 +42,8 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
 
     // A failed request has no better advice than this. Any other known error keeps its own.
     let is_request = matches!(failure.manner, Manner::Requests(_));
-    let remedy = if is_request || (failure.depth == Depth::Symptom && !failure.has_place) {
+    let remedy = if is_request || (failure.depth == ExplanationDepth::Symptom && !failure.has_place)
+    {
         remedy!(
             "paths/check-setting",
             Target::AnyManager,
@@ -60,7 +61,7 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
     }
 
     // If the setting belongs to a server, that server's update is the one to name.
-    Some(match ctx.service_meant(&suspect.owner) {
+    Some(match ctx.resolve_service(&suspect.owner) {
         Some(server) if server.name != workload.name => {
             cause.with_update(Some(server), was_edited(error, None, server, ctx), ctx)
         }
@@ -78,7 +79,7 @@ pub(in crate::service) fn port_setting(server: &Service, ports: &[u16]) -> Optio
 /// Searches the service's own values and mounts. Only if neither fits, tries the configuration of its server.
 pub(super) fn find_quoted_setting(
     error: &str,
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
 ) -> Option<Suspect> {
     let service = client_service.service?;
     let with_value = find_setting_with_value(error, service, client_service);
@@ -101,7 +102,7 @@ pub(super) fn find_quoted_setting(
 fn find_setting_with_value(
     error: &str,
     service: &Service,
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
 ) -> Option<Suspect> {
     let mut words = quoted_words(error);
     words.extend(value_like_words(error));
@@ -132,7 +133,7 @@ fn find_setting_with_value(
     words.iter().find_map(|word| find_in_command(word, service))
 }
 
-fn find_in_server(client_service: &ClientService<'_>) -> Option<Suspect> {
+fn find_in_server(client_service: &RunningWorkload<'_>) -> Option<Suspect> {
     let (client, _) = client_service.log_source?;
     let ServerSetting { service: owner, at } = client.server_setting.clone()?;
     let text = format!(

@@ -1,13 +1,13 @@
 //! A client may only be passing on an error of its server. This module finds that server, and what last changed there.
 
 use super::{Cause, Failure, servers_of};
-use swarm_catalogue::{ErrorSource, Kind};
+use swarm_catalogue::{ErrorClass, ErrorSource};
 use swarm_facts::connection::{Client, DATABASE_PORTS};
 use swarm_facts::service::{Changed, Mount, Service, base_name};
 use swarm_facts::volume::Volume;
 use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::apps::workload::is_stateful;
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, Clause, Effect, Remedy, Target};
 
@@ -54,7 +54,7 @@ impl<'a> Relayed<'a> {
     /// or else the server that the error names.
     pub(in crate::service) fn find(
         error: &str,
-        client_service: &ClientService<'a>,
+        client_service: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         let known = ctx
@@ -62,7 +62,7 @@ impl<'a> Relayed<'a> {
             .find(ErrorSource::Program, error)
             .or_else(|| ctx.errors.find_as_pasted(error));
         let kind = known.and_then(|known| known.row.kind);
-        let lacks_data = kind == Some(Kind::MissingData);
+        let lacks_data = kind == Some(ErrorClass::MissingData);
 
         if let Some((server, container, echo)) = find_database_logging(error, client_service, ctx) {
             return Some(Self {
@@ -73,7 +73,7 @@ impl<'a> Relayed<'a> {
             });
         }
 
-        let database = if lacks_data || kind == Some(Kind::DatabaseRefusal) {
+        let database = if lacks_data || kind == Some(ErrorClass::DatabaseRefusal) {
             only_database(client_service, ctx)
         } else {
             None
@@ -93,7 +93,7 @@ impl<'a> Relayed<'a> {
     }
 
     /// Whether the server was changed after the client, or the client has no known change.
-    pub(in crate::service) fn is_newer_than(&self, client_service: &ClientService<'_>) -> bool {
+    pub(in crate::service) fn is_newer_than(&self, client_service: &RunningWorkload<'_>) -> bool {
         client_service
             .service
             .is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
@@ -102,7 +102,7 @@ impl<'a> Relayed<'a> {
     /// Whether the server was changed last, and what is known about it explains the error.
     pub(in crate::service) fn is_to_blame(
         &self,
-        client: &ClientService<'_>,
+        client: &RunningWorkload<'_>,
         advice: &Remedy,
         ctx: &CheckContext<'a>,
     ) -> bool {
@@ -181,7 +181,7 @@ impl<'a> Relayed<'a> {
 /// The server that an error names by its host or its program.
 fn server_named_in<'a>(
     error: &str,
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
     let has_word = |name: &str| {
@@ -198,7 +198,7 @@ fn server_named_in<'a>(
 /// Finds a database on one of the client's networks that logs the same error. Returns it with its container and the line.
 fn find_database_logging<'a>(
     error: &str,
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a Service, &'a Client, &'a str)> {
     let networks = client_service.networks();
@@ -211,7 +211,7 @@ fn find_database_logging<'a>(
         if shares_network
             && is_stateful(&server.image)
             && let Some((container, _)) =
-                ClientService::called(&server.name, ctx).and_then(|server| server.log_source)
+                RunningWorkload::called(&server.name, ctx).and_then(|server| server.log_source)
             && let Some(echo) = container
                 .present_errors()
                 .find(|line| is_same_message(line, error))
@@ -238,7 +238,7 @@ fn split_words(line: &str) -> Vec<&str> {
 }
 
 fn only_database<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
     let on_database_ports = client_service.dependencies.iter().filter(|dependency| {

@@ -1,8 +1,8 @@
 //! Completes the findings about services: searches for a cause that no check has searched for, and lists leads if there is none.
 
 use super::{Failure, changes, find_leads, peers};
-use swarm_model::vitals::{Health, Part, Vitals};
-use swarm_model::{CheckContext, Clause, Depth, Finding, Severity, Subject};
+use swarm_model::vitals::{Component, Health, Vitals};
+use swarm_model::{CheckContext, Clause, ExplanationDepth, Finding, Severity, Subject};
 
 /// How many working ports and connections a finding lists at most.
 const MAX_WORKING_PARTS: usize = 4;
@@ -18,7 +18,7 @@ pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckCont
 
     let server_update = changes::describe_server_update(finding, vitals, ctx);
     finding.add_clauses(server_update);
-    if finding.depth < Depth::Setting
+    if finding.depth < ExplanationDepth::Setting
         && !finding.is_searched
         && let Some(failure) = Failure::behind(finding, &name, ctx)
     {
@@ -37,23 +37,25 @@ pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckCont
     });
 
     match finding.depth {
-        Depth::Symptom => {
+        ExplanationDepth::Symptom => {
             finding.leads = find_leads(&name, Some(finding), ctx);
             finding.working = list_working_parts(&name, vitals);
         }
-        Depth::Meaning => finding.leads = peers::node_differences(&name, ctx).into_iter().collect(),
-        Depth::Setting => {}
+        ExplanationDepth::Meaning => {
+            finding.leads = peers::node_differences(&name, ctx).into_iter().collect()
+        }
+        ExplanationDepth::Setting => {}
     }
 }
 
 /// Describes the ports and connections of the service that do work.
 fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
-    let involves_service = |part: &Part| match part {
-        Part::Service(owner)
-        | Part::Port {
+    let involves_service = |part: &Component| match part {
+        Component::Service(owner)
+        | Component::Port {
             workload: owner, ..
         } => owner == name,
-        Part::Route(to) | Part::Dependency(to) => to.client == name || to.server == name,
+        Component::Route(to) | Component::Dependency(to) => to.client == name || to.server == name,
         _ => false,
     };
 

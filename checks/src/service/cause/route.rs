@@ -12,7 +12,7 @@ use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
 use swarm_model::Clause;
 use swarm_model::ServiceChange;
-use swarm_model::paths::{ClientService, Server, place_of, workload_of};
+use swarm_model::paths::{RunningWorkload, Server, place_of, workload_of};
 use swarm_model::{CheckContext, Effect, Step, Target};
 
 /// How many letters of a host in a rule may be wrong.
@@ -35,7 +35,7 @@ struct Fit {
 /// `routing` says how nginx handles the URL, and decides alone if it is given. Otherwise Traefik's labels are tried, unless
 /// a file declares the host, and then the proxy's route table.
 pub fn explain_missing_route<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     routing: Option<&Routing>,
     ctx: &CheckContext<'a>,
@@ -97,7 +97,7 @@ pub fn scaled_down(service: &Service) -> Cause {
 }
 
 fn explain_from_table<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     routes: &'a [Route],
     url: &Url,
     ctx: &CheckContext<'a>,
@@ -176,7 +176,7 @@ fn describe_misfit(route: &Route, fit: &Fit, url: &Url, port: u16) -> Option<(St
 }
 
 fn explain_unknown_host<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     routes: &'a [Route],
     url: &Url,
     ctx: &CheckContext<'a>,
@@ -241,7 +241,7 @@ fn blame_route<'a>(
     route: &'a Route,
     clauses: impl IntoIterator<Item = Clause>,
     advice: &str,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Blame<'a> {
     let remedy = remedy!(
@@ -258,7 +258,7 @@ fn blame_route<'a>(
 }
 
 fn explain_from_labels<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> Option<Blame<'a>> {
@@ -368,7 +368,7 @@ fn first_router_name(service: &Service) -> Option<&str> {
     rest.split('.').next()
 }
 
-fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<Cause> {
+fn find_rejected_label(proxy: &RunningWorkload<'_>, service: &Service) -> Option<Cause> {
     let (log, _) = proxy.log_source?;
     let name = &service.name;
     // Traefik logs the service `shop_web` as `shop-web`.

@@ -6,12 +6,12 @@ use swarm_facts::connection::Error;
 use swarm_facts::usage::Connections;
 use swarm_model::CheckContext;
 use swarm_model::Clause;
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::tasks::usage::usage_of;
 
 /// The server to which a slow service has the most connections open.
 fn busiest_server<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'a Connections)> {
     let open = usage_of(client_service.name, ctx)
@@ -41,7 +41,7 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
 fn describe_timeouts<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
     let (server, open) = busiest_server(client_service, ctx)?;
@@ -63,7 +63,7 @@ fn describe_timeouts<'a>(
 
 /// Also counts the server's sessions that wait for a lock.
 fn describe_open_connections<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
     let (server, connections) = busiest_server(client_service, ctx)?;

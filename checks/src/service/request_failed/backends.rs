@@ -13,10 +13,10 @@ use swarm_facts::loss::Namespace;
 use swarm_facts::service::{Service, Task};
 use swarm_model::Condition::{Delivery, Request, Response};
 use swarm_model::paths::listening::{ListenerMismatch, find_listener_mismatch};
-use swarm_model::paths::{ClientService, Server, Trace};
+use swarm_model::paths::{RunningWorkload, Server, Trace};
 use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::requests::{FailedBackend, describe_exchange};
-use swarm_model::{Condition, Finding, Findings, Role, Severity, Subject, Target};
+use swarm_model::{CausalLinks, Condition, Finding, Findings, Severity, Subject, Target};
 
 /// Whether a workload may only be passing on the failure of one of its servers.
 #[derive(Clone, Copy, PartialEq)]
@@ -62,6 +62,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     {
         return complete_with_lead(
             case.report(Subject::workload(name), summary, &[Request], out)
+                .may_omit_subject()
                 .needs_service(name),
             lead,
         );
@@ -83,7 +84,7 @@ pub(super) fn report_failure(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
 /// No answer of a backend explains the failure, so only the status shows where the request failed.
 fn report_by_status<'a>(
     case: &UrlCheck<'a, '_>,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     summary: String,
     out: &mut Findings<'_>,
 ) {
@@ -123,7 +124,7 @@ fn report_by_status<'a>(
 
 fn report_backend<'a>(
     case: &UrlCheck<'a, '_>,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     failed: &FailedBackend<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -142,9 +143,9 @@ fn report_backend<'a>(
     if let Some(limit) = blocking_limit(case, name, answer) {
         // The limit is the cause of the failed request, so this finding explains a condition and shows none.
         let finding = case.report(Subject::workload(name), summary, &[], out);
-        finding.role = Role {
+        finding.role = CausalLinks {
             explains: &[Request],
-            ..Role::NONE
+            ..CausalLinks::NONE
         };
         return complete_with_lead(finding, limit);
     }
@@ -165,7 +166,7 @@ fn report_backend<'a>(
 
 fn report_page_not_found(
     case: &UrlCheck<'_, '_>,
-    proxy: &ClientService<'_>,
+    proxy: &RunningWorkload<'_>,
     backend: &str,
     out: &mut Findings<'_>,
 ) {
@@ -197,7 +198,7 @@ fn report_single_task(
     case: &UrlCheck<'_, '_>,
     name: &str,
     task: &Task,
-    summary: &str,
+    failure: &str,
     out: &mut Findings<'_>,
 ) {
     let node = task
@@ -206,7 +207,7 @@ fn report_single_task(
         .and_then(|id| case.ctx.node(id).ok()?)
         .map_or("its node", |node| node.name.as_str());
     let summary = format!(
-        "{summary} at its task {name}.{} on {node}, while another task serves it",
+        "{failure} at its task {name}.{} on {node}, while another task serves it",
         task.slot
     );
 
@@ -223,9 +224,9 @@ fn report_single_task(
 /// The proxy fails a request that its backend serves.
 fn report_disagreement<'a>(
     case: &UrlCheck<'a, '_>,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     working: &Backend,
-    summary: String,
+    failure: String,
     out: &mut Findings<'_>,
 ) {
     let backend_workload = Server::behind(&working.host, proxy, case.ctx)
@@ -243,7 +244,7 @@ fn report_disagreement<'a>(
         );
     }
 
-    let summary = format!("{summary} (its backend {} serves it)", working.host);
+    let summary = format!("{failure} (its backend {} serves it)", working.host);
     let finding = blame_workload(case, proxy.name, summary, Fault::Own, out);
     // The proxy may take its settings for this route from the backend's labels, so the finding concerns the backend too.
     if let Some(backend) = backend_workload {
@@ -251,7 +252,7 @@ fn report_disagreement<'a>(
     }
 }
 
-fn logs_errors(workload: &ClientService<'_>) -> bool {
+fn logs_errors(workload: &RunningWorkload<'_>) -> bool {
     let Some((client, _)) = workload.log_source else {
         return false;
     };
@@ -290,6 +291,9 @@ pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
     let finding = case
         .report(Subject::workload(last.name), summary, &[Request], out)
         .severity(Severity::Warning);
+    if last.name != first.name {
+        finding.may_omit_subject();
+    }
     complete_with_lead(
         finding,
         cause::explain_requests(last, Symptom::Delay, case.ctx),
@@ -312,7 +316,7 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
         .first()
         .or(request.backends.first())?;
     let application =
-        ClientService::failing_replica(Server::behind(&backend.host, proxy, ctx)?.name, ctx)?;
+        RunningWorkload::failing_replica(Server::behind(&backend.host, proxy, ctx)?.name, ctx)?;
     let name = application.name;
     let route = access::route(&ctx.interest.url.as_ref()?.path);
 
@@ -338,7 +342,7 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
     Some(())
 }
 
-pub(super) fn backend_workloads<'a, 'c>(case: &UrlCheck<'a, 'c>) -> Vec<&'c ClientService<'a>> {
+pub(super) fn backend_workloads<'a, 'c>(case: &UrlCheck<'a, 'c>) -> Vec<&'c RunningWorkload<'a>> {
     let workload = |backend: &Backend| {
         case.client_service(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name)
     };
@@ -355,7 +359,7 @@ pub(super) fn backend_workloads<'a, 'c>(case: &UrlCheck<'a, 'c>) -> Vec<&'c Clie
 fn blame_last_failing_dependency(
     case: &UrlCheck<'_, '_>,
     name: &str,
-    summary: String,
+    failure: String,
     out: &mut Findings<'_>,
 ) {
     let chain = case.client_service(name).map(|first| {
@@ -364,14 +368,14 @@ fn blame_last_failing_dependency(
     // The chain begins with the workload itself, so only a longer chain has a failing dependency.
     match chain.as_deref() {
         Some([_, .., last]) => {
-            let summary = format!("{summary}, and {name} depends on {}", last.name);
+            let summary = format!("{failure}, and {name} depends on {}", last.name);
             blame_workload(case, last.name, summary, Fault::MayBeRelayed, out)
                 .also_affects(Subject::workload(name))
                 .leads_to
                 .push(Subject::workload(name));
         }
         _ => {
-            blame_workload(case, name, summary, Fault::MayBeRelayed, out);
+            blame_workload(case, name, failure, Fault::MayBeRelayed, out);
         }
     }
 }
@@ -427,7 +431,7 @@ fn blame_workload<'f>(
 
 fn workload_and_its_servers<'a>(
     case: &UrlCheck<'a, '_>,
-    workload: &ClientService<'a>,
+    workload: &RunningWorkload<'a>,
 ) -> Vec<Server<'a>> {
     let mut servers = cause::servers_of(workload, case.ctx);
     if let Some(service) = workload.service {
@@ -457,7 +461,7 @@ fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Conditi
     }
 }
 
-fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &ClientService<'a>) -> Cause {
+fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &RunningWorkload<'a>) -> Cause {
     let ctx = case.ctx;
     let request = case.visit.sent.request;
     let mut lead = cause::explain_requests(client_service, symptom_of(case), ctx);

@@ -12,7 +12,7 @@ use swarm_facts::host::Protocol;
 use swarm_facts::loss::{Namespace, Obstacle};
 use swarm_model::Clause;
 use swarm_model::Condition::{Entrance, Mesh, Request};
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::requests::describe_exchange;
 use swarm_model::{Condition, Findings, Flow, Severity, Target, port_option};
 
@@ -224,7 +224,7 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
             port,
             name = proxy.name
         )
-        .running(commands);
+        .with_commands(commands);
     }
     lead.mentioning_update(proxy.service, case.ctx)
 }
@@ -233,7 +233,7 @@ fn explain_unpublished_port(case: &UrlCheck<'_, '_>, port: u16) -> Cause {
 fn find_intended_proxy<'a, 'c>(
     case: &UrlCheck<'a, 'c>,
     port: u16,
-) -> Option<&'c ClientService<'a>> {
+) -> Option<&'c RunningWorkload<'a>> {
     let workloads = case.client_services;
     let with_route = workloads
         .iter()
@@ -245,14 +245,14 @@ fn find_intended_proxy<'a, 'c>(
     })
 }
 
-fn has_route_for_site(case: &UrlCheck<'_, '_>, workload: &ClientService<'_>) -> bool {
+fn has_route_for_site(case: &UrlCheck<'_, '_>, workload: &RunningWorkload<'_>) -> bool {
     let (Some(table), Some(url)) = (workload.routing(), &case.visit.url) else {
         return false;
     };
     table.routes.iter().any(|route| route.names_host(url))
 }
 
-fn published_port_for(workload: &ClientService<'_>, target: u16) -> Option<u16> {
+fn published_port_for(workload: &RunningWorkload<'_>, target: u16) -> Option<u16> {
     let (published, _) = workload
         .published()
         .into_iter()

@@ -6,7 +6,7 @@ use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
 use swarm_facts::{SignedDuration, Sourced};
 use swarm_model::networks::network_names::network_name;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::join_names;
 use swarm_model::tasks::purpose::has_clients;
 use swarm_model::{
@@ -19,7 +19,7 @@ const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(72);
 type Labels = BTreeMap<String, String>;
 
 pub(super) fn report_all(
-    proxies: &[ClientService<'_>],
+    proxies: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
@@ -45,7 +45,7 @@ pub(super) fn report_all(
 
     let sites_in_route_tables = proxies
         .iter()
-        .filter_map(ClientService::routing)
+        .filter_map(RunningWorkload::routing)
         .flat_map(|table| &table.routes)
         .flat_map(|route| &route.hosts)
         .map(String::as_str);

@@ -3,13 +3,13 @@
 use super::{describe_declaration, report};
 use std::collections::BTreeSet;
 use swarm_facts::connection::routes::{Obstacle, Route, RouteTable};
-use swarm_model::paths::{ClientService, place_of, workload_of};
+use swarm_model::paths::{RunningWorkload, place_of, workload_of};
 use swarm_model::{CheckContext, Findings, Severity, Subject};
 
 pub(super) fn report_all<'a>(
     missing: &[&'a Route],
     table: &RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -31,7 +31,7 @@ pub(super) fn report_all<'a>(
 
 fn report_unhealthy<'a>(
     route: &'a Route,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -46,7 +46,7 @@ fn report_unhealthy<'a>(
     let finding = out.report(Subject::workload(name), summary, proxy.evidence(state));
 
     if let Some((container, _)) =
-        ClientService::called(name, ctx).and_then(|backend| backend.container)
+        RunningWorkload::called(name, ctx).and_then(|backend| backend.container)
         && let Some(output) = &container.health
     {
         finding.with(proxy.evidence(format!("the last health check of {name} wrote: {output}")));
@@ -65,7 +65,7 @@ fn report_unhealthy<'a>(
 fn report_wildcard<'a>(
     route: &'a Route,
     table: &RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {

@@ -5,13 +5,13 @@ use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{FileLine, Proxy};
 use swarm_model::Command;
 use swarm_model::ServiceChange;
-use swarm_model::paths::{ClientService, edit_address_steps, place_of};
+use swarm_model::paths::{RunningWorkload, edit_address_steps, place_of};
 use swarm_model::service_change::update_command;
 use swarm_model::{CheckContext, Findings, Subject, Target, shell_quote};
 
 pub(super) fn report_all<'a>(
     table: &'a RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -46,7 +46,7 @@ pub(super) fn report_all<'a>(
 /// Finds the `listen 443` of nginx that lacks `ssl`. If any server has `ssl`, TLS is on for all servers on that port.
 fn find_listen_without_ssl<'a>(
     table: &'a RouteTable,
-    proxy: &ClientService<'_>,
+    proxy: &RunningWorkload<'_>,
 ) -> Option<(&'a Route, FileLine)> {
     let has_tls = table
         .routes
@@ -77,7 +77,7 @@ fn find_listen_without_ssl<'a>(
 }
 
 /// Whether a Traefik router is bound only to the HTTPS port, and no router serves its site with TLS.
-fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bool {
+fn lacks_tls(route: &Route, table: &RouteTable, proxy: &RunningWorkload<'_>) -> bool {
     let [port] = route.ports[..] else {
         return false;
     };
@@ -94,7 +94,7 @@ fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bo
 
 fn report_router<'a>(
     route: &'a Route,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
@@ -111,7 +111,7 @@ fn report_router<'a>(
         route,
         place = place_of(route)
     )
-    .running(command);
+    .with_commands(command);
     report(route, summary, remedy, proxy, ctx, out);
 }
 
@@ -119,12 +119,12 @@ fn report_router<'a>(
 fn command_to_add_tls(
     router: &str,
     route: &Route,
-    proxy: &ClientService<'_>,
+    proxy: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> (Target, Option<Command>) {
     let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
     if let Some(owner) = &route.owner
-        && let Some(service) = ctx.service_meant(owner)
+        && let Some(service) = ctx.resolve_service(owner)
         && service.labels.contains_key(&label("rule"))
     {
         let change = ServiceChange::Label(label("tls"), "true".into());

@@ -168,12 +168,12 @@ impl<'a> MissingFolders<'a> {
 
     fn create(&self, node: &NodeName) -> Step {
         step!("service/create-folder", node)
-            .running(
+            .with_commands(
                 self.paths
                     .iter()
                     .map(|path| format!("mkdir -p {}", shell_quote(path))),
             )
-            .offering(self.paths.iter().map(|path| Repair::CreateFolder {
+            .with_offered_repairs(self.paths.iter().map(|path| Repair::CreateFolder {
                 path: (*path).to_owned(),
             }))
     }

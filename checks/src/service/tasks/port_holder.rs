@@ -122,7 +122,7 @@ impl<'a> PortHolder<'a> {
             service = service.name,
             text
         )
-        .running([command])
+        .with_commands([command])
         .then(self.publish_elsewhere(service))
     }
 
@@ -138,7 +138,7 @@ impl<'a> PortHolder<'a> {
             port_option::replace_port_commands(&service.name, old, Some(new), &service.ports);
         Some(
             step!("service/publish-elsewhere", Target::AnyManager)
-                .running(commands)
+                .with_commands(commands)
                 .instead(),
         )
     }

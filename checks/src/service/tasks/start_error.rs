@@ -2,7 +2,7 @@
 
 use swarm_catalogue::claim::{Logged, Mounted, ValueOrigin};
 use swarm_catalogue::quote::{csv_field, quote_word};
-use swarm_catalogue::{Command, ErrorMatch, Kind, has_placeholder};
+use swarm_catalogue::{Command, ErrorClass, ErrorMatch, has_placeholder};
 use swarm_facts::service::{Mount, Service};
 use swarm_model::KnownRemedy as _;
 use swarm_model::UpdateOption;
@@ -19,7 +19,7 @@ pub(in crate::service) fn start_step(error: &ErrorMatch, service: &Service, node
         .iter()
         .flat_map(|template| expand_command(template, &error, service));
     Step::manual(error.target(node), error.row.effect, error.remedy(), None)
-        .running(commands)
+        .with_commands(commands)
         .using(error.logged())
 }
 
@@ -57,13 +57,13 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
     }
     // The engine could not copy the image's files into the volume, so mount it with `volume-nocopy`.
     if let Some(mount) = mount_of(error, service)
-        && error.is(Kind::NoCopy)
+        && error.is(ErrorClass::NoCopy)
     {
         let option = UpdateOption::MountAdd.with(nocopy_volume_option(mount));
         return vec![update_command([option], &service.name)];
     }
     if let Some(file) = mounted_program(error, service)
-        && error.is(Kind::NotExecutable)
+        && error.is(ErrorClass::NotExecutable)
     {
         return make_executable(&file, service)
             .into_iter()

@@ -52,7 +52,7 @@ pub(in crate::service) fn add_stuck_task(
         && let Some(free_space_evidence) = free_space(host, ctx)
     {
         // The disk is no longer the cause, so replace everything that the finding says about it.
-        finding.restate(format!(
+        finding.restate(headline!(
             "{} has free disk space again, but a task of {name} is still stuck there",
             host.name
         ));

@@ -1,6 +1,6 @@
 //! Why the managers do not allocate a service, so that its tasks stay New.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::Sourced;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::service::{PublishedPort, Service, Task};
@@ -102,7 +102,7 @@ impl<'a> Unallocated<'a> {
     }
 
     fn finds_no_address(&self) -> bool {
-        matches!(self, Self::Logged { error, .. } if shows(Kind::NoAddress, error))
+        matches!(self, Self::Logged { error, .. } if has_error(ErrorClass::NoAddress, error))
     }
 
     /// The text that follows "because".
@@ -167,7 +167,7 @@ impl<'a> Unallocated<'a> {
                     holder = holder.name,
                     port = port.published
                 )
-                .running(commands)
+                .with_commands(commands)
             }
             Self::Logged { .. } if self.finds_no_address() => {
                 remedy!("service/recount-addresses", Target::AnyManager)

@@ -9,7 +9,7 @@ use swarm_model::apps::traefik::{
     Provider, WrongOption, docker_provider, static_options, wrong_option,
 };
 use swarm_model::networks::network_names::network_name;
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 
 /// A service or a plain container that runs Traefik.
 pub(in crate::service) struct Traefik<'a> {
@@ -42,7 +42,7 @@ impl<'a> Traefik<'a> {
         };
         // `client.traefik` is the static configuration file that was found in a task's container, with its options.
         let inspected_container =
-            ClientService::called(&service.name, ctx).and_then(|workload| workload.log_source);
+            RunningWorkload::called(&service.name, ctx).and_then(|workload| workload.log_source);
         if let Some((client, _)) = inspected_container
             && let Some((file, options)) = &client.traefik
         {

@@ -108,7 +108,7 @@ fn update_proxies(
         .iter()
         .filter_map(|proxy| Some(update_command(options_for(proxy.service?)?, proxy.name)));
     let step =
-        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None).running(commands);
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None).with_commands(commands);
     remedy!("service/correct-proxy", Target::AnyManager, name).then([step])
 }
 

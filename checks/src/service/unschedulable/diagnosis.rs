@@ -3,12 +3,14 @@
 mod constraints;
 mod reservations;
 
-use swarm_catalogue::{Kind, first_sign};
+use swarm_catalogue::{ErrorClass, first_sign};
 use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Availability, NodeName};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::{accepts_tasks, closed_because, fits_platform, satisfies_constraints};
+use swarm_model::placement::{
+    accepts_tasks, closed_because, fits_platform, satisfies_constraints, share_host_port,
+};
 use swarm_model::port_option::{free_port, published_port_numbers};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::remove_service::save_and_remove;
@@ -16,13 +18,13 @@ use swarm_model::remedy::shell_quote;
 use swarm_model::{Remedy, Repair, Risk, ServiceChange, Step, Target};
 
 /// The scheduler's filters that a pending task can name in its error.
-const FILTERS: [Kind; 6] = [
-    Kind::NoResources,
-    Kind::MaxPerNode,
-    Kind::HostPortInUse,
-    Kind::OtherPlatform,
-    Kind::NoPlugin,
-    Kind::NoClusterVolume,
+const FILTERS: [ErrorClass; 6] = [
+    ErrorClass::NoResources,
+    ErrorClass::MaxPerNode,
+    ErrorClass::HostPortInUse,
+    ErrorClass::OtherPlatform,
+    ErrorClass::NoPlugin,
+    ErrorClass::NoClusterVolume,
 ];
 
 /// Why the scheduler finds no node, and what to do about it.
@@ -99,12 +101,12 @@ impl Scheduling<'_> {
         }
 
         match first_sign(&FILTERS, &task.error).map(|(kind, _)| kind) {
-            Some(Kind::NoResources) => self.explain_reservations(&available),
-            Some(Kind::MaxPerNode) => self.explain_max_replicas(&matching, available.len()),
-            Some(Kind::HostPortInUse) => self.explain_host_port(available.len()),
-            Some(Kind::OtherPlatform) => self.explain_platform(&available),
-            Some(Kind::NoPlugin) => self.explain_missing_plugin(),
-            Some(Kind::NoClusterVolume) => self.explain_cluster_volume(),
+            Some(ErrorClass::NoResources) => self.explain_reservations(&available),
+            Some(ErrorClass::MaxPerNode) => self.explain_max_replicas(&matching, available.len()),
+            Some(ErrorClass::HostPortInUse) => self.explain_host_port(available.len()),
+            Some(ErrorClass::OtherPlatform) => self.explain_platform(&available),
+            Some(ErrorClass::NoPlugin) => self.explain_missing_plugin(),
+            Some(ErrorClass::NoClusterVolume) => self.explain_cluster_volume(),
             _ => self.explain_forgotten_task(&available),
         }
     }
@@ -193,7 +195,8 @@ impl Scheduling<'_> {
             service: name.clone(),
             changes: vec![ServiceChange::Replicas(capacity)],
         };
-        let scale_down = step!("scheduling/run-fewer-tasks", Target::AnyManager).making([repair]);
+        let scale_down =
+            step!("scheduling/run-fewer-tasks", Target::AnyManager).with_repairs([repair]);
         Diagnosis::new(
             reason,
             unavailable,
@@ -208,10 +211,10 @@ impl Scheduling<'_> {
             .collect();
         let ports = join_names(&wanted);
 
-        let holder = self.all_services.iter().find(|other| {
-            other.id != self.service.id
-                && host_ports(other).any(|port| wanted.contains(&port.published))
-        });
+        let holder = self
+            .all_services
+            .iter()
+            .find(|other| other.id != self.service.id && share_host_port(self.service, other));
         if let Some(holder) = holder {
             let reason = format!(
                 "service {} holds host port {ports} on the nodes",
@@ -240,8 +243,10 @@ impl Scheduling<'_> {
                     ServiceChange::Replicas(available as u64),
                 ],
             )
-        } else {
+        } else if self.service.update_config.start_first {
             Step::update(name, text, [ServiceChange::StopFirst])
+        } else {
+            step!("scheduling/find-old-task", Target::AnyManager, name)
         };
         Diagnosis::new(reason, Vec::new(), [step])
     }
@@ -251,7 +256,7 @@ impl Scheduling<'_> {
             let free = free_port(port.published, published_port_numbers(self.all_services));
             publish_in_host_mode(&self.service.name, port, free, port.target, &[])
         });
-        step!("scheduling/other-host-port", Target::AnyManager).running(commands)
+        step!("scheduling/other-host-port", Target::AnyManager).with_commands(commands)
     }
 
     fn explain_platform(&self, available: &[&Node]) -> Diagnosis {
@@ -350,7 +355,8 @@ impl Scheduling<'_> {
                 shell_quote(volume)
             )
         });
-        let step = step!("scheduling/create-cluster-volume", Target::AnyManager).running(create);
+        let step =
+            step!("scheduling/create-cluster-volume", Target::AnyManager).with_commands(create);
         Diagnosis::new(
             format!(
                 "no node can use its cluster volume {}",

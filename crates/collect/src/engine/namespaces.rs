@@ -69,8 +69,10 @@ impl ForeignNamespaces {
         let Some(pid) = listener_pid(path) else {
             return Self::default();
         };
+        // The socket is also missing from the list if the engine has closed it meanwhile.
+        let is_elsewhere = matches!(listens_here(path), Ok(false)) && listener_pid(path).is_some();
         Self {
-            network: matches!(listens_here(path), Ok(false)),
+            network: is_elsewhere,
             processes: pid == PID_OUTSIDE_NAMESPACE,
             alone: false,
         }

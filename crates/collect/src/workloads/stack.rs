@@ -96,7 +96,7 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
     let variables = shell_variables(&parse_stack(&redacted, &BTreeMap::new()));
     let compose = parse_stack(&texts, &variables);
     let is_node = !file.offline && session.off_node_gap().is_none();
-    let paths = NamedPaths::of(&compose, &directory, is_node);
+    let paths = NamedPaths::of(&compose, &directory, is_node || file.offline);
     let mut surroundings = Surroundings {
         name: file.name.clone(),
         directory,
@@ -242,12 +242,12 @@ struct NamedPaths {
 }
 
 impl NamedPaths {
-    fn of(compose: &Compose, directory: &str, is_node: bool) -> Self {
+    fn of(compose: &Compose, directory: &str, has_own_files: bool) -> Self {
         let mut paths = Self::default();
         for service in &compose.services {
             for mount in service.mounts.iter().map(|mount| &mount.value) {
-                // An absolute path can be checked only on a node, but a relative one belongs to the stack's own files.
-                if mount.bind && (is_node || !mount.source.starts_with('/')) {
+                // A relative path belongs to the stack's own files. An absolute one means another file than here if the swarm is elsewhere.
+                if mount.bind && (has_own_files || !mount.source.starts_with('/')) {
                     paths.binds.insert(resolve_path(directory, &mount.source));
                 }
             }
@@ -329,7 +329,7 @@ struct Mounted {
     existence: BTreeMap<String, bool>,
     /// The sources of bind mounts, and whether they exist.
     binds: BTreeMap<String, bool>,
-    /// The sizes of the files of secrets and configs.
+    /// The sizes of the files of secrets and configs, and of other files that were too large to be read.
     sizes: BTreeMap<String, u64>,
     /// The paths and contents of the env files and settings files.
     files: Vec<(String, Vec<u8>)>,
@@ -353,6 +353,14 @@ fn inspect_paths(paths: NamedPaths) -> Mounted {
             .insert(path.clone(), may_exist(&std::fs::metadata(path)));
         if let Some(content) = read_regular_file(path) {
             mounted.files.push((path.clone(), content));
+        }
+    }
+
+    for path in paths.env_files.iter().chain(&paths.binds) {
+        let size = std::fs::metadata(path).map_or(0, |metadata| metadata.len());
+        if size > MAX_FILE_BYTES && (paths.env_files.contains(path) || has_settings_extension(path))
+        {
+            mounted.sizes.insert(path.clone(), size);
         }
     }
 

@@ -2,7 +2,7 @@
 
 mod portrait;
 
-use crate::judge::{Diagnosis, Member};
+use crate::judge::{Diagnosis, ExaminedHost};
 use crate::policy::Policy;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,20 +65,20 @@ pub struct Change {
 
 /// Compares two bundles.
 pub fn of_files(before: &Path, after: &Path) -> Result<Difference, ExpectedError> {
-    let before = Read::of(before)?;
-    let after = Read::of(after)?;
+    let before = ParsedBundle::of(before)?;
+    let after = ParsedBundle::of(after)?;
     of(before, after).ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
 }
 
 /// A parsed bundle, ready to be compared.
-pub struct Read {
+pub struct ParsedBundle {
     /// The comparable facts of each node.
     portraits: BTreeMap<NodeName, Portrait>,
     /// The same nodes, as input for the checks.
-    members: Vec<Member>,
+    members: Vec<ExaminedHost>,
 }
 
-impl Read {
+impl ParsedBundle {
     pub fn of(path: &Path) -> Result<Self, ExpectedError> {
         let mut read = Self {
             portraits: BTreeMap::new(),
@@ -102,12 +102,12 @@ impl Read {
         let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
         let portrait = Portrait::of(&bundle, &snapshot);
         self.portraits.insert(portrait.host.clone(), portrait);
-        self.members.push(Member::of(bundle));
+        self.members.push(ExaminedHost::of(bundle));
     }
 }
 
 /// Compares two bundles. Returns `None` if one of them has no node.
-pub fn of(before: Read, after: Read) -> Option<Difference> {
+pub fn of(before: ParsedBundle, after: ParsedBundle) -> Option<Difference> {
     let first = describe_side(&before)?;
     let second = describe_side(&after)?;
 
@@ -129,8 +129,8 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
         }
     }
 
-    let (_, earlier) = crate::together(before.members, &Policy::default())?;
-    let (_, later) = crate::together(after.members, &Policy::default())?;
+    let (_, earlier) = crate::diagnose_hosts(before.members, &Policy::default())?;
+    let (_, later) = crate::diagnose_hosts(after.members, &Policy::default())?;
 
     // An earlier finding is resolved unless the later diagnosis has it too.
     let mut resolved = index_findings(&earlier);
@@ -154,7 +154,7 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     })
 }
 
-fn describe_side(bundle: &Read) -> Option<Side> {
+fn describe_side(bundle: &ParsedBundle) -> Option<Side> {
     Some(Side {
         nodes: bundle.portraits.keys().cloned().collect(),
         taken: bundle
@@ -165,7 +165,11 @@ fn describe_side(bundle: &Read) -> Option<Side> {
     })
 }
 
-fn note_unmatched_nodes(which: &str, bundle: &Read, other: &Read) -> Option<String> {
+fn note_unmatched_nodes(
+    which: &str,
+    bundle: &ParsedBundle,
+    other: &ParsedBundle,
+) -> Option<String> {
     let only = swarm_model::phrase::joined(
         bundle
             .portraits

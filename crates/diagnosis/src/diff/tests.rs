@@ -1,4 +1,4 @@
-use super::{Area, Difference, Read, of};
+use super::{Area, Difference, ParsedBundle, of};
 use swarm_facts::bundle::Bundle;
 
 fn demo() -> Bundle {
@@ -19,7 +19,7 @@ fn demo_with_edit(artifact: &str, from: &str, to: &str) -> Bundle {
 }
 
 fn compare_demo_with(after: Bundle) -> Difference {
-    of(Read::one(demo()), Read::one(after)).unwrap()
+    of(ParsedBundle::one(demo()), ParsedBundle::one(after)).unwrap()
 }
 
 #[test]

@@ -2,22 +2,22 @@
 
 use super::paste::{Entry, ORIGIN, Paste};
 use super::{Advice, ExplainedError};
+use crate::files::diagnosis::blank;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use swarm_catalogue::KnownErrors;
 use swarm_checks::built_in;
-use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use swarm_facts::log::Extent;
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::parse::log::{Reading, read};
-use swarm_facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
+use swarm_facts::{Fact, FactGroup, SignedDuration, Snapshot, Source, Timestamp};
 use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 
 const UNNAMED_HOST: &str = "NODE";
 /// The most hosts of a paste whose lines are judged as a log.
 const MAX_PASTED_HOSTS: usize = 16;
 /// The most hosts of a log file that are judged. [`engine_logs`] returns one extra, so that the caller sees the excess.
-pub(crate) const MAX_ENGINES: usize = 64;
+pub(super) const MAX_ENGINES: usize = 64;
 
 /// The timestamp for lines in a text that has none. Checks only compare it, and never print it.
 const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
@@ -77,18 +77,15 @@ pub(super) fn explain_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedEr
 }
 
 /// The lines of an engine in a text.
-pub(crate) struct PastedLog {
+pub(super) struct PastedLog {
     /// The text in the form that the log parser expects.
-    pub(crate) lines: String,
-    pub(crate) host: String,
-    pub(crate) end: Timestamp,
+    pub(super) lines: String,
+    pub(super) host: String,
+    pub(super) end: Timestamp,
 }
 
-/// One log for each host whose engine wrote some of the text.
-pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
-    let Ok(paste) = Paste::read(text) else {
-        return Vec::new();
-    };
+/// One log for each host whose engine wrote some of the paste. `log` is its text, or a longer one that it was taken from.
+pub(super) fn engine_logs(paste: &Paste, log: &str) -> Vec<PastedLog> {
     let is_from_engine = |line: &Line| line.program == Program::Engine;
     // A line of `docker service logs` comes from a container, even if it has the engine's format.
     let mut outside_services = paste.entries.iter().filter(|entry| entry.service.is_none());
@@ -102,7 +99,7 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
         offset_seconds: 0,
         since: None,
     };
-    let lines = read(ORIGIN, &paste.log, &reading).lines;
+    let lines = read(ORIGIN, log, &reading).lines;
 
     let mut hosts = BTreeSet::from_iter(
         lines
@@ -116,7 +113,7 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
 
     // Empty lines stand in for the unread start of the text, so that line numbers stay right.
     let log_of = |host: &str| PastedLog {
-        lines: "\n".repeat(paste.unread_lines) + &without_other_hosts(&paste.log, &lines, host),
+        lines: "\n".repeat(paste.unread_lines) + &without_other_hosts(log, &lines, host),
         host: host.to_owned(),
         end,
     };
@@ -167,19 +164,20 @@ pub(super) fn explain_message(entry: &Entry, errors: KnownErrors) -> Vec<Explain
 
     let mut answers = Vec::new();
     for finding in run_log_checks(vec![line], Extent::OneMessage, errors) {
-        let mut answer = answer_from_finding(&finding, entry);
         // One message does not prove the check's summary, so the answer only calls it a sign, with the finding's short form.
-        if let (Some(gist), Some(check)) = (&finding.gist, answer.check) {
-            let sign = super::sign_of(check);
-            answer.summary = if gist.is_empty() {
-                sign
-            } else {
-                format!("{sign}: {gist}")
-            };
+        let (Some(gist), Some(check)) = (&finding.gist, super::find_check(&finding.check)) else {
+            answers.push(answer_from_finding(&finding, entry));
+            continue;
+        };
+        let summary = match (super::sign_of(check), gist.as_str()) {
+            (sign, "") => sign,
+            (sign, gist) => format!("{sign}: {gist}"),
+        };
+        answers.push(ExplainedError {
             // A check that names no cause only reports a symptom.
-            answer.is_vague = check.role.explains.is_empty();
-        }
-        answers.push(answer);
+            is_vague: check.role.explains.is_empty(),
+            ..answer_with_summary(&finding, summary, entry)
+        });
     }
     answers
 }
@@ -228,41 +226,6 @@ fn run_check(check: &'static BuiltIn, ctx: &CheckContext<'_>) -> Vec<Finding> {
     }
 }
 
-/// A bundle without facts.
-pub(crate) fn blank(host: &str, taken: Timestamp) -> Bundle {
-    let entry = |need, artifact: &str, status| bundle::Entry {
-        need,
-        artifact: artifact.to_owned(),
-        origin: String::new(),
-        status,
-        written: None,
-        took_us: 0,
-    };
-    let unseen = ArtifactStatus::Failed {
-        why: GapReason::NotApplicable {
-            reason: "only a text is known".into(),
-        },
-    };
-    let manifest = Manifest {
-        schema: bundle::SCHEMA.into(),
-        tool: String::new(),
-        host: host.into(),
-        taken,
-        took_ms: 0,
-        utc_offset_seconds: 0,
-        unprivileged: false,
-        root: Some(ORIGIN.into()),
-        entries: FactGroup::ALL
-            .iter()
-            .map(|need| entry(*need, need.name(), unseen.clone()))
-            .collect(),
-    };
-    Bundle {
-        manifest,
-        artifacts: Default::default(),
-    }
-}
-
 fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
     finding
         .evidence()
@@ -276,11 +239,15 @@ fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
 }
 
 /// Turns a finding into an answer. The remedy ends before the first step that is too risky to base on a text alone.
-fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
+pub(super) fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
+    answer_with_summary(finding, finding.summary.clone(), entry)
+}
+
+fn answer_with_summary(finding: &Finding, summary: String, entry: &Entry) -> ExplainedError {
     let mut answer = ExplainedError::new(
         super::find_check(&finding.check),
         finding.severity,
-        finding.summary.clone(),
+        summary,
         entry,
     );
     let Some(remedy) = &finding.remedy else {
@@ -292,6 +259,7 @@ fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
             answer.is_withheld = true;
             break;
         }
+        answer.effect = answer.effect.max(step.effect());
         let text = format!("On {}: {}", step.target(), step.text());
         answer
             .advice

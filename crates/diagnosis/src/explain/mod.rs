@@ -1,7 +1,8 @@
 //! `explain` for a text: what the messages in a log, in an error or in the output of a command mean.
 //!
 //! `paste` reads the text, `rows` looks its messages up in the catalogue, `by_checks` asks the checks about them, and `order` puts the
-//! root cause first. Nothing is stated that the text does not say, and no step is destructive.
+//! root cause first. `verdict` makes one result of it for `explain` and `run FILE`. Nothing is stated that the text does not say,
+//! and no step is destructive.
 
 mod by_checks;
 mod journal;
@@ -9,17 +10,23 @@ mod order;
 mod paste;
 mod rows;
 mod similar;
+mod verdict;
+mod weight;
 
-pub(crate) use by_checks::{MAX_ENGINES, PastedLog, blank, engine_logs};
+#[doc(hidden)]
+pub use verdict::{JudgedText, judge_text};
 
+use crate::policy::Policy;
 use paste::{Entry, Paste};
 use std::borrow::Borrow;
 use std::cmp::Reverse;
 use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use swarm_checks::built_in;
 use swarm_checks::engine::{Known, known_line};
+use swarm_facts::Timestamp;
+use swarm_facts::file::Content;
 use swarm_facts::log::{Level, Line, Program};
-use swarm_model::conditions::{Layer, Role};
+use swarm_model::conditions::{CausalLinks, Layer};
 use swarm_model::{Condition, Effect, Meta, Severity};
 use swarm_terminal::error::ExpectedError;
 
@@ -89,8 +96,11 @@ pub struct ExplainedError {
     program_level: Option<Level>,
     /// The log level, in any format.
     level: Option<Level>,
-    /// Whether dockerd wrote its line.
-    is_from_engine: bool,
+    /// The number of the last line that shows it.
+    last_line: u32,
+    last_logged: Option<Timestamp>,
+    /// What following its advice does.
+    effect: Effect,
 }
 
 /// One thing to do.
@@ -138,10 +148,9 @@ impl ExplainedError {
             assumes_engine_wrote_it: false,
             program_level: entry.program_level,
             level: entry.named_level(),
-            is_from_engine: entry
-                .logged
-                .as_ref()
-                .is_some_and(|line| line.program == swarm_facts::log::Program::Engine),
+            last_line: entry.numbers.last().copied().unwrap_or(1),
+            last_logged: entry.last_logged,
+            effect: Effect::Reads,
         }
     }
 
@@ -151,20 +160,6 @@ impl ExplainedError {
             .map(|check| &*check.id)
             .or(self.row.map(|row| &*row.id))
             .unwrap_or_default()
-    }
-
-    /// The severity in an engine log in which the checks found no outage, or `None` if it is not worth reporting there.
-    ///
-    /// Healthy engines log warnings and carry on after errors. A fatal line of another program is no outage of the node.
-    pub(crate) fn severity_in_engine_log(&self) -> Option<Severity> {
-        if self.is_vague {
-            return None;
-        }
-        match self.level? {
-            Level::Fatal if self.is_from_engine => Some(self.severity),
-            Level::Fatal | Level::Error => Some(self.severity.min(Severity::Warning)),
-            _ => None,
-        }
     }
 
     /// Whether the line is logged below the error level, which suggests that the program went on.
@@ -188,8 +183,8 @@ impl ExplainedError {
             .is_some_and(|row| row.place() == Some(ErrorSource::Pull))
     }
 
-    fn role(&self) -> Role {
-        self.check.map_or(Role::NONE, |check| check.role)
+    fn role(&self) -> CausalLinks {
+        self.check.map_or(CausalLinks::NONE, |check| check.role)
     }
 
     /// The answer for a message that a check judges only together with other facts.
@@ -224,9 +219,14 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     if text.trim_ascii().is_empty() {
         return Err(ExpectedError::usage("the text to explain is empty"));
     }
-    let paste = Paste::read(text)
-        .map_err(|error| ExpectedError::usage(format!("a bug in swarm-doctor: {error}")))?;
-    let entries = most_important(&paste);
+    let mut policy = Policy::default();
+    policy.catalogue.errors = errors;
+    Ok(judge_text(paste::ORIGIN, &Content::whole(text), &policy)?.explained)
+}
+
+/// Finds the known errors in a text. `is_engine_log` says whether dockerd wrote some of its lines.
+fn look_up(paste: &Paste, is_engine_log: bool, errors: KnownErrors) -> Explained {
+    let entries = most_important(paste);
     let skipped = paste.entries.len() - entries.len();
     let mut explained = Explained {
         skipped,
@@ -234,15 +234,11 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         ..Explained::default()
     };
 
-    let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
-    let has_engine_lines = entries
-        .iter()
-        .any(|entry| is_start(entry) || rows::is_from_engine(entry, errors));
     let lookup = Lookup {
         errors,
-        has_engine_lines,
+        has_engine_lines: has_engine_lines(paste, errors),
     };
-    let mut log_answers = lookup.keep_plausible(by_checks::explain_log(&paste, errors));
+    let mut log_answers = lookup.keep_plausible(by_checks::explain_log(paste, errors));
     for entry in entries {
         let is_about_entry =
             |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
@@ -253,7 +249,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
 
     // Without a clear answer, the message may have been wrapped or only partly copied.
     if explained.answers.iter().all(|answer| answer.is_vague) {
-        explained.add_wrapped(&paste, errors);
+        explained.add_wrapped(paste, errors);
     }
     // A single message that is neither explained nor routine may be a few words out of a known one.
     if let [entry] = paste.entries.as_slice()
@@ -269,13 +265,22 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     }
 
     explained.drop_vague_duplicates();
-    explained.mark_over(&paste);
-    explained.add_unknown_fatal_line(&paste);
+    if is_engine_log {
+        weight::weigh(&mut explained.answers, paste);
+    }
+    explained.add_unknown_fatal_line(paste);
     explained.answers = order::ordered(explained.answers);
     if let Some(first) = explained.answers.first_mut() {
-        order::sort_meanings(first, &paste);
+        order::sort_meanings(first, paste);
     }
-    Ok(explained)
+    explained
+}
+
+/// Whether a line shows that it is from dockerd. Other programs log in the same format.
+fn has_engine_lines(paste: &Paste, errors: KnownErrors) -> bool {
+    let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
+    let mut entries = most_important(paste).into_iter();
+    entries.any(|entry| is_start(entry) || rows::is_from_engine(entry, errors))
 }
 
 /// As many entries as the budget allows, in the order of the text. The gravest and the latest are kept.
@@ -305,7 +310,6 @@ fn within_budget<E: Borrow<Entry>>(entries: impl Iterator<Item = E>) -> impl Ite
 #[derive(Clone, Copy)]
 struct Lookup {
     errors: KnownErrors,
-    /// Whether a line shows that it is from dockerd. Other programs log in the same format.
     has_engine_lines: bool,
 }
 
@@ -388,7 +392,8 @@ fn best_answers(
     if check_answers.is_empty() && is_error {
         let guess = rows::explain_inner_error(entry, errors)
             .or_else(|| rows::explain_similar(entry, errors))
-            .or_else(|| rows::name_failed_step(entry, errors));
+            .or_else(|| rows::name_failed_step(entry, errors))
+            .or_else(|| rows::explain_cut_short(entry, errors));
         return Vec::from_iter(guess);
     }
     check_answers
@@ -404,6 +409,23 @@ fn is_routine(entry: &Entry, known: Option<&Known>) -> bool {
 }
 
 impl Explained {
+    /// Whether the order of the possible causes depends on the role of the node.
+    #[doc(hidden)]
+    pub fn depends_on_role(&self) -> bool {
+        let first = self.answers.first();
+        first.is_some_and(|first| first.meanings.iter().any(order::needs_worker))
+    }
+
+    /// Lists the causes that need a worker first on a worker, and last on a manager.
+    #[doc(hidden)]
+    pub fn rank_for_role(&mut self, is_manager: bool) {
+        if let Some(first) = self.answers.first_mut() {
+            first
+                .meanings
+                .sort_by_key(|meaning| order::needs_worker(meaning) == is_manager);
+        }
+    }
+
     /// Adds the first error that shows only when lines that a terminal has wrapped are joined again.
     fn add_wrapped(&mut self, paste: &Paste, errors: KnownErrors) {
         for joined in within_budget(paste.unwrapped()) {
@@ -497,12 +519,13 @@ impl Explained {
     }
 
     fn add_unless_repeated(&mut self, answer: ExplainedError) {
-        let is_repeated = self
-            .answers
-            .iter()
-            .any(|earlier| earlier.id() == answer.id() && earlier.summary == answer.summary);
-        if !is_repeated {
-            self.answers.push(answer);
+        let mut earlier = self.answers.iter_mut();
+        match earlier.find(|it| it.id() == answer.id() && it.summary == answer.summary) {
+            Some(same) => {
+                same.last_line = same.last_line.max(answer.last_line);
+                same.last_logged = same.last_logged.max(answer.last_logged);
+            }
+            None => self.answers.push(answer),
         }
     }
 
@@ -537,30 +560,5 @@ impl Explained {
                 entry,
             )
         });
-    }
-
-    /// Marks the problems that kept dockerd from running as over, if a later line shows that it serves its API again.
-    fn mark_over(&mut self, paste: &Paste) {
-        let last_line_of = |entry: &Entry| entry.numbers.last().copied();
-        let ready_line = paste
-            .entries
-            .iter()
-            .filter(|entry| entry.text.starts_with("API listen on"))
-            .filter_map(last_line_of)
-            .max();
-
-        for answer in self
-            .answers
-            .iter_mut()
-            .filter(|answer| answer.claims_engine_is_down())
-        {
-            let entry = paste
-                .entries
-                .iter()
-                .find(|entry| entry.numbers.first() == Some(&answer.line));
-            let failure_line = entry.and_then(last_line_of);
-            answer.over =
-                ready_line.filter(|ready| failure_line.is_some_and(|failure| failure < *ready));
-        }
     }
 }

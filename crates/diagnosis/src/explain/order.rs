@@ -38,13 +38,18 @@ pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
     let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     let mut answers: Vec<ExplainedError> = ranked.into_iter().map(|(_, answer)| answer).collect();
+    mark_consequences(&mut answers);
+    answers
+}
 
+/// Marks the answers that may follow from the first.
+pub(super) fn mark_consequences(answers: &mut [ExplainedError]) {
     if let Some((first, others)) = answers.split_first_mut() {
+        first.follows = false;
         for other in others {
             other.follows = leads_to(first, other);
         }
     }
-    answers
 }
 
 fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
@@ -93,15 +98,15 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
                 .any(|entry| pattern.matches(&entry.text))
         })
     };
-    // The answer's meanings are those of its catalogue row, in the same order.
-    let shown = answer
-        .row
-        .into_iter()
-        .flat_map(|row| &row.meanings)
-        .map(is_shown);
-    let mut ranked: Vec<_> = shown.zip(answer.meanings.drain(..)).collect();
-    ranked.sort_by_key(|(is_shown, _)| !is_shown);
-    answer.meanings = ranked.into_iter().map(|(_, meaning)| meaning).collect();
+    answer
+        .meanings
+        .sort_by_cached_key(|meaning| !is_shown(meaning));
+}
+
+/// Whether the line with which `docker info` describes a worker supports this meaning.
+pub(super) fn needs_worker(meaning: &Meaning) -> bool {
+    let pattern = meaning.shown_by.as_ref();
+    pattern.is_some_and(|pattern| pattern.matches("Is Manager: false"))
 }
 
 /// Whether the answer is a warning of a command that carried on, such as the one about ignored options.

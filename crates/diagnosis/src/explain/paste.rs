@@ -66,6 +66,8 @@ pub(super) struct Entry {
     pub(super) command: String,
     /// Its first line, if it is one of the engine, of systemd or of the kernel.
     pub(super) logged: Option<Line>,
+    /// The time of its last line that has one.
+    pub(super) last_logged: Option<Timestamp>,
     /// The command after the last prompt, as `$ docker ps`, and below it the whole line.
     pub(super) context: String,
     /// The service, in the output of `docker service ps` and `docker service logs`.
@@ -320,6 +322,12 @@ impl Patterns {
         if let Some(prompt) = self.prompt.captures(line.trim_end()) {
             return Some(prompt.get(1).map_or("", |command| command.as_str()).into());
         }
+        // The output of `systemctl status` begins with the unit, and is often copied without the command.
+        if line.contains("docker.service - Docker Application Container Engine")
+            && parse_log_line(line).is_none()
+        {
+            return Some("systemctl status docker".into());
+        }
         Some(self.bare_command.captures(line)?[1].into())
     }
 
@@ -513,9 +521,11 @@ fn parse_entries(
         // Lines that differ only in times, IDs and long numbers share one entry.
         let shape = patterns.varying.replace_all(&entry.text, "").into_owned();
         let index = *index_by_shape.entry(shape).or_insert(entries.len());
+        let logged = entry.logged.as_ref().and_then(|line| line.at);
         if index == entries.len() {
             entries.push(entry);
         }
+        entries[index].last_logged = entries[index].last_logged.max(logged);
         entries[index].numbers.push(number);
     }
     (entries, end)

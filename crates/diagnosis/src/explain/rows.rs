@@ -22,6 +22,8 @@ const MIN_FRAGMENT_WORDS: usize = 4;
 const MIN_SHARED_LEN: usize = 12;
 /// A reason that is cut off after this many letters identifies nothing.
 const MAX_STUB_LEN: usize = 3;
+/// What stands before the guess for a message whose end is missing.
+const IF_CUT_AS_USUAL: &str = "if the cut message goes on as usual: ";
 
 /// Explains the output of a command, a proxy or a host.
 pub(super) fn explain_output(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
@@ -94,10 +96,7 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
         .fold(&*found.row.cause, |cause, detail| {
             cause.split(detail).next().unwrap_or(cause)
         });
-    let summary = format!(
-        "if the cut message goes on as usual: {}",
-        found.filled(cause)
-    );
+    let summary = format!("{IF_CUT_AS_USUAL}{}", found.filled(cause));
 
     let mut answer = answer_from_row(found, entry);
     let service = entry.service.as_deref().unwrap_or("SERVICE");
@@ -116,6 +115,15 @@ pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<Ex
         ),
     );
     Some(ExplainedError { summary, ..answer })
+}
+
+/// Guesses the meaning of a program's error whose last letters were not copied.
+pub(super) fn explain_cut_short(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+    if entry.program_level < Some(Level::Error) && !entry.is_daemon_response() {
+        return None;
+    }
+    let found = errors.begun(ErrorSource::Symptom, &entry.text)?;
+    Some(answer_with_proviso(IF_CUT_AS_USUAL, found, entry))
 }
 
 /// Whether other rows share the phrase that `row` matched, so that they differ only in the part that is cut off.
@@ -160,11 +168,8 @@ pub(super) fn explain_fragment(entry: &Entry, errors: KnownErrors) -> Option<Exp
         return None;
     }
 
-    let answer = answer_from_row(found, entry);
-    Some(ExplainedError {
-        summary: format!("if this is a part of the usual message: {}", answer.summary),
-        ..answer
-    })
+    let proviso = "if this is a part of the usual message: ";
+    Some(answer_with_proviso(proviso, found, entry))
 }
 
 /// Guesses the meaning of an engine error that was retyped, or that another release words a little differently.
@@ -179,20 +184,21 @@ pub(super) fn explain_similar(entry: &Entry, errors: KnownErrors) -> Option<Expl
     }
 
     let found = ErrorMatch::of(row, &entry.text);
+    let proviso = "if this is the known message that it resembles: ";
     let answer = match ErrorSource::Context
         .rows()
         .iter()
         .find(|context| place_of(context) == row.place())
     {
-        Some(context) => answer_in_context(context, &context.cause, found, entry),
-        None => answer_from_row(found, entry),
+        Some(context) => answer_in_context(
+            context,
+            &format!("{proviso}{}", context.cause),
+            found,
+            entry,
+        ),
+        None => answer_with_proviso(proviso, found, entry),
     };
-    let summary = format!(
-        "if this is the known message that it resembles: {}",
-        answer.summary
-    );
     Some(ExplainedError {
-        summary,
         is_vague: true,
         ..answer
     })
@@ -394,13 +400,19 @@ fn answer_in_context(
 }
 
 fn answer_from_row(found: ErrorMatch, entry: &Entry) -> ExplainedError {
+    answer_with_proviso("", found, entry)
+}
+
+/// The answer of a row that is only a guess. The proviso stands before the cause.
+fn answer_with_proviso(proviso: &str, found: ErrorMatch, entry: &Entry) -> ExplainedError {
     let row = found.row;
     let found = fill_in_service(found, entry);
     let check = check_of(row);
     let severity = row.severity.unwrap_or(Severity::Error);
+    let summary = format!("{proviso}{}", found.cause());
     let answer = ExplainedError {
         meanings: found.meanings(),
-        ..ExplainedError::new(check, severity, found.cause(), entry)
+        ..ExplainedError::new(check, severity, summary, entry)
     };
     let (remedy, commands) = harmless_remedy(&found);
     add_advice(answer, row, &remedy, commands)
@@ -460,6 +472,7 @@ fn add_advice(
         } else {
             row.effect
         };
+        answer.effect = effect;
         answer.advice.push(Advice::new(
             text,
             effect,

@@ -1,9 +1,7 @@
-//! Recognises the kind of a file by its content, and only as a last resort by its name.
+//! Recognises the kind of settings in a text.
 
 use std::net::IpAddr;
-use std::path::Path;
-use swarm_checks::engine::is_daemon_option;
-use swarm_facts::encoding::{decode, unix_lines};
+use swarm_checks::engine::{has_mostly_daemon_options, is_daemon_option};
 
 /// How many lines are enough to tell.
 const MAX_LINES: usize = 20_000;
@@ -22,9 +20,8 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    /// Recognises a file, in any encoding and with any line ends.
-    pub fn recognise(path: &Path, content: &[u8]) -> Option<Self> {
-        let text = unix_lines(&decode(content).0);
+    /// Recognises a text that holds nothing but the settings.
+    pub(super) fn of_text(text: &str) -> Option<Self> {
         let lines: Vec<&str> = text
             .lines()
             .map(str::trim)
@@ -36,7 +33,7 @@ impl FileKind {
         };
 
         if lines.first().is_some_and(|first| first.starts_with('{'))
-            && let Some(kind) = kind_of_json(&text)
+            && let Some(kind) = kind_of_json(text)
         {
             Some(kind)
         } else if is_stack(&lines) {
@@ -46,14 +43,13 @@ impl FileKind {
         } else if most_lines(is_hosts_entry) {
             Some(Self::Hosts)
         } else {
-            // dockerd would read a file of this name, however damaged it is.
-            (path.file_name()? == "daemon.json").then_some(Self::DaemonJson)
+            None
         }
     }
 }
 
 /// False for empty lines, for comments (also `!` in a properties file), and for the directives and separators of YAML.
-fn is_significant(line: &str) -> bool {
+pub(super) fn is_significant(line: &str) -> bool {
     !line.is_empty()
         && !line.starts_with(['#', '!', '%'])
         && !line.starts_with("//")
@@ -80,32 +76,28 @@ fn kind_of_json(text: &str) -> Option<FileKind> {
     {
         return Some(FileKind::Stack);
     }
-    // An object is a daemon.json if at least half of its keys are options, even if they are misspelled with `_` for `-`.
-    let options = object
-        .keys()
-        .filter(|key| is_daemon_option(&key.replace('_', "-")))
-        .count();
-    (options * 2 >= object.len()).then_some(FileKind::DaemonJson)
+    has_mostly_daemon_options(&object).then_some(FileKind::DaemonJson)
 }
 
 fn is_stack(lines: &[&str]) -> bool {
-    let Some(first) = lines.first().and_then(|line| yaml_key(line)) else {
-        return false;
-    };
-    let starts_like_stack = first.starts_with("x-")
-        || [
-            "version", "name", "services", "networks", "volumes", "secrets", "configs", "include",
-        ]
-        .contains(&first);
-    starts_like_stack && lines.iter().any(|line| yaml_key(line) == Some("services"))
+    lines.first().is_some_and(|first| begins_stack(first))
+        && lines.iter().any(|line| yaml_key(line) == Some("services"))
 }
 
-fn yaml_key(line: &str) -> Option<&str> {
+/// Whether the line has a key with which a stack file may begin.
+pub(super) fn begins_stack(line: &str) -> bool {
+    const TOP_KEYS: [&str; 8] = [
+        "version", "name", "services", "networks", "volumes", "secrets", "configs", "include",
+    ];
+    yaml_key(line).is_some_and(|key| key.starts_with("x-") || TOP_KEYS.contains(&key))
+}
+
+pub(super) fn yaml_key(line: &str) -> Option<&str> {
     Some(line.split_once(':')?.0.trim_matches(['"', '\'', ' ']))
 }
 
 /// `docker service logs nifi` also begins its lines with `nifi.`, so the key must have no space or `@`.
-fn is_nifi_property(line: &str) -> bool {
+pub(super) fn is_nifi_property(line: &str) -> bool {
     let key = line
         .strip_prefix("nifi.")
         .and_then(|rest| rest.split_once(['=', ':']));
@@ -113,7 +105,7 @@ fn is_nifi_property(line: &str) -> bool {
 }
 
 /// An access log also begins its lines with an address, so all other words must be names.
-fn is_hosts_entry(line: &str) -> bool {
+pub(super) fn is_hosts_entry(line: &str) -> bool {
     let is_name = |word: &&str| {
         word.chars()
             .all(|letter| letter.is_alphanumeric() || "-_.".contains(letter))

@@ -15,7 +15,7 @@ impl Diagnosis {
         override_severity(&mut out, policy);
 
         // No check is called complete here, because that only matters for the notes, which are dropped.
-        let (excuses, _notes) = policy.excuses(&out.found, self.header.taken, |_| false);
+        let (excuses, _notes) = policy.ignore_reason(&out.found, self.header.taken, |_| false);
         let is_counted: Vec<bool> = excuses.iter().map(Option::is_none).collect();
         self.verdicts.push(verdict(
             &out,

@@ -8,9 +8,10 @@ use swarm_facts::engine::Version;
 use swarm_facts::{Host, Sourced};
 use swarm_model::conditions::{Cause, Layer};
 use swarm_model::engine::tested::has_untested_layout;
-use swarm_model::vitals::{Health, Part, Vital, Vitals};
+use swarm_model::vitals::{Component, Health, Vital, Vitals};
 use swarm_model::{
-    CheckContext, Condition, Finding, Findings, Grounds, Meta, Risk, Role, Severity, Subject,
+    CausalLinks, CheckContext, Condition, EvidenceKind, Finding, Findings, Meta, Risk, Severity,
+    Subject,
 };
 use tracing::debug;
 
@@ -65,10 +66,9 @@ fn leave_starting_services_undecided(shown: &mut [&mut Findings<'_>], vitals: &V
         .flat_map(|out| &out.unknown)
         .map(|(subject, _)| subject.clone())
         .collect();
-    for vital in vitals
-        .iter()
-        .filter(|vital| matches!(vital.part, Part::Service(_)) && vital.health == Health::Starting)
-    {
+    for vital in vitals.iter().filter(|vital| {
+        matches!(vital.part, Component::Service(_)) && vital.health == Health::Starting
+    }) {
         if let Some(gap) = vital.gap()
             && !already_undecided.contains(&vital.part.subject())
         {
@@ -90,7 +90,7 @@ fn reconcile_finding(
         return false;
     }
     // A measurement can only overrule a failure that the check has inferred.
-    if finding.grounds != Some(Grounds::Inferred) {
+    if finding.grounds != Some(EvidenceKind::Inferred) {
         return true;
     }
 
@@ -123,7 +123,7 @@ fn is_seen_working(measurements: &[(&Vital, Health)]) -> bool {
 fn doubt_untested_layouts(out: &mut Findings<'_>, vitals: &Vitals, ctx: &CheckContext<'_>) {
     for finding in &mut out.found {
         let is_inferred_from_layout = finding.severity == Severity::Error
-            && finding.grounds == Some(Grounds::Inferred)
+            && finding.grounds == Some(EvidenceKind::Inferred)
             && finding.broken().any(Condition::is_engine_layout);
         if !is_inferred_from_layout {
             continue;
@@ -212,9 +212,13 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
 
 /// Leaves a warning about what the check found, without its claim and without a remedy that interrupts anything.
 fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
-    finding.restate(format!("{}, but {}", check.title, working.part.success()));
+    let success = working.part.success_headline();
+    finding.restate(swarm_model::headline!("{}, but {}", check.title, success));
+    if working.part.subject() != finding.subject {
+        finding.may_omit_subject();
+    }
     finding.severity = finding.severity.min(Severity::Warning);
-    finding.role = Role::NONE;
+    finding.role = CausalLinks::NONE;
     finding
         .remedy
         .take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
@@ -228,7 +232,7 @@ fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
 /// If the explanation is only a warning, it becomes an error.
 fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
     let findings: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
-    let mut explained = BTreeSet::<&Part>::new();
+    let mut explained = BTreeSet::<&Component>::new();
     let mut raised_to_error = BTreeSet::new();
     for (part, positions) in vitals.explanations(&findings) {
         let has_error = positions

@@ -20,9 +20,9 @@ use swarm_facts::bundle::{ArtifactStatus, Entry, Manifest};
 use swarm_facts::{FactGroup, GapReason};
 use swarm_model::apps::app_member::unread_settings;
 use swarm_model::conditions::observe::{self, Observer};
-use swarm_model::conditions::{Cause, Model};
+use swarm_model::conditions::{Cause, ConditionModel};
 use swarm_model::vitals::Vitals;
-use swarm_model::{CheckContext, Finding, Findings, Severity};
+use swarm_model::{CheckContext, Condition, Finding, Findings, Severity};
 
 /// What a run leaves out if it asks only the engine's API.
 pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewalls, overlay traffic, daemon.json and the engine's log were not examined; \
@@ -30,6 +30,34 @@ pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewa
 
 const IDLE_WORKER: &str =
     "no task runs here, and a worker cannot see whether it is listed as Down; ask on a manager";
+
+/// On a host without Docker, that is the whole answer. A join or a stack is another question, which such a host may well ask.
+fn skip_without_docker(outs: &mut [&mut Findings<'_>], ctx: &CheckContext<'_>) {
+    let snapshot = ctx.snapshot;
+    let [host] = snapshot.hosts.as_slice() else {
+        return;
+    };
+    let asks_more = host.join.peek().is_some() || snapshot.stack.peek().is_some();
+    let is_about_engine = |out: &Findings<'_>| {
+        out.meta.role.shows.contains(&Condition::Engine) && !out.found.is_empty()
+    };
+    let Ok(engine) = host.engine.get() else {
+        return;
+    };
+    if asks_more
+        || !swarm_checks::engine::lacks_docker(host)
+        || !outs.iter().any(|out| is_about_engine(out))
+    {
+        return;
+    }
+    for out in outs.iter_mut().filter(|out| !is_about_engine(out)) {
+        out.found.clear();
+        out.unknown = vec![(
+            host.into(),
+            engine.not_applicable("Docker is not installed"),
+        )];
+    }
+}
 
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
@@ -49,6 +77,7 @@ pub(super) fn conclude(
     observed.splice(0..0, observe::node_list(snapshot));
     let mut vitals = Vitals::new(ctx, links);
     let mut outs: Vec<&mut Findings<'_>> = results.iter_mut().map(|(out, _)| out).collect();
+    skip_without_docker(&mut outs, ctx);
     follow_vitals(&mut outs, &vitals, &policy.selection, ctx);
     let has_postponed = too_early::separate_starting_from_broken(outs, &observed, ctx);
 
@@ -83,7 +112,7 @@ pub(super) fn conclude(
             .iter()
             .any(|(out, _)| out.meta.id == id && has_seen_everything(out, header.vantage))
     };
-    let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
+    let (ignore_reasons, ignore_notes) = policy.ignore_reason(&found, manifest.taken, is_complete);
     let is_counted: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
     let counting: Vec<&Finding> = found
         .iter()
@@ -97,7 +126,7 @@ pub(super) fn conclude(
 
     // Group the findings under their root causes.
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
-    let model = Model {
+    let model = ConditionModel {
         ctx,
         observed: &observed,
         found: &found,
@@ -135,7 +164,7 @@ pub(super) fn conclude(
     }
 
     let is_root = !manifest.unprivileged;
-    let secrets = MountedSecrets::new(ctx, is_root);
+    let secrets = MountedSecrets::new(ctx, &vitals, is_root);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(outside_selection);
     if header.vantage == Vantage::Api {

@@ -1,7 +1,7 @@
 //! Decides which hosts are judged together, under which names, and whose view of the swarm counts.
 
 use super::host_notes;
-use super::profile::{Profile, group_by, names};
+use super::profile::{HostSummary, group_by, names};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ pub(super) struct Gathered {
 }
 
 impl Gathered {
-    pub(super) fn new(inputs: Vec<Profile>) -> Self {
+    pub(super) fn new(inputs: Vec<HostSummary>) -> Self {
         let mut notes = Vec::new();
         let mut host_indexes = vec![None; inputs.len()];
         let mut profiles = Vec::new();
@@ -68,12 +68,15 @@ impl Gathered {
 }
 
 /// Keeps only the latest profile of each machine. Returns them sorted by name, each with its index in the input.
-fn latest_per_machine(inputs: Vec<Profile>, notes: &mut Vec<String>) -> Vec<(usize, Profile)> {
-    let mut inputs: Vec<(usize, Profile)> = inputs.into_iter().enumerate().collect();
+fn latest_per_machine(
+    inputs: Vec<HostSummary>,
+    notes: &mut Vec<String>,
+) -> Vec<(usize, HostSummary)> {
+    let mut inputs: Vec<(usize, HostSummary)> = inputs.into_iter().enumerate().collect();
     inputs
         .sort_by(|(_, left), (_, right)| (&left.host, left.taken).cmp(&(&right.host, right.taken)));
 
-    let mut kept: Vec<(usize, Profile)> = Vec::new();
+    let mut kept: Vec<(usize, HostSummary)> = Vec::new();
     for (index, profile) in inputs {
         // The profiles are sorted by name, so those with the same name are at the end of `kept`.
         let same_machine = kept
@@ -94,7 +97,7 @@ fn latest_per_machine(inputs: Vec<Profile>, notes: &mut Vec<String>) -> Vec<(usi
 }
 
 /// Findings identify a machine by its name, so a second `node1` becomes `node1 (2)`.
-fn make_names_unique(profiles: &mut [Profile]) {
+fn make_names_unique(profiles: &mut [HostSummary]) {
     let mut counts = BTreeMap::new();
     for profile in profiles {
         let number = counts.entry(profile.host.clone()).or_insert(0);
@@ -114,14 +117,14 @@ struct SwarmRank {
 }
 
 /// Returns the ID of the swarm to judge.
-fn choose_swarm(profiles: &[Profile]) -> Option<String> {
+fn choose_swarm(profiles: &[HostSummary]) -> Option<String> {
     group_by(profiles, |profile| &profile.cluster)
         .into_iter()
         .max_by_key(|(id, members)| rank_swarm(id, members, profiles))
         .map(|(id, _)| id.to_owned())
 }
 
-fn rank_swarm(id: &str, members: &[&Profile], profiles: &[Profile]) -> SwarmRank {
+fn rank_swarm(id: &str, members: &[&HostSummary], profiles: &[HostSummary]) -> SwarmRank {
     let outsider_addrs: BTreeSet<IpAddr> = profiles
         .iter()
         .filter_map(|profile| profile.identity.as_ref())
@@ -151,7 +154,7 @@ fn rank_swarm(id: &str, members: &[&Profile], profiles: &[Profile]) -> SwarmRank
 }
 
 /// Returns the index of the host with the best view of the swarm. The first of equal hosts wins.
-fn choose_lead(profiles: &[Profile], swarm: Option<&str>) -> usize {
+fn choose_lead(profiles: &[HostSummary], swarm: Option<&str>) -> usize {
     let best = profiles.iter().enumerate().max_by_key(|&(index, profile)| {
         let is_member = profile.cluster.as_deref() == swarm;
         (is_member, profile.authority(), Reverse(index))
@@ -159,7 +162,7 @@ fn choose_lead(profiles: &[Profile], swarm: Option<&str>) -> usize {
     best.map_or(0, |(index, _)| index)
 }
 
-fn build_roster(profiles: Vec<Profile>, swarm: Option<&str>) -> Roster {
+fn build_roster(profiles: Vec<HostSummary>, swarm: Option<&str>) -> Roster {
     let mut examined = Vec::new();
     let mut known = Vec::new();
     let mut strangers = Vec::new();

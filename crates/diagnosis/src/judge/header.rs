@@ -47,8 +47,10 @@ pub struct Header {
     /// How many nodes run tasks that were not examined from inside.
     pub other_task_nodes: usize,
     /// The names of those nodes.
+    #[doc(hidden)]
     pub other_task_node_names: Vec<NodeName>,
     /// Whether only a worker without a running task was examined. Nothing there shows that the managers list it as Ready.
+    #[doc(hidden)]
     pub is_idle_worker: bool,
 }
 

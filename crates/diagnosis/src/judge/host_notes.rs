@@ -1,7 +1,7 @@
 //! Notes on anything unusual about the hosts that are judged together.
 
 use super::config_drift;
-use super::profile::{Profile, group_by};
+use super::profile::{HostSummary, group_by};
 use std::collections::BTreeSet;
 use swarm_facts::{SignedDuration, Timestamp};
 
@@ -15,7 +15,7 @@ pub(super) const NO_MANAGER: &str =
 /// A value that is compared between hosts.
 struct Property {
     name: &'static str,
-    value_of: fn(&Profile) -> &Option<String>,
+    value_of: fn(&HostSummary) -> &Option<String>,
     /// Why the value matters.
     effect: &'static str,
 }
@@ -46,7 +46,7 @@ const SHOULD_BE_EQUAL: [Property; 2] = [
     },
 ];
 
-pub(super) fn duplicate_bundle(earlier: &Profile, later: &Profile) -> String {
+pub(super) fn duplicate_bundle(earlier: &HostSummary, later: &HostSummary) -> String {
     format!(
         "{} is there twice, taken at {} and at {}: the later one counts",
         later.host,
@@ -55,7 +55,7 @@ pub(super) fn duplicate_bundle(earlier: &Profile, later: &Profile) -> String {
     )
 }
 
-pub(super) fn shared_node_ids(profiles: &[Profile]) -> Vec<String> {
+pub(super) fn shared_node_ids(profiles: &[HostSummary]) -> Vec<String> {
     let mut notes = Vec::new();
     for (id, hosts) in group_by(profiles, |profile| &profile.node_id) {
         let machines: BTreeSet<_> = hosts.iter().map(|host| &host.macs).collect();
@@ -75,7 +75,7 @@ pub(super) fn shared_node_ids(profiles: &[Profile]) -> Vec<String> {
 }
 
 /// Names the hosts that are in another swarm than the `chosen` one.
-pub(super) fn other_swarms(profiles: &[Profile], chosen: Option<&str>) -> Vec<String> {
+pub(super) fn other_swarms(profiles: &[HostSummary], chosen: Option<&str>) -> Vec<String> {
     let mut notes = Vec::new();
     for (id, hosts) in group_by(profiles, |profile| &profile.cluster) {
         if Some(id) == chosen {
@@ -97,7 +97,7 @@ pub(super) fn other_swarms(profiles: &[Profile], chosen: Option<&str>) -> Vec<St
 }
 
 /// Notes values that differ but should be equal, and values that are equal but should differ.
-pub(super) fn inconsistencies(profiles: &[Profile]) -> Vec<String> {
+pub(super) fn inconsistencies(profiles: &[HostSummary]) -> Vec<String> {
     let mut notes = Vec::new();
     notes.extend(time_spread(profiles));
     notes.extend(differing_options(profiles));
@@ -110,7 +110,7 @@ pub(super) fn inconsistencies(profiles: &[Profile]) -> Vec<String> {
     notes
 }
 
-fn time_spread(profiles: &[Profile]) -> Option<String> {
+fn time_spread(profiles: &[HostSummary]) -> Option<String> {
     let first = profiles.iter().min_by_key(|profile| profile.taken)?;
     let last = profiles.iter().max_by_key(|profile| profile.taken)?;
     let seconds = last.taken.duration_since(first.taken).as_secs();
@@ -128,7 +128,7 @@ fn time_spread(profiles: &[Profile]) -> Option<String> {
     ))
 }
 
-fn differing_options(profiles: &[Profile]) -> Option<String> {
+fn differing_options(profiles: &[HostSummary]) -> Option<String> {
     let options: Vec<_> = profiles
         .iter()
         .filter_map(|profile| Some((profile.host.as_str(), profile.options.as_ref()?)))
@@ -151,7 +151,7 @@ fn differing_options(profiles: &[Profile]) -> Option<String> {
     ))
 }
 
-fn shared_values(property: &Property, profiles: &[Profile]) -> Vec<String> {
+fn shared_values(property: &Property, profiles: &[HostSummary]) -> Vec<String> {
     let Property { name, effect, .. } = property;
     group_by(profiles, property.value_of)
         .into_values()
@@ -162,13 +162,13 @@ fn shared_values(property: &Property, profiles: &[Profile]) -> Vec<String> {
 }
 
 /// Whether the hosts are really several nodes. Two with the same node ID or the same address may be one node that was seen twice.
-fn has_distinct_nodes(hosts: &[&Profile]) -> bool {
+fn has_distinct_nodes(hosts: &[&HostSummary]) -> bool {
     hosts
         .windows(2)
         .any(|pair| pair[0].node_id != pair[1].node_id && pair[0].addr != pair[1].addr)
 }
 
-fn differing_values(property: &Property, profiles: &[Profile]) -> Option<String> {
+fn differing_values(property: &Property, profiles: &[HostSummary]) -> Option<String> {
     let Property { name, effect, .. } = property;
     let values: Vec<String> = group_by(profiles, property.value_of)
         .into_iter()
@@ -177,7 +177,7 @@ fn differing_values(property: &Property, profiles: &[Profile]) -> Option<String>
     (values.len() > 1).then(|| format!("the {name} is {}: {effect}", values.join(" and ")))
 }
 
-fn list_hosts(hosts: &[&Profile]) -> String {
+fn list_hosts(hosts: &[&HostSummary]) -> String {
     let names: Vec<_> = hosts.iter().map(|profile| profile.host.as_str()).collect();
     list_names(&names)
 }

@@ -8,7 +8,7 @@ use swarm_facts::{Host, Snapshot};
 use swarm_model::CheckContext;
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::{self, Observer};
-use swarm_model::vitals::{Vital, sampled_links};
+use swarm_model::vitals::{Vital, sampled_links, untried_vips};
 
 /// The nodes and the paths between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,7 +89,7 @@ const SAMPLED_PATHS: usize = 3;
 pub(super) struct HostMeasurements {
     /// The conditions that were seen to hold or to fail.
     pub(super) observed: Vec<Observation>,
-    /// The measured health of links between nodes.
+    /// The measured health of links between nodes, and the VIPs that could not be tried.
     pub(super) links: Vec<Vital>,
 }
 
@@ -102,6 +102,7 @@ pub(super) fn observe_host(
 ) -> Vec<PathsTo> {
     let HostMeasurements { observed, links } = measured;
     links.extend(sampled_links(host, ctx, host_count));
+    links.extend(untried_vips(host));
     observed.extend(observe::host(host));
 
     let observer = Observer::on(host);

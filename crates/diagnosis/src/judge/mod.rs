@@ -4,11 +4,11 @@ mod added;
 mod by_vitals;
 mod conclude;
 mod config_drift;
+mod examined_host;
 mod gather;
 mod header;
 mod host_notes;
 mod map;
-mod member;
 mod mounted_secrets;
 mod open_questions;
 mod outcome;
@@ -36,25 +36,25 @@ use swarm_model::{Check, CheckContext};
 
 pub use crate::policy::Extent;
 pub(crate) use conclude::LIMITS_OF_API;
+pub use examined_host::ExaminedHost;
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, MapNode, Role};
-pub use member::Member;
 pub use mounted_secrets::MountedSecrets;
 pub use open_questions::{NO_SWARM, NOT_SEEN};
 pub use outcome::Outcome;
-pub use profile::{Profile, names};
+pub use profile::{HostSummary, names};
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
-pub use service_map::{Branch, Mapped, ServiceMap};
+pub use service_map::{Branch, MappedService, ServiceMap};
 pub use sighting::{Requested, Sighting};
 pub use swarm::{judge_each, judge_swarm};
 pub use swarm_model::conditions::Cause;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
-pub use self::MapNode as Spot;
+pub use self::{ExaminedHost as Member, MapNode as Spot, MappedService as Mapped};
 
 /// Runs the checks that the policy selects, and those that may find their causes.
-pub fn judge<'a>(
+pub fn run_checks<'a>(
     checks: impl IntoIterator<Item = &'a dyn Check>,
     snapshot: &Snapshot,
     manifest: &Manifest,

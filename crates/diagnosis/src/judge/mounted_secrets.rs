@@ -6,6 +6,7 @@ use super::sighting::sources;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::service::{Changed, Service, Task};
 use swarm_facts::{FactGroup, TaskState};
+use swarm_model::vitals::{Component, Vitals};
 use swarm_model::{CheckContext, Finding, Subject};
 
 /// The kinds of facts that have the output of programs and of their health checks.
@@ -16,9 +17,13 @@ const WITH_OUTPUT: [FactGroup; 4] = [
     FactGroup::Programs,
 ];
 
-/// What is known about the secrets of each service, by its name.
+/// What is known about the secrets of each service.
 #[derive(Clone, Debug, Default)]
-pub struct MountedSecrets(BTreeMap<String, Mounted>);
+pub struct MountedSecrets {
+    by_service: BTreeMap<String, Mounted>,
+    /// Each client, with a service that it uses.
+    calls: BTreeSet<(String, String)>,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mounted {
@@ -29,7 +34,7 @@ enum Mounted {
 }
 
 impl MountedSecrets {
-    pub(super) fn new(ctx: &CheckContext<'_>, is_root: bool) -> Self {
+    pub(super) fn new(ctx: &CheckContext<'_>, vitals: &Vitals, is_root: bool) -> Self {
         let examined: BTreeSet<_> = ctx
             .snapshot
             .hosts
@@ -61,7 +66,16 @@ impl MountedSecrets {
             };
             by_service.insert(service.name.clone(), mounted);
         }
-        Self(by_service)
+        let calls = vitals.iter().filter_map(|vital| match &vital.part {
+            Component::Route(to) | Component::Dependency(to)
+                if by_service.contains_key(&to.server) =>
+            {
+                Some((to.client.clone(), to.server.clone()))
+            }
+            _ => None,
+        });
+        let calls = calls.collect();
+        Self { by_service, calls }
     }
 
     /// Whether the texts of a finding may quote a program that has secrets, or whose mounts are not known.
@@ -77,11 +91,21 @@ impl MountedSecrets {
                 .iter()
                 .any(|need| WITH_OUTPUT.contains(need))
         });
-        let is_known_to_have_no_secrets = |name: &str| self.0.get(name) == Some(&Mounted::Nothing);
-        (reads_output || has_output(finding))
-            && !self
-                .involved_services(finding)
-                .all(is_known_to_have_no_secrets)
+        if !reads_output && !has_output(finding) {
+            return false;
+        }
+
+        let mut suspects = BTreeSet::from_iter(involved_services(finding));
+        if suspects.is_empty() && has_output(finding) {
+            // A finding about a node may quote any program on it.
+            suspects.extend(self.by_service.keys().map(String::as_str));
+        }
+        // A client may repeat what its server has answered.
+        let calls = self.calls.iter();
+        let called = calls.filter(|(client, _)| suspects.contains(client.as_str()));
+        let servers = Vec::from_iter(called.map(|(_, server)| server.as_str()));
+        let mut suspects = suspects.into_iter().chain(servers);
+        suspects.any(|name| self.by_service.get(name) != Some(&Mounted::Nothing))
     }
 
     /// A warning for the reader, if these findings rest on output that could not be cleaned.
@@ -92,7 +116,7 @@ impl MountedSecrets {
         self.warning(
             findings
                 .filter(|finding| has_output(finding))
-                .flat_map(|finding| self.involved_services(finding)),
+                .flat_map(involved_services),
         )
     }
 
@@ -103,26 +127,20 @@ impl MountedSecrets {
     ) -> Option<String> {
         let unread = services
             .into_iter()
-            .filter(|name| self.0.get(*name) == Some(&Mounted::Unreadable))
+            .filter(|name| self.by_service.get(*name) == Some(&Mounted::Unreadable))
             .collect::<BTreeSet<_>>();
         let names = Vec::from_iter(unread).join(", ");
         (!names.is_empty()).then(|| format!("quoted log lines of {names} may contain mounted secrets, which the doctor could not read and remove"))
     }
+}
 
-    /// The services that a finding is about, and those that its summary names.
-    fn involved_services<'a>(&'a self, finding: &'a Finding) -> impl Iterator<Item = &'a str> {
-        let subjects = finding
-            .places()
-            .chain(&finding.needs)
-            .filter_map(|place| match place {
-                Subject::Service(name) => Some(name.as_str()),
-                _ => None,
-            });
-        let words = finding
-            .summary
-            .split(|char: char| !char.is_alphanumeric() && !"-_".contains(char));
-        subjects.chain(words.filter(|word| self.0.contains_key(*word)))
-    }
+/// The services that a finding is about, and those that its explanation rests on.
+fn involved_services(finding: &Finding) -> impl Iterator<Item = &str> {
+    let places = finding.affected_subjects().chain(&finding.needs);
+    places.filter_map(|place| match place {
+        Subject::Service(name) => Some(name.as_str()),
+        _ => None,
+    })
 }
 
 /// After a rollback, the output is from tasks with the previous spec, so that spec's secrets count too.

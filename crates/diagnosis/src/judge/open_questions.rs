@@ -13,7 +13,7 @@ use swarm_facts::bundle::{ArtifactStatus, Manifest};
 use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source, Vantage};
 use swarm_model::apps::app_member::{Member, visible_members};
 use swarm_model::conditions::Cause;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{CheckContext, Severity, Subject};
 
 /// The id under which reports list such questions.
@@ -258,7 +258,7 @@ fn find_untried_link(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap
         let mut links = diagnosis
             .vitals
             .iter()
-            .filter(|vital| matches!(vital.part, Part::Link { .. }) && topic.has_vital(vital));
+            .filter(|vital| matches!(vital.part, Component::Link { .. }) && topic.has_vital(vital));
         if links.clone().all(|link| link.health == Health::NotTried)
             && let Some(link) = links.next()
         {

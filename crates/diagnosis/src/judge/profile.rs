@@ -1,7 +1,7 @@
 //! The few facts about each host that are needed before any host is judged.
 
 use super::config_drift::{self, Options};
-use super::member::Member;
+use super::examined_host::ExaminedHost;
 use super::particulars::{self, non_empty};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use swarm_model::members::identity::{Identity, identities_known_to};
 
 /// A summary of one host: which node it is, and which other nodes it knows.
 #[derive(Clone, Debug)]
-pub struct Profile {
+pub struct HostSummary {
     pub(super) host: NodeName,
     pub(super) taken: Timestamp,
     pub(super) identity: Option<Identity>,
@@ -61,7 +61,7 @@ const PROFILED: [FactGroup; 9] = [
     FactGroup::DaemonJson,
 ];
 
-impl Profile {
+impl HostSummary {
     /// The profile of a node whose bundle is read again when it is judged.
     ///
     /// Discards the artifacts outside the `PROFILED` groups first, so that no time is spent parsing facts that a profile does not use.
@@ -75,11 +75,11 @@ impl Profile {
         bundle
             .artifacts
             .retain(|artifact, _| wanted.contains(artifact.as_str()));
-        Self::of(&Member::of(bundle))
+        Self::of(&ExaminedHost::of(bundle))
     }
 
-    pub fn of(member: &Member) -> Self {
-        let Member { snapshot, manifest } = member;
+    pub fn of(member: &ExaminedHost) -> Self {
+        let ExaminedHost { snapshot, manifest } = member;
         let host = snapshot.hosts.first();
         let node_id = host.and_then(particulars::node_id);
         let nodes = snapshot.nodes.items();
@@ -128,7 +128,7 @@ impl Profile {
 }
 
 /// The names of nodes by address. Each host knows its own name, and managers know all.
-pub fn names(profiles: &[Profile]) -> BTreeMap<IpAddr, NodeName> {
+pub fn names(profiles: &[HostSummary]) -> BTreeMap<IpAddr, NodeName> {
     let mut names = BTreeMap::new();
     for (addr, name) in profiles.iter().flat_map(|profile| &profile.listed) {
         names.entry(*addr).or_insert_with(|| name.clone());
@@ -161,10 +161,10 @@ pub fn names(profiles: &[Profile]) -> BTreeMap<IpAddr, NodeName> {
 
 /// Groups the hosts by one of their values, and leaves out those that lack it.
 pub(super) fn group_by(
-    profiles: &[Profile],
-    value_of: fn(&Profile) -> &Option<String>,
-) -> BTreeMap<&str, Vec<&Profile>> {
-    let mut groups: BTreeMap<&str, Vec<&Profile>> = BTreeMap::new();
+    profiles: &[HostSummary],
+    value_of: fn(&HostSummary) -> &Option<String>,
+) -> BTreeMap<&str, Vec<&HostSummary>> {
+    let mut groups: BTreeMap<&str, Vec<&HostSummary>> = BTreeMap::new();
     for profile in profiles {
         if let Some(value) = value_of(profile) {
             groups.entry(value).or_default().push(profile);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_facts::{FactGroup, Gap, GapReason};
 use swarm_model::conditions::{Cause, Observation};
-use swarm_model::vitals::{Part, Vital, Vitals};
+use swarm_model::vitals::{Component, Vital, Vitals};
 use swarm_model::{Finding, Severity, Step, Str, Subject};
 
 /// The id under which reports list the nodes that were to be examined and were not.
@@ -204,7 +204,7 @@ impl Diagnosis {
         let workload_vitals = self
             .vitals
             .iter()
-            .filter(|vital| !matches!(vital.part, Part::Node(_) | Part::Link { .. }));
+            .filter(|vital| !matches!(vital.part, Component::Node(_) | Component::Link { .. }));
         workload_vitals.filter(move |vital| can_report_timeout && vital.is_awaited())
     }
 

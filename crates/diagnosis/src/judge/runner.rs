@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 use swarm_facts::{FactGroup, Gap, GapReason, Source, parallel};
-use swarm_model::Grounds;
+use swarm_model::EvidenceKind;
 use swarm_model::{Check, CheckContext, Finding, Findings, Subject};
 
 /// The result of a check, and how long it took.
@@ -71,7 +71,7 @@ pub(super) fn run_check<'c>(
         finding.grounds = if finding.outages.is_empty() {
             check.grounds()
         } else {
-            Some(Grounds::Inferred)
+            Some(EvidenceKind::Inferred)
         };
     }
     out

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::NodeName;
 use swarm_facts::service::Service;
 use swarm_model::conditions::State;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Severity, Subject};
 
@@ -15,16 +15,16 @@ const MAX_SERVICES_WITH_CONNECTIONS: usize = 300;
 #[derive(Clone, Debug, Default)]
 pub struct ServiceMap {
     /// In the order of their names.
-    pub services: Vec<Mapped>,
+    pub services: Vec<MappedService>,
     /// The proxies that are plain containers on the examined nodes.
-    pub proxies: Vec<Mapped>,
+    pub proxies: Vec<MappedService>,
     /// The number of overlay networks.
     pub networks: usize,
 }
 
 /// One service.
 #[derive(Clone, Debug)]
-pub struct Mapped {
+pub struct MappedService {
     /// Its name.
     pub name: String,
     /// The node of each running task.
@@ -39,7 +39,7 @@ pub struct Mapped {
     pub calls: BTreeMap<usize, State>,
 }
 
-impl Mapped {
+impl MappedService {
     /// A service with an error is broken. One that only lacks tasks is unknown.
     pub fn state(&self) -> State {
         match self.error {
@@ -53,7 +53,7 @@ impl Mapped {
 /// A service in a tree that begins where requests enter.
 pub struct Branch<'a> {
     /// The service.
-    pub service: &'a Mapped,
+    pub service: &'a MappedService,
     /// The state of the connection to it; `None` at a root.
     pub hop: Option<State>,
     /// The services that this one connects to. Empty if they appear earlier in the trees.
@@ -100,7 +100,7 @@ impl ServiceMap {
                 state.running.len()
             };
             let ports: BTreeSet<_> = service.ports.iter().map(|port| port.published).collect();
-            services.push(Mapped {
+            services.push(MappedService {
                 name: service.name.clone(),
                 tasks: state.nodes.clone(),
                 wanted,
@@ -113,9 +113,9 @@ impl ServiceMap {
         let mut proxies = Vec::new();
         for proxy in plain_proxy_names(ctx)
             .into_iter()
-            .filter_map(|name| ClientService::called(name, ctx))
+            .filter_map(|name| RunningWorkload::called(name, ctx))
         {
-            proxies.push(Mapped {
+            proxies.push(MappedService {
                 name: proxy.name.to_owned(),
                 tasks: Vec::from_iter(proxy.container.map(|(_, node)| node.clone())),
                 wanted: 1,

@@ -11,7 +11,7 @@ use super::map::{HostMeasurements, PathsTo, observe_host};
 use super::runner::run_check;
 use super::scattered::note_scattered_causes;
 use super::{Diagnosis, Header, Map, header};
-use super::{Member, Profile};
+use super::{ExaminedHost, HostSummary};
 use crate::policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -44,11 +44,11 @@ const SWARM_WIDE_INDEX: usize = usize::MAX;
 /// Runs the checks over several hosts, and returns their common snapshot as well; `None` without any host.
 pub fn judge_swarm<'a>(
     checks: impl IntoIterator<Item = &'a dyn Check>,
-    members: Vec<Member>,
+    members: Vec<ExaminedHost>,
     policy: &Policy,
 ) -> Option<(Snapshot, Diagnosis)> {
-    let profiles = members.iter().map(Profile::of).collect();
-    let read = |judge: &mut dyn FnMut(Member)| {
+    let profiles = members.iter().map(HostSummary::of).collect();
+    let read = |judge: &mut dyn FnMut(ExaminedHost)| {
         members.into_iter().for_each(judge);
         Ok::<(), Infallible>(())
     };
@@ -62,9 +62,9 @@ pub fn judge_swarm<'a>(
 ///
 /// # Errors
 /// Those of `read`.
-pub fn judge_each<'a, M: Into<Member> + Send, E>(
+pub fn judge_each<'a, M: Into<ExaminedHost> + Send, E>(
     checks: impl IntoIterator<Item = &'a dyn Check>,
-    profiles: Vec<Profile>,
+    profiles: Vec<HostSummary>,
     read: impl FnOnce(&mut dyn FnMut(M)) -> Result<(), E>,
     policy: &Policy,
 ) -> Result<Option<(Snapshot, Diagnosis)>, E> {
@@ -182,7 +182,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
     }
 
     /// Judges hosts from the queue until it is closed.
-    fn work<M: Into<Member>>(
+    fn work<M: Into<ExaminedHost>>(
         &self,
         queue: &Mutex<mpsc::Receiver<(usize, M)>>,
         judged: &Mutex<Progress<'a>>,
@@ -247,8 +247,8 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
     }
 
     /// Runs the checks of one host, and drops the facts that no other check reads.
-    fn judge_host(&self, host_index: usize, member: Member) -> Option<JudgedHost<'a>> {
-        let Member {
+    fn judge_host(&self, host_index: usize, member: ExaminedHost) -> Option<JudgedHost<'a>> {
+        let ExaminedHost {
             mut snapshot,
             mut manifest,
         } = member;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use swarm_facts::GapReason;
-use swarm_model::conditions::{Model, Observation};
+use swarm_model::conditions::{ConditionModel, Observation};
 use swarm_model::settling::Settling;
 use swarm_model::tasks::state::Phase;
 use swarm_model::{CheckContext, Finding, Findings, Severity, Subject};
@@ -55,7 +55,7 @@ fn postpone_symptoms(
     let mut has_postponed = false;
     let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
-    let model = Model {
+    let model = ConditionModel {
         ctx,
         observed,
         found: &found,

@@ -3,7 +3,7 @@
 use swarm_model::apps::unread_settings::UnreadSettings;
 use swarm_model::conditions::Cause;
 use swarm_model::phrase::counted;
-use swarm_model::{Depth, Severity};
+use swarm_model::{ExplanationDepth, Severity};
 
 /// Points each unexplained failure of such a service at its node. Returns a note on the other services.
 pub(super) fn point_at_nodes(causes: &mut [Cause], unread: &[UnreadSettings]) -> Option<String> {
@@ -16,8 +16,8 @@ pub(super) fn point_at_nodes(causes: &mut [Cause], unread: &[UnreadSettings]) ->
         {
             let root = &mut cause.finding;
             let is_symptom = root.role.explains.is_empty() && !root.role.shows.is_empty();
-            let is_unexplained =
-                root.known_error.is_none() && (is_symptom || root.depth < Depth::Setting);
+            let is_unexplained = root.known_error.is_none()
+                && (is_symptom || root.depth < ExplanationDepth::Setting);
             if root.subject == settings.subject() && is_unexplained {
                 root.unsettled = Some(format!("The cause may be in a file: {settings}."));
                 root.unread_on.clone_from(&settings.nodes);

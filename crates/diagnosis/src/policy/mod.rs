@@ -224,7 +224,7 @@ impl Policy {
 
     /// Returns for each finding why it is ignored, if it is, and notes on old ids, expired rules and resolved findings.
     /// `is_complete` says whether the check with that id saw everything.
-    pub(crate) fn excuses(
+    pub(crate) fn ignore_reason(
         &self,
         found: &[Finding],
         taken: Timestamp,

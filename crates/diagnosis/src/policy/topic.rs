@@ -8,8 +8,8 @@ use swarm_facts::FactGroup;
 use swarm_model::apps::app_member::visible_members;
 use swarm_model::conditions::Layer;
 use swarm_model::conditions::condition_of_flow;
-use swarm_model::vitals::{Channel, Health, Part, Vital, Vitals};
-use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role, Subject};
+use swarm_model::vitals::{Channel, Component, Health, Vital, Vitals};
+use swarm_model::{CausalLinks, CheckContext, Condition, Finding, Flow, Meta, Subject};
 
 #[derive(Deserialize)]
 struct Table {
@@ -102,14 +102,14 @@ impl Topic {
     /// Whether this vital answers the topic's question.
     pub(crate) fn has_vital(&self, vital: &Vital) -> bool {
         match &vital.part {
-            Part::Link { channel, .. } => self.channels.contains(channel),
-            Part::Route(_) | Part::Dependency(_) => {
+            Component::Link { channel, .. } => self.channels.contains(channel),
+            Component::Route(_) | Component::Dependency(_) => {
                 let is_about_vip = self.has_condition(Condition::Vip)
                     && vital.hops().any(|hop| hop.condition == Condition::Vip);
                 is_about_vip || (self.hosts_file && vital.fails_by_hosts_file)
             }
-            Part::Control => self.has_condition(Condition::Quorum),
-            Part::Member { program, .. } => self
+            Component::Control => self.has_condition(Condition::Quorum),
+            Component::Member { program, .. } => self
                 .program
                 .as_ref()
                 .is_some_and(|name| name.eq_ignore_ascii_case(program)),
@@ -121,16 +121,16 @@ impl Topic {
     pub(crate) fn is_doubted_by(&self, vital: &Vital) -> bool {
         match &vital.part {
             // A manager cannot probe its own port from a worker. It only sees that the heartbeats have stopped.
-            Part::Node(_) => {
+            Component::Node(_) => {
                 self.channels.contains(&Channel::Manager)
                     && vital.state() == swarm_model::conditions::State::Broken
             }
             // /etc/hosts and DNS disagree, but no probe has shown whether the connection works.
-            Part::Route(_) | Part::Dependency(_) => {
+            Component::Route(_) | Component::Dependency(_) => {
                 self.hosts_file && vital.fails_by_hosts_file && vital.health == Health::NotTried
             }
             // The port fails on a node that was not examined, so the rules of that node may be at fault.
-            Part::Port { .. } => {
+            Component::Port { .. } => {
                 self.has_condition(Condition::ForwardRules) && vital.fails_on_unexamined_node()
             }
             // A step on the way has failed, but the vital as a whole is not known to be broken.
@@ -142,7 +142,7 @@ impl Topic {
         }
     }
 
-    fn covers_check(&self, check: &str, role: Role) -> bool {
+    fn covers_check(&self, check: &str, role: CausalLinks) -> bool {
         let category = check.split('/').next();
         self.checks
             .iter()
@@ -185,7 +185,7 @@ impl Topic {
     }
 
     fn is_about_network(&self, finding: &Finding) -> bool {
-        finding.places().any(
+        finding.affected_subjects().any(
             |place| matches!(place, Subject::Network(name) if Some(name) == self.network.as_ref()),
         )
     }
@@ -203,7 +203,9 @@ impl Topic {
         is_its_error
             || app_instances.iter().any(|instance| {
                 instance.program.name == program
-                    && finding.places().any(|place| *place == instance.subject())
+                    && finding
+                        .affected_subjects()
+                        .any(|place| *place == instance.subject())
             })
     }
 }

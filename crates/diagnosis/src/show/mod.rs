@@ -8,17 +8,21 @@ mod service;
 mod settings;
 mod sheet;
 
-pub use sheet::{Row, Section, Sheet};
+pub use sheet::{FactSheet, Row, Section};
 
 use crate::Examination;
 use sheet::{join_present, row};
 use std::collections::BTreeSet;
 use swarm_facts::{Host, Timestamp};
-use swarm_model::paths::{ClientService, client_services};
+use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::{CheckContext, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 use swarm_terminal::text::{cut_end, duration};
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::FactSheet as Sheet;
 
 /// The most columns of one value.
 const MAX_VALUE_COLUMNS: usize = 400;
@@ -31,14 +35,14 @@ struct SheetBuilder<'a> {
     examination: &'a Examination,
     ctx: CheckContext<'a>,
     /// The services and plain containers, each with the servers that it connects to.
-    client_services: Vec<ClientService<'a>>,
+    client_services: Vec<RunningWorkload<'a>>,
 }
 
 /// The sheet of the object with this name, or that of the swarm. `volume/data` says which kind is meant.
 ///
 /// # Errors
 /// If nothing has that name.
-pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, ExpectedError> {
+pub fn show(name: Option<&str>, examination: &Examination) -> Result<FactSheet, ExpectedError> {
     let builder = SheetBuilder::new(examination);
     let Some(typed) = name else {
         return Ok(builder.sheet(Heading::Swarm, String::new(), builder.swarm()));
@@ -74,7 +78,7 @@ pub fn logs(
     name: &str,
     containing: &str,
     examination: &Examination,
-) -> Result<Sheet, ExpectedError> {
+) -> Result<FactSheet, ExpectedError> {
     let builder = SheetBuilder::new(examination);
     let (kind, name) = builder.find(name)?;
     let section = match kind {
@@ -133,7 +137,7 @@ impl Heading {
     }
 }
 
-impl Sheet {
+impl FactSheet {
     /// Each value of the field `kind`.
     pub const KINDS: &'static [&'static str] = Heading::WORDS;
 }
@@ -143,7 +147,7 @@ impl<'a> SheetBuilder<'a> {
         let ctx = CheckContext::new(&examination.snapshot);
         Self {
             examination,
-            client_services: client_services(&ctx, |_, _| ()),
+            client_services: running_workloads(&ctx, |_, _| ()),
             ctx,
         }
     }
@@ -239,7 +243,7 @@ impl<'a> SheetBuilder<'a> {
     }
 
     /// Completes a sheet: drops empty sections, masks secrets and shortens long texts.
-    fn sheet(&self, heading: Heading, name: String, mut sections: Vec<Section>) -> Sheet {
+    fn sheet(&self, heading: Heading, name: String, mut sections: Vec<Section>) -> FactSheet {
         sections.retain(|section| !section.rows.is_empty());
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
@@ -248,7 +252,7 @@ impl<'a> SheetBuilder<'a> {
                 *text = cut_end(&withheld.mask(text), MAX_VALUE_COLUMNS, ascii_only).into_owned();
             }
         }
-        Sheet {
+        FactSheet {
             kind: heading.word(),
             name,
             taken: self.ctx.snapshot.taken,
@@ -261,7 +265,7 @@ impl<'a> SheetBuilder<'a> {
             .examination
             .diagnosis
             .all_findings()
-            .filter(|finding| finding.places().any(&is_about));
+            .filter(|finding| finding.affected_subjects().any(&is_about));
         Section::up_to(
             MAX_FINDINGS,
             "Findings",

@@ -5,7 +5,7 @@ use super::sheet::{Row, Section, join_present, row};
 use swarm_facts::NodeName;
 use swarm_facts::connection::Client;
 use swarm_facts::connection::routes::{Route, RouteTable};
-use swarm_model::paths::{ClientService, listening, place_of, stopped_container};
+use swarm_model::paths::{RunningWorkload, listening, place_of, stopped_container};
 
 const MAX_ROUTES: usize = 200;
 
@@ -49,7 +49,7 @@ impl SheetBuilder<'_> {
     pub(super) fn plain_container(
         &self,
         name: &str,
-        client_service: Option<&ClientService<'_>>,
+        client_service: Option<&RunningWorkload<'_>>,
     ) -> Section {
         let rows = if let Some(workload) = client_service
             && workload.is_plain()

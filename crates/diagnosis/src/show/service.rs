@@ -1,6 +1,6 @@
 //! A service as it runs: its tasks, its connections, its use of limits and its data.
 //!
-//! A [`ClientService`] is a service or a plain container, with the servers that it connects to.
+//! A [`RunningWorkload`] is a service or a plain container, with the servers that it connects to.
 
 use super::sheet::{Row, Section, join_present, row};
 use super::{SheetBuilder, log, settings};
@@ -12,7 +12,7 @@ use swarm_facts::detail::Detail;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::Subject;
-use swarm_model::paths::{ClientService, Server, listening};
+use swarm_model::paths::{RunningWorkload, Server, listening};
 use swarm_model::tasks::usage::usage_of;
 use swarm_terminal::text::count;
 
@@ -39,7 +39,7 @@ impl<'a> SheetBuilder<'a> {
             sections.push(self.tasks(service));
         }
         sections.push(self.plain_container(name, client_service));
-        if let Some(table) = client_service.and_then(ClientService::routing) {
+        if let Some(table) = client_service.and_then(RunningWorkload::routing) {
             sections.push(super::proxy::routes(table));
         }
 
@@ -151,7 +151,7 @@ impl<'a> SheetBuilder<'a> {
     fn rows_from_inside_tasks(
         &self,
         name: &str,
-        client_service: Option<&ClientService<'a>>,
+        client_service: Option<&RunningWorkload<'a>>,
     ) -> Vec<Row> {
         let mut rows = Vec::new();
         let containers = self.hosts().flat_map(|host| {
@@ -174,7 +174,7 @@ impl<'a> SheetBuilder<'a> {
         &self,
         name: &str,
         container: &Container,
-        client_service: Option<&ClientService<'a>>,
+        client_service: Option<&RunningWorkload<'a>>,
     ) -> Vec<Row> {
         let Some((_, usage)) =
             usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
@@ -358,7 +358,7 @@ fn container_rows(node: &NodeName, container: &Container) -> Vec<Row> {
     rows
 }
 
-fn request_rows(client_service: Option<&ClientService<'_>>) -> Vec<Row> {
+fn request_rows(client_service: Option<&RunningWorkload<'_>>) -> Vec<Row> {
     let Some((client, _)) = client_service.and_then(|client| client.log_source) else {
         return Vec::new();
     };

@@ -7,7 +7,7 @@ const DEFAULT_MAX_ROWS: usize = 30;
 
 /// The facts about one object.
 #[derive(Debug, Serialize)]
-pub struct Sheet {
+pub struct FactSheet {
     /// `service`, `stack`, `node`, `network`, `volume` or `swarm`.
     pub kind: &'static str,
     /// Its whole name.

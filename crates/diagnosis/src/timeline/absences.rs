@@ -2,7 +2,7 @@
 //!
 //! A [`Sign`] is a log line with a known meaning, such as the start of dockerd. A period without an end still lasts.
 
-use super::Proof;
+use super::EpisodeRecord;
 use super::period::{Period, after, group_by_time};
 use super::records::{NodeHistory, Records};
 use super::signs::{Sign, SignKind};
@@ -23,7 +23,7 @@ pub(super) struct Absence {
     pub(super) node: String,
     pub(super) period: Period,
     pub(super) seen: Seen,
-    pub(super) proof: Proof,
+    pub(super) proof: EpisodeRecord,
 }
 
 /// How the absence showed.
@@ -257,13 +257,13 @@ fn lost_session(
 struct StateChange<'a> {
     node_id: &'a str,
     is_down: bool,
-    proof: Proof,
+    proof: EpisodeRecord,
 }
 
 /// Finds the periods from when the managers marked a node Down until its next session.
 fn marked_down(records: &Records<'_>) -> Vec<Absence> {
     let mut absences = Vec::new();
-    let mut ongoing: BTreeMap<&str, Proof> = BTreeMap::new();
+    let mut ongoing: BTreeMap<&str, EpisodeRecord> = BTreeMap::new();
     for change in state_changes(records) {
         if change.is_down {
             ongoing.entry(change.node_id).or_insert(change.proof);
@@ -289,7 +289,7 @@ fn marked_down(records: &Records<'_>) -> Vec<Absence> {
     absences
 }
 
-fn down_until(node: String, proof: Proof, end: Option<Timestamp>) -> Absence {
+fn down_until(node: String, proof: EpisodeRecord, end: Option<Timestamp>) -> Absence {
     Absence {
         node,
         period: Period {

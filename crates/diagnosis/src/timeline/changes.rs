@@ -2,7 +2,7 @@
 
 use super::period::{Period, group_by_time};
 use super::records::Records;
-use super::{Episode, Kind, Proof};
+use super::{Episode, EpisodeRecord, Kind};
 use std::collections::{BTreeMap, HashMap};
 use swarm_facts::SignedDuration;
 use swarm_facts::service::{Service, Task};
@@ -206,7 +206,7 @@ fn reconstruct_updates(service: &Service, tasks: &[&Task], records: &Records<'_>
             period.end = None;
         }
 
-        let proof = Proof {
+        let proof = EpisodeRecord {
             at: period.start,
             source: format!("docker service ps {}", service.name),
             text,

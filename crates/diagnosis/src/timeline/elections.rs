@@ -5,7 +5,7 @@
 use super::period::{Period, group_overlapping};
 use super::records::{NodeHistory, Records};
 use super::signs::SignKind;
-use super::{Episode, Kind, Proof};
+use super::{Episode, EpisodeRecord, Kind};
 use std::collections::BTreeMap;
 use swarm_facts::SignedDuration;
 use swarm_model::conditions::Condition;
@@ -19,7 +19,7 @@ struct Vacancy<'a> {
     period: Period,
     /// The raft ID of the next leader.
     next: Option<&'a str>,
-    proof: Proof,
+    proof: EpisodeRecord,
 }
 
 pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {

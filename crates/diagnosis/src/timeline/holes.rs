@@ -4,7 +4,7 @@ use super::clocks::corrected;
 use super::period::after;
 use super::records::{NodeHistory, Records};
 use super::signs::SignKind;
-use super::{Hole, Window};
+use super::{TimelineGap, Window};
 use swarm_facts::log::Log;
 use swarm_facts::{SignedDuration, Timestamp};
 use swarm_model::phrase::and_more;
@@ -15,7 +15,7 @@ const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 /// A log may end this long before the end of the timeline without a remark.
 const MAX_MISSING_END_SECS: i64 = 60;
 
-pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<Hole> {
+pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<TimelineGap> {
     let mut holes = Vec::new();
     for history in &records.histories {
         match history.host.log.get() {
@@ -50,8 +50,8 @@ pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<Hole> {
     holes
 }
 
-fn swarm_hole(text: impl Into<String>) -> Hole {
-    Hole {
+fn swarm_hole(text: impl Into<String>) -> TimelineGap {
+    TimelineGap {
         node: None,
         what: text.into(),
         at: None,
@@ -59,15 +59,19 @@ fn swarm_hole(text: impl Into<String>) -> Hole {
 }
 
 /// A report prints the time after the text, so the text may end in "at" or "before".
-fn node_hole(history: &NodeHistory<'_>, text: impl Into<String>, at: Option<Timestamp>) -> Hole {
-    Hole {
+fn node_hole(
+    history: &NodeHistory<'_>,
+    text: impl Into<String>,
+    at: Option<Timestamp>,
+) -> TimelineGap {
+    TimelineGap {
         node: Some(history.name.clone()),
         what: text.into(),
         at,
     }
 }
 
-fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
+fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<TimelineGap> {
     let on_common_clock = |at| corrected(at, history.ahead_ms);
     let mut holes = Vec::new();
 
@@ -112,7 +116,7 @@ fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<Hol
     holes
 }
 
-fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<Hole> {
+fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<TimelineGap> {
     let Ok(events) = history.host.events.get() else {
         return Some(node_hole(history, "events were not read", None));
     };
@@ -131,7 +135,7 @@ fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<Hole> {
         .then(|| node_hole(history, "events are missing before", Some(recorded_from)))
 }
 
-fn clock_caveat(history: &NodeHistory<'_>) -> Option<Hole> {
+fn clock_caveat(history: &NodeHistory<'_>) -> Option<TimelineGap> {
     let text = match history.ahead_ms {
         Some(0) => return None,
         Some(ahead) => {

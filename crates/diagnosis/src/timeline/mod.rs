@@ -25,6 +25,10 @@ use serde::Serialize;
 use swarm_facts::{Fact, FactGroup, Snapshot, Timestamp};
 use swarm_model::conditions::Condition;
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{EpisodeRecord as Proof, TimelineGap as Hole};
+
 /// The most lines of evidence of an episode.
 const MAX_PROOFS: usize = 6;
 
@@ -48,7 +52,7 @@ pub struct Timeline {
     /// In the order of their starts.
     pub episodes: Vec<Episode>,
     /// What it cannot show.
-    pub holes: Vec<Hole>,
+    pub holes: Vec<TimelineGap>,
 }
 
 /// One thing that happened.
@@ -69,7 +73,7 @@ pub struct Episode {
     /// What followed from it.
     pub effects: Vec<String>,
     /// The first records of it.
-    pub evidence: Vec<Proof>,
+    pub evidence: Vec<EpisodeRecord>,
     /// The lowest condition that was broken, or may have been.
     #[serde(skip)]
     broken: Option<Condition>,
@@ -103,7 +107,7 @@ pub enum Kind {
 
 /// A record of an episode.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct Proof {
+pub struct EpisodeRecord {
     /// Its time.
     pub at: Timestamp,
     /// The log or command that the record comes from.
@@ -114,7 +118,7 @@ pub struct Proof {
 
 /// Something that the timeline cannot show.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct Hole {
+pub struct TimelineGap {
     /// The node that it is about.
     pub node: Option<String>,
     /// What is missing. The time, if there is one, completes the sentence.
@@ -145,7 +149,7 @@ impl Episode {
         }
     }
 
-    fn with(mut self, proof: Proof) -> Self {
+    fn with(mut self, proof: EpisodeRecord) -> Self {
         self.evidence.push(proof);
         self
     }

@@ -3,7 +3,7 @@
 use super::clocks::{corrected, skews};
 use super::period::Period;
 use super::signs::{self, Sign, SignKind};
-use super::{Proof, period};
+use super::{EpisodeRecord, period};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::events::Event;
 use swarm_facts::log::Program;
@@ -120,7 +120,7 @@ impl<'a> Records<'a> {
             .filter_map(move |event| Some((event, event.changes.get(&key)?.as_str())))
     }
 
-    pub(super) fn proof(&self, event: &Event) -> Proof {
+    pub(super) fn proof(&self, event: &Event) -> EpisodeRecord {
         let changes: Vec<_> = event
             .changes
             .iter()
@@ -133,7 +133,7 @@ impl<'a> Records<'a> {
             self.name(&event.id),
             changes.join(" ")
         );
-        Proof {
+        EpisodeRecord {
             at: event.at,
             source: "docker events".into(),
             text: text.trim_end().to_owned(),
@@ -198,8 +198,8 @@ impl<'a> NodeHistory<'a> {
         troubles.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    pub(super) fn proof(&self, sign: &Sign<'_>) -> Proof {
-        Proof {
+    pub(super) fn proof(&self, sign: &Sign<'_>) -> EpisodeRecord {
+        EpisodeRecord {
             at: sign.at,
             source: format!("log of {}", self.name),
             text: sign.line.text(),

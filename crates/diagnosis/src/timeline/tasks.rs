@@ -3,10 +3,10 @@
 use super::period::{Period, group_by_time};
 use super::records::Records;
 use super::signs::SignKind;
-use super::{Episode, Kind, Proof};
+use super::{Episode, EpisodeRecord, Kind};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use swarm_catalogue::{Kind as Error, shows};
+use swarm_catalogue::{ErrorClass as Error, has_error};
 use swarm_facts::service::Task;
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::conditions::Condition;
@@ -28,7 +28,7 @@ struct Failure {
     task: String,
     service: String,
     node: Option<String>,
-    proof: Proof,
+    proof: EpisodeRecord,
     error: String,
 }
 
@@ -288,7 +288,7 @@ fn find_failures(records: &Records<'_>) -> Vec<Failure> {
             continue;
         };
         let service = records.service_name(task.service.as_str());
-        let proof = Proof {
+        let proof = EpisodeRecord {
             at,
             source: format!("docker service ps {service}"),
             text: task.error.clone(),
@@ -319,7 +319,7 @@ fn describe_cause(failure: &Failure, records: &Records<'_>) -> String {
         .map(|history| history.signs_within(kill_period))
         .unwrap_or_default();
 
-    if shows(Error::Unhealthy, error) {
+    if has_error(Error::Unhealthy, error) {
         "its health check failed".to_owned()
     } else if signs_around_kill
         .iter()

@@ -8,14 +8,14 @@ use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::conditions::observe::workload;
-use swarm_model::paths::{ClientService, client_service_meant};
-use swarm_model::vitals::{Connection, Health, Part, Vital, Vitals};
+use swarm_model::paths::{RunningWorkload, client_service_meant};
+use swarm_model::vitals::{Component, Connection, Health, Vital, Vitals};
 use swarm_model::{CheckContext, Severity};
 use swarm_model::{Condition, Finding, Subject};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
-    pub(super) fn client_service(&self, name: &str) -> Option<&'v ClientService<'a>> {
+    pub(super) fn client_service(&self, name: &str) -> Option<&'v RunningWorkload<'a>> {
         self.client_services.iter().find(|client_service| {
             client_service.name == name
                 || client_service
@@ -24,7 +24,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         })
     }
 
-    pub(super) fn show_local_tasks(&mut self, client_service: &ClientService<'a>) {
+    pub(super) fn show_local_tasks(&mut self, client_service: &RunningWorkload<'a>) {
         let has_shown_replicas = self.show_replicas(client_service.name);
         if !has_shown_replicas {
             // Without the list of services, one container does not show that its service has all its tasks.
@@ -214,7 +214,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             let is_proxy_fault =
                 finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded);
             // A fault of a proxy that names no single connection affects all its routes to the server.
-            let breaks_route = matches!(vital.part, Part::Route(_))
+            let breaks_route = matches!(vital.part, Component::Route(_))
                 && is_proxy_fault
                 && finding.connections.is_empty()
                 && finding.cuts_off(&server);
@@ -243,7 +243,7 @@ pub(super) fn server_out_of_service<'a>(
     /// A task that has run for so long keeps a server in service, even if the other replicas crash.
     const STEADY_AGE: SignedDuration = SignedDuration::from_secs(60);
 
-    let Part::Dependency(dependency) = &connection.part else {
+    let Component::Dependency(dependency) = &connection.part else {
         return None;
     };
     let health = vitals.of_service(&dependency.server)?.health;

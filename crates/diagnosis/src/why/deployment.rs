@@ -4,6 +4,9 @@
 
 mod lines;
 mod patience;
+mod streak;
+
+pub use streak::Streak;
 
 use super::explanation::mask_secrets;
 use super::{AnswerBuilder, Explanation, Hop, State};
@@ -15,11 +18,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration, Vantage};
-use swarm_model::paths::client_services;
+use swarm_model::paths::running_workloads;
 use swarm_model::phrase::join_names;
 use swarm_model::requests::sent_requests;
 use swarm_model::tasks::state::changed_at;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{CheckContext, Finding, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
@@ -77,7 +80,7 @@ impl Deployment {
             .filter(|service| service.stack() == Some(name))
             .collect();
         if named_services.is_empty() {
-            named_services.extend(CheckContext::new(&examination.snapshot).service_meant(name));
+            named_services.extend(CheckContext::new(&examination.snapshot).resolve_service(name));
         }
         let Some(newest) = named_services
             .iter()
@@ -161,6 +164,14 @@ impl Deployment {
         Progress { answer, is_final }
     }
 
+    /// The most tasks that one of its services runs. Any of them may be behind a URL.
+    pub fn most_replicas(&self, examination: &Examination) -> u64 {
+        let ctx = CheckContext::new(&examination.snapshot);
+        let deployed = self.deployed(&ctx).into_iter();
+        let running = deployed.map(|service| ctx.state_of(service).running.len());
+        running.max().unwrap_or(0) as u64
+    }
+
     /// Takes the lines about URLs out of an answer in which everything holds.
     pub fn take_url_hops(&self, progress: &mut Progress) -> Vec<Hop> {
         let hops = &mut progress.answer.hops;
@@ -178,7 +189,7 @@ impl Deployment {
     fn lines(&self, diagnosis: &Diagnosis, ctx: &CheckContext<'_>) -> Vec<Line> {
         let deployed = self.deployed(ctx);
         let found = findings_about(&deployed, diagnosis);
-        let workloads = client_services(ctx, |_, _| ());
+        let workloads = running_workloads(ctx, |_, _| ());
         let mut builder = AnswerBuilder::new(ctx, &workloads, diagnosis, &found);
         let patience = Patience::new(&deployed, self.survival, diagnosis, ctx);
 
@@ -250,7 +261,7 @@ impl Deployment {
         let deployed = self.deployed(&ctx);
         let names = BTreeSet::from_iter(deployed.iter().map(|service| &service.name));
         let dependencies = diagnosis.vitals.iter().filter(
-            |vital| matches!(&vital.part, Part::Dependency(to) if names.contains(&to.client)),
+            |vital| matches!(&vital.part, Component::Dependency(to) if names.contains(&to.client)),
         );
 
         let mut caveats = Vec::new();
@@ -285,7 +296,7 @@ fn findings_about(deployed: &[&Service], diagnosis: &Diagnosis) -> Vec<Finding> 
     let own = BTreeSet::from_iter(deployed.iter().map(|service| service.name.as_str()));
     let mut needed = own.clone();
     for vital in diagnosis.vitals.iter() {
-        if let Part::Dependency(to) = &vital.part
+        if let Component::Dependency(to) = &vital.part
             && own.contains(to.client.as_str())
         {
             needed.insert(&to.server);
@@ -293,7 +304,7 @@ fn findings_about(deployed: &[&Service], diagnosis: &Diagnosis) -> Vec<Finding> 
     }
 
     let is_of_others = |finding: &Finding| {
-        let blamed = Vec::from_iter(finding.places().chain(&finding.needs));
+        let blamed = Vec::from_iter(finding.affected_subjects().chain(&finding.needs));
         // It is not enough that a proxy's routes lead there, because a wrong port may be the proxy's own mistake.
         let blames_other_backend = |backend: &Subject| {
             let is_other = service_name(backend).is_some_and(|name| {

@@ -11,7 +11,7 @@ use swarm_facts::host::Protocol;
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::entrance::unpublished_port;
 use swarm_model::phrase::{counted, join_names};
-use swarm_model::vitals::{Channel, Health, Part, Vital};
+use swarm_model::vitals::{Channel, Component, Health, Vital};
 use swarm_model::{Condition, Severity, Subject};
 
 /// More nodes than this are counted instead of named.
@@ -109,7 +109,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// Adds the findings about a port to the answer. An error that no hop shows gets a hop of its own.
     fn show_port_findings(&mut self, vital: &Vital) {
-        let Part::Port { port, .. } = vital.part else {
+        let Component::Port { port, .. } = vital.part else {
             return;
         };
         // A failed probe of a port that shows no sign of use does not count as a failure.
@@ -140,7 +140,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
     /// Shows why the mesh of a node does not reach the tasks on others.
     fn show_broken_overlay(&mut self, node: &NodeName) {
         let is_overlay_from_node = |link: &Vital| match &link.part {
-            Part::Link { from, channel, .. } => from == node && *channel == Channel::Overlay,
+            Component::Link { from, channel, .. } => from == node && *channel == Channel::Overlay,
             _ => false,
         };
         if let Some(link) = self
@@ -174,6 +174,15 @@ impl<'v> AnswerBuilder<'_, 'v> {
             hop.detail = format!("on {place}");
         }
         self.answer.hops.push(hop);
+    }
+
+    /// Adds a hop for an error that stops clients from outside, which the probes from this node do not meet.
+    pub(super) fn show_error_on_way_in(&mut self, port: u16, workload: &str) {
+        let way = WayIn::new(port, Some(workload), None, self.ctx);
+        let mut found = self.model.found.iter();
+        if found.any(|finding| finding.severity == Severity::Error && way.is_blocked_by(finding)) {
+            self.show_way_in(port, Some(workload), None);
+        }
     }
 
     /// Adds a hop where a node stops the clients of a port, or may do so.

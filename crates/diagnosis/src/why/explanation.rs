@@ -7,7 +7,7 @@ use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::{GapReason, NodeName, Snapshot};
 use swarm_model::conditions::observe::Observer;
-use swarm_model::requests::{Visit, visits};
+use swarm_model::requests::{UrlProbes, visits};
 use swarm_model::{CheckContext, Condition, shell_quote};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -61,7 +61,7 @@ impl Explanation {
                 vantage: diagnosis.header.host.clone(),
                 at: diagnosis.header.taken,
             };
-            let seen = observer.reads(Condition::Access, subject.clone(), Err(gap.clone()));
+            let seen = observer.observation(Condition::Access, subject.clone(), Err(gap.clone()));
             self.hops
                 .push(Hop::new(format!("{subject} is examined"), seen));
             // The run has already tried to examine more, so suggesting other nodes would not help.
@@ -231,7 +231,7 @@ fn find_visit<'a>(
     question: &Question,
     typed: &str,
     ctx: &CheckContext<'a>,
-) -> (Option<Visit<'a>>, Option<String>) {
+) -> (Option<UrlProbes<'a>>, Option<String>) {
     let url = match question {
         Question::Url(url) => url,
         Question::Port(_) => {

@@ -24,7 +24,7 @@ mod service;
 mod way_in;
 mod words;
 
-pub use deployment::{Deployment, Progress};
+pub use deployment::{Deployment, Progress, Streak};
 pub use explanation::{Explanation, explain};
 pub use question::Question;
 pub use swarm_model::conditions::{Hop, State};
@@ -33,9 +33,9 @@ use crate::judge::Diagnosis;
 use std::collections::BTreeSet;
 use swarm_facts::NodeName;
 use swarm_model::conditions::observe::workload;
-use swarm_model::conditions::{Evaluation, Model, Observation, Statement};
-use swarm_model::paths::{ClientService, client_services};
-use swarm_model::requests::Visit;
+use swarm_model::conditions::{ConditionModel, Evaluation, Observation, Statement};
+use swarm_model::paths::{RunningWorkload, running_workloads};
+use swarm_model::requests::UrlProbes;
 use swarm_model::vitals::{Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 
@@ -68,8 +68,8 @@ struct UnknownName {
 struct AnswerBuilder<'a, 'v> {
     ctx: &'v CheckContext<'a>,
     /// The services and plain containers, each with the servers that it connects to.
-    client_services: &'v [ClientService<'a>],
-    model: Model<'v>,
+    client_services: &'v [RunningWorkload<'a>],
+    model: ConditionModel<'v>,
     diagnosis: &'v Diagnosis,
     vitals: &'v Vitals,
     answer: WhyAnswer,
@@ -78,12 +78,12 @@ struct AnswerBuilder<'a, 'v> {
 /// Answers a question from a run. `visit` has the requests that it sent for a URL.
 fn answer<'a>(
     question: &Question,
-    visit: Option<&Visit<'a>>,
+    visit: Option<&UrlProbes<'a>>,
     ctx: &CheckContext<'a>,
     diagnosis: &Diagnosis,
 ) -> Result<WhyAnswer, UnknownName> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let client_services = client_services(ctx, |_, _| ());
+    let client_services = running_workloads(ctx, |_, _| ());
     let mut builder = AnswerBuilder::new(ctx, &client_services, diagnosis, &found);
 
     match (question, visit) {
@@ -101,7 +101,7 @@ fn answer<'a>(
         && let Question::Name(name) | Question::Connection { client: name, .. } = question
     {
         builder.set_suspect(
-            ctx.service_meant(name)
+            ctx.resolve_service(name)
                 .map_or(name, |service| &service.name),
         );
     }
@@ -112,14 +112,14 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// `found` has the findings of the run that may become part of an answer.
     fn new(
         ctx: &'v CheckContext<'a>,
-        client_services: &'v [ClientService<'a>],
+        client_services: &'v [RunningWorkload<'a>],
         diagnosis: &'v Diagnosis,
         found: &'v [Finding],
     ) -> Self {
         Self {
             ctx,
             client_services,
-            model: Model {
+            model: ConditionModel {
                 ctx,
                 observed: &diagnosis.observed,
                 found,
@@ -250,7 +250,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             }
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
             self.show_node(node);
-        } else if let Some(service) = ctx.service_meant(name) {
+        } else if let Some(service) = ctx.resolve_service(name) {
             self.show_service(service);
         } else if self.is_removed_container(name) {
             self.show_other_errors(name);
@@ -272,7 +272,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 .any(|finding| finding.subject == subject)
     }
 
-    fn show_container(&mut self, container: &ClientService<'a>) {
+    fn show_container(&mut self, container: &RunningWorkload<'a>) {
         self.show_local_tasks(container);
         for (vital, owner, _) in self.vitals.ports() {
             if owner == container.name && vital.state() == State::Broken {
@@ -332,10 +332,10 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 /// Whether a finding breaks the load balancer that `hop` passes on this network.
 fn is_about_balancer(finding: &Finding, hop: &Observation, network: &str) -> bool {
     let names_any_network = finding
-        .places()
+        .affected_subjects()
         .any(|place| matches!(place, Subject::Network(_)));
     let names_this_network = finding
-        .places()
+        .affected_subjects()
         .any(|place| matches!(place, Subject::Network(name) if name == network));
     let is_on_node = finding.shows_on(&Subject::Node(hop.vantage.clone()));
     let is_about_other_networks = names_any_network && !names_this_network;
@@ -343,14 +343,16 @@ fn is_about_balancer(finding: &Finding, hop: &Observation, network: &str) -> boo
         return false;
     }
 
-    let names_service = finding.places().any(|place| *place == hop.subject);
+    let names_service = finding
+        .affected_subjects()
+        .any(|place| *place == hop.subject);
     finding.breaks_any(&[Condition::Balancer])
         || (names_service && finding.breaks_any(&[Condition::Backends]))
 }
 
 fn is_about(finding: &Finding, service: &str) -> bool {
     finding
-        .places()
+        .affected_subjects()
         .chain(&finding.leads_to)
         .any(|place| matches!(place, Subject::Service(name) if name == service))
 }

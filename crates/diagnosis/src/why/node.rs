@@ -4,7 +4,7 @@ use super::AnswerBuilder;
 use swarm_facts::NodeName;
 use swarm_model::conditions::Layer;
 use swarm_model::conditions::observe::Observer;
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{Condition, Severity, Subject};
 
 /// Each layer, with the wording of its hop if it holds and if it fails.
@@ -63,7 +63,7 @@ impl AnswerBuilder<'_, '_> {
             let evaluation = self.model.evaluate(&conditions, &concerns_node);
             // A layer without observations is left out, unless that is because the node was not examined.
             if evaluation.deciding.is_empty() && !is_examined {
-                self.show(what.clone(), observer.misses_node(conditions[0], node));
+                self.show(what.clone(), observer.not_examined(conditions[0], node));
             }
             self.show_evaluation(what, evaluation);
         }
@@ -91,7 +91,7 @@ impl AnswerBuilder<'_, '_> {
         // Without any error, the node may still have been measured as starting or broken.
         let vital = self
             .vitals
-            .get(&Part::Node(node.clone()))
+            .get(&Component::Node(node.clone()))
             .filter(|vital| matches!(vital.health, Health::Starting | Health::Broken));
         if let Some(vital) = vital
             && !self.has_broken_hop()

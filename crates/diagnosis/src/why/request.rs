@@ -1,6 +1,6 @@
 //! Answers `why URL` after a request was sent, as a list of *hops*: the steps that the request depends on.
 //!
-//! The hops are the published port, the replies, any firewall on the way in, and the backends behind a proxy. A [`Visit`] holds the
+//! The hops are the published port, the replies, any firewall on the way in, and the backends behind a proxy. A [`UrlProbes`] holds the
 //! requests for the URL, and `request.front` is the exchange with the published port.
 
 use super::{AnswerBuilder, State, words};
@@ -9,17 +9,17 @@ use swarm_checks::service::cause::servers_of;
 use swarm_facts::connection::request::{Backend, Reply, Url};
 use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::workload;
-use swarm_model::paths::ClientService;
-use swarm_model::requests::Visit;
-use swarm_model::vitals::{Connection, Part, Vital};
+use swarm_model::paths::RunningWorkload;
+use swarm_model::requests::UrlProbes;
+use swarm_model::vitals::{Component, Connection, Vital};
 use swarm_model::{CheckContext, Condition, Confidence, Finding, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
-    pub(super) fn show_request(&mut self, url: &Url, visit: &Visit<'a>) {
+    pub(super) fn show_request(&mut self, url: &Url, visit: &UrlProbes<'a>) {
         let request = visit.sent.request;
         let server = visit.server();
         let site = self.vitals.iter().find_map(|vital| match &vital.part {
-            Part::Site(site) if site.digest == request.digest => Some((vital, site)),
+            Component::Site(site) if site.digest == request.digest => Some((vital, site)),
             _ => None,
         });
         // Without a measurement of this URL, only the settings can answer.
@@ -58,7 +58,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// A request that arrived settles the doubts about the hops that it passed.
     /// It entered at one node only, so problems of the port on other nodes remain.
-    fn drop_settled_doubts(&mut self, visit: &Visit<'a>) {
+    fn drop_settled_doubts(&mut self, visit: &UrlProbes<'a>) {
         let port = self
             .vitals
             .ports()
@@ -105,7 +105,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// A login page or one good task can hide a broken backend, so what the run has found on the route counts too.
     ///
     /// After a redirect, `first_backends` are those of the URL that was asked for, and `backends` those of the last one.
-    fn show_backends(&mut self, proxy: &str, visit: &Visit<'a>) {
+    fn show_backends(&mut self, proxy: &str, visit: &UrlProbes<'a>) {
         let request = visit.sent.request;
         let mut shown = Vec::new();
         for backends in [&request.first_backends, &request.backends] {
@@ -149,7 +149,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         &mut self,
         vital: &Vital,
         connection: &Connection,
-        visit: &Visit<'a>,
+        visit: &UrlProbes<'a>,
     ) -> Option<Observation> {
         let request = visit.sent.request;
         let has_changed_route = !request.first_backends.is_empty();
@@ -196,7 +196,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 finding,
             );
         } else {
-            if ClientService::failing_replica(name, self.ctx).is_some() {
+            if RunningWorkload::failing_replica(name, self.ctx).is_some() {
                 let reason =
                     "it has just logged an error, and the request did not get past the login";
                 self.show(
@@ -230,7 +230,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Lists the unexamined nodes on which the URL's failure shows, if the cause is only a guess, or if packets are lost or
     /// stopped on the way in.
-    fn add_nodes_to_examine(&mut self, visit: &Visit<'a>) {
+    fn add_nodes_to_examine(&mut self, visit: &UrlProbes<'a>) {
         for cause in &self.diagnosis.findings {
             let Some(url_finding) = cause
                 .findings()
@@ -265,7 +265,10 @@ fn shows_no_fault(connection: &Vital) -> bool {
         && has_all_replicas
 }
 
-fn count_requests_by_target(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> BTreeMap<String, usize> {
+fn count_requests_by_target(
+    visit: &UrlProbes<'_>,
+    ctx: &CheckContext<'_>,
+) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for sent in &visit.all {
         let request = sent.request;
@@ -290,7 +293,7 @@ fn count_requests_by_target(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> BTreeM
 }
 
 /// Says how many requests went where, if there were several, and what they did not test.
-pub(super) fn describe_requests(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+pub(super) fn describe_requests(visit: &UrlProbes<'_>, ctx: &CheckContext<'_>) -> Option<String> {
     let counts = count_requests_by_target(visit, ctx);
     let total: usize = counts.values().sum();
 

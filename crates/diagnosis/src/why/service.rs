@@ -5,7 +5,7 @@ use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::panel::Panel;
 use swarm_facts::service::Service;
 use swarm_model::conditions::observe::{panel, workload};
-use swarm_model::vitals::{Health, Part};
+use swarm_model::vitals::{Component, Health};
 use swarm_model::{Condition, Severity, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
@@ -19,6 +19,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         for (vital, owner, port) in self.vitals.ports() {
             if owner == name && port.protocol == Protocol::Tcp {
                 self.show_path_to_listener(vital);
+                self.show_error_on_way_in(port.port, name);
             }
         }
 
@@ -80,10 +81,9 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Shows the hops of the least healthy member of a clustered application.
     fn show_cluster_member(&mut self, name: &str) {
-        let members = self
-            .vitals
-            .iter()
-            .filter(|vital| matches!(&vital.part, Part::Member { service, .. } if service == name));
+        let members = self.vitals.iter().filter(
+            |vital| matches!(&vital.part, Component::Member { service, .. } if service == name),
+        );
         // `Health` is ordered from the best to the worst.
         if let Some(member) = members.max_by_key(|vital| vital.health) {
             for hop in member.hops() {

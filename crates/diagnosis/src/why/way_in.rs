@@ -90,7 +90,8 @@ impl<'w> WayIn<'w> {
         // Errors of the ingress network or of the MTU depend on the client's address or on the size of the answer. So they
         // count even if a probe has passed.
         if let Some(ingress) = &self.ingress
-            && (finding.places().any(|place| place == ingress) || finding.breaks_any(&[PathMtu]))
+            && (finding.affected_subjects().any(|place| place == ingress)
+                || finding.breaks_any(&[PathMtu]))
         {
             return true;
         }
@@ -113,7 +114,7 @@ impl<'w> WayIn<'w> {
             return breaks_forwarding || finding.breaks_any(&[Egress]);
         }
         let is_about_other_service = finding
-            .places()
+            .affected_subjects()
             .any(|place| matches!(place, Subject::Service(_)));
         breaks_forwarding && !is_about_other_service
     }

@@ -1,14 +1,14 @@
 //! The wording of *hops*, the steps in an answer of `why`: one sentence for a hop that works, and one for a hop that fails.
 
 use swarm_model::conditions::{Observation, Statement};
-use swarm_model::vitals::{Connection, Part};
+use swarm_model::vitals::{Component, Connection};
 use swarm_model::{Condition, Subject};
 
 /// The wording for a whole *vital*: a measured service, port or connection.
-pub(super) fn describe_vital(part: &Part) -> Statement {
+pub(super) fn describe_vital(part: &Component) -> Statement {
     match part {
-        Part::Service(name) => runs(name),
-        Part::Route(connection) | Part::Dependency(connection) => {
+        Component::Service(name) => runs(name),
+        Component::Route(connection) | Component::Dependency(connection) => {
             reaches(&connection.client, &connection.target)
         }
         other => Statement {
@@ -30,7 +30,7 @@ pub(super) fn reaches(client: &str, target: &str) -> Statement {
 }
 
 /// The wording for one hop of a vital.
-pub(super) fn describe_hop(part: &Part, hop: &Observation) -> Statement {
+pub(super) fn describe_hop(part: &Component, hop: &Observation) -> Statement {
     let name = service_name(&hop.subject);
     let node = &hop.vantage;
     let object = hop.object.as_deref();
@@ -48,11 +48,13 @@ pub(super) fn describe_hop(part: &Part, hop: &Observation) -> Statement {
                 "the mesh on {node} cannot reach {name}"
             )
         }
-        (_, Part::Route(connection) | Part::Dependency(connection)) => {
+        (_, Component::Route(connection) | Component::Dependency(connection)) => {
             describe_connection(connection, hop.condition, name)
         }
-        (condition, Part::Port { port, .. }) => describe_port(port.port, condition, name, object),
-        (condition, Part::Member { program, .. }) => {
+        (condition, Component::Port { port, .. }) => {
+            describe_port(port.port, condition, name, object)
+        }
+        (condition, Component::Member { program, .. }) => {
             describe_clustered_app(program, condition, object)
         }
         (condition, _) => describe_request(condition, object),

@@ -3,7 +3,7 @@
 use super::login::Login;
 use crate::request::{ExtraFacts, options};
 use swarm_bundle::{fit, shorten_logs};
-use swarm_collect::Session;
+use swarm_collect::{Options, Program, Session};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_options::Source;
@@ -31,11 +31,16 @@ impl FirstHost {
     pub(super) async fn new(
         source: &Source,
         asked: ExtraFacts,
+        programs: Vec<Program>,
         arguments: &[String],
         keep_program: bool,
     ) -> Result<Self, ExpectedError> {
         let Some(login) = Login::of(source)? else {
-            let session = Session::open(options(source, asked)?).await;
+            let options = Options {
+                programs,
+                ..options(source, asked)?
+            };
+            let session = Session::open(options).await;
             return Ok(Self::Direct(Box::new(session)));
         };
 

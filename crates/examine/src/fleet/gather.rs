@@ -7,14 +7,15 @@ use super::missing::Missing;
 use super::plan::{Plan, Target};
 use super::progress::{Progress, Stage};
 use super::transport::Transport;
-use crate::request::ExtraFacts;
+use crate::request::{ExtraFacts, programs_of};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::path::Path;
 use swarm_bundle::Writer;
-use swarm_diagnosis::judge::Member;
+use swarm_diagnosis::judge::ExaminedHost;
+use swarm_diagnosis::policy::Policy;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{GapReason, Host, NodeName, Snapshot};
 use swarm_options::{Fleet, Source, SshArguments};
@@ -24,7 +25,7 @@ use swarm_terminal::error::ExpectedError;
 #[derive(Debug, Default)]
 pub struct Gathered {
     /// The facts of each node; its bundle was dropped when it arrived.
-    pub members: Vec<Member>,
+    pub members: Vec<ExaminedHost>,
     /// The nodes that were not examined, each with the reason.
     pub missing: Vec<Missing>,
     /// Where commands for each examined host can run, by its hostname.
@@ -51,6 +52,16 @@ pub struct Wanted<'a> {
     pub progress: bool,
 }
 
+/// What is examined besides the facts of the nodes.
+#[derive(Clone, Copy, Default)]
+#[doc(hidden)]
+pub struct Additions<'a> {
+    /// The addresses of further hosts.
+    pub hosts: &'a [IpAddr],
+    /// Its check programs run on this host. Every other node runs those that are installed there.
+    pub policy: Option<&'a Policy>,
+}
+
 /// The outcome of collecting on one node.
 struct Attempt {
     target: Target,
@@ -66,16 +77,17 @@ pub async fn gather(
     asked: ExtraFacts,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
-    gather_with_hosts(source, fleet, asked, wanted, &[]).await
+    gather_with(source, fleet, asked, wanted, Additions::default()).await
 }
 
-/// Examines all nodes, and the hosts at these further addresses.
-pub(crate) async fn gather_with_hosts(
+/// Examines all nodes, with these additions.
+#[doc(hidden)]
+pub async fn gather_with(
     source: &Source,
     fleet: &Fleet,
     asked: ExtraFacts,
     wanted: Wanted<'_>,
-    further_hosts: &[IpAddr],
+    additions: Additions<'_>,
 ) -> Result<Gathered, ExpectedError> {
     // Keeps the watchdog from ending this process while something has to be cleaned up on other hosts.
     let _guard = swarm_os::watchdog::Guard::remote();
@@ -83,14 +95,15 @@ pub(crate) async fn gather_with_hosts(
     let timeout = fleet
         .node_timeout
         .saturating_add(source.listen.unwrap_or_default());
-    let first = FirstHost::new(source, asked, &arguments, fleet.keep).await?;
+    let programs = additions.policy.map(programs_of).unwrap_or_default();
+    let first = FirstHost::new(source, asked, programs, &arguments, fleet.keep).await?;
     let template = choose_ssh_template(fleet, &first);
     // The debug log and the progress lines would both write to standard error.
     let logs_debug = tracing::enabled!(tracing::Level::DEBUG);
     let progress = Progress::start(wanted.progress && !logs_debug);
 
     let membership = first.membership_facts().await;
-    let (mut plan, local) = plan_targets(fleet, &first, &membership, further_hosts)?;
+    let (mut plan, local) = plan_targets(fleet, &first, &membership, additions.hosts)?;
     progress.add_expected(plan.targets().len());
 
     let mut remote = plan.targets().to_vec();
@@ -147,7 +160,7 @@ pub(crate) async fn gather_with_hosts(
         if let Some(writer) = &mut writer {
             writer.machine(&bundle)?;
         }
-        let member = Member::collected(bundle);
+        let member = ExaminedHost::collected(bundle);
 
         // A host that turns out to be another node is judged, but no command may be sent to it.
         let hostname = member.manifest.host.clone();
@@ -158,6 +171,7 @@ pub(crate) async fn gather_with_hosts(
             gathered.reach.push((hostname, reach));
         } else {
             let login = Login {
+                socket: None,
                 template: template.clone(),
                 target,
             };
@@ -276,7 +290,7 @@ async fn collect_on_other_node(transport: &Transport, target: Target, stage: Sta
 }
 
 /// Notices that the address of a node now belongs to another one.
-fn find_identity_mismatch(target: &Target, member: &Member) -> Option<GapReason> {
+fn find_identity_mismatch(target: &Target, member: &ExaminedHost) -> Option<GapReason> {
     let host = member.snapshot.hosts.first()?;
     let id = &host.info.get().ok()?.swarm.node_id;
     let wanted = target.id.as_ref()?;

@@ -24,6 +24,8 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 pub struct Login {
     pub(super) template: SshArguments,
     pub(super) target: Target,
+    /// The engine's socket on that host, if the address names one.
+    pub(super) socket: Option<String>,
 }
 
 /// Collects the facts of the host that the options name: over ssh for an `ssh://` address, and otherwise here.
@@ -87,7 +89,7 @@ impl Login {
         match Self::parse(&url) {
             Some(login) => Ok(Some(login)),
             None => Err(ExpectedError::usage(format!(
-                "{url} is not of the form ssh://[USER@]HOST[:PORT]"
+                "{url} is not of the form ssh://[USER@]HOST[:PORT][/SOCKET]"
             ))),
         }
     }
@@ -97,8 +99,10 @@ impl Login {
         let user = url.username();
         let host = url.host_str()?.trim_matches(['[', ']']);
 
-        let has_path = url.path().len() > "/".len();
-        let has_other_parts = url.password().is_some() || url.query().is_some() || has_path;
+        let socket = Some(url.path()).filter(|path| path.len() > "/".len());
+        // The remote shell reads the path, so it must need no quotes.
+        let is_odd_path = socket.is_some_and(|path| swarm_model::shell_quote(path) != path);
+        let has_other_parts = url.password().is_some() || url.query().is_some() || is_odd_path;
         // A user name is held to the same characters as a host, so that ssh cannot take it for an option.
         let is_user_valid = user.is_empty() || is_host(user);
         if has_other_parts || !is_host(host) || !is_user_valid {
@@ -122,18 +126,34 @@ impl Login {
         Some(Self {
             template: SshArguments(words),
             target,
+            socket: socket.map(str::to_owned),
         })
     }
 
     /// The host's engine, if the account reaches it as the docker command does.
     async fn dial_engine(&self) -> Option<Endpoint> {
         let ssh = Ssh::new(self.template.clone(), TIMEOUT, false, Vec::new()).ok()?;
-        let arguments = ssh.login_arguments(&self.target)?;
+        let mut arguments = ssh.login_arguments(&self.target)?;
+        if let Some(socket) = &self.socket {
+            arguments.extend(["env".to_owned(), format!("DOCKER_HOST=unix://{socket}")]);
+        }
         // Once the copy of this program has been tried, each further try would only be another login.
         if super::pool::knows(&ssh.fill_template(&self.target)?) {
             return None;
         }
         Endpoint::over_ssh(format!("ssh://{}", self.target.addr), arguments).await
+    }
+
+    /// A copy of this program examines the host's own engine, which may not be the one at the socket.
+    fn ensure_own_engine(&self) -> Result<(), ExpectedError> {
+        let other = self.socket.as_deref();
+        match other.filter(|path| !matches!(*path, "/var/run/docker.sock" | "/run/docker.sock")) {
+            None => Ok(()),
+            Some(socket) => Err(ExpectedError::usage(format!(
+                "the socket {socket} on {} can be examined only with --api-only, by an account that may use it",
+                self.target.name
+            ))),
+        }
     }
 
     /// The bundle that the host collects with these arguments.
@@ -143,6 +163,7 @@ impl Login {
         arguments: Vec<String>,
         keep_program: bool,
     ) -> Result<Bundle, ExpectedError> {
+        self.ensure_own_engine()?;
         let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
         let ssh = Ssh::new(
             self.template.clone(),
@@ -187,6 +208,7 @@ impl Login {
         timeout: Duration,
         keep_program: bool,
     ) -> Result<Output, ExpectedError> {
+        self.ensure_own_engine()?;
         let words = command
             .iter()
             .chain(&OWN_ENGINE)
@@ -221,13 +243,19 @@ mod tests {
             words("ssh://[2001:db8::1]:22").unwrap(),
             "-p 22 2001:db8::1"
         );
+        let with_socket = Login::parse("ssh://m1/run/user/1000/docker.sock").unwrap();
+        assert_eq!(
+            with_socket.socket.as_deref(),
+            Some("/run/user/1000/docker.sock")
+        );
+        assert!(with_socket.ensure_own_engine().is_err());
         for wrong in [
             "ssh://",
             "ssh://-oProxyCommand=x",
             "ssh://-x@m1",
             "ssh://a:b@m1",
             "ssh://m1:x",
-            "ssh://m1/a.sock",
+            "ssh://m1/a;b.sock",
         ] {
             assert_eq!(words(wrong), None, "{wrong}");
         }

@@ -22,8 +22,7 @@ mod ssh;
 mod swarm;
 mod transport;
 
-pub(crate) use gather::gather_with_hosts;
-pub use gather::{Gathered, Reach, Wanted, gather};
+pub use gather::{Additions, Gathered, Reach, Wanted, gather, gather_with};
 pub use login::{Login, collect};
 pub use missing::{Missing, report};
 pub use pool::sharing_connections;

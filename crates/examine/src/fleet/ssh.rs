@@ -24,6 +24,10 @@ const ARRIVED_DAMAGED: i32 = 75;
 const REPORT_CODES: [ExitCode; 3] = [ExitCode::Errors, ExitCode::Unknown, ExitCode::Warnings];
 /// The exit code with which ssh reports a failed connection.
 const NOT_CONNECTED: i32 = 255;
+/// What ssh says if it does not know the key of a host, or knows another one.
+const HOST_KEY_REFUSED: &str = "Host key verification failed";
+/// The warning of ssh before that error, if it knows another key of the host.
+const HOST_KEY_CHANGED: &str = "REMOTE HOST IDENTIFICATION HAS CHANGED";
 /// The longest wait for a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -166,6 +170,10 @@ impl Ssh {
         let last_error = Printable::line(last_error).to_string();
 
         let what = match ended.code {
+            Some(NOT_CONNECTED) if last_error.starts_with(HOST_KEY_REFUSED) => {
+                let what = format!("{HOST_KEY_REFUSED}; {}", host_key_advice(&ended.errors));
+                return GapReason::Unreachable { what };
+            }
             Some(NOT_CONNECTED) => return GapReason::Unreachable { what: last_error },
             None => "ssh was ended by a signal".to_owned(),
             // Before it exits with this code, the script prints `uname -m` as its last error line.
@@ -267,5 +275,13 @@ fn combine_refusals(mut refusals: Vec<(Account, GapReason)>) -> GapReason {
     }
     GapReason::Unreachable {
         what: clauses.join("; "),
+    }
+}
+
+fn host_key_advice(errors: &str) -> &'static str {
+    if errors.contains(HOST_KEY_CHANGED) {
+        "the node's key is not the one in known_hosts. Find out why it has changed before you remove the old one with ssh-keygen -R"
+    } else {
+        "log in to the node once with ssh as the same user, and compare the fingerprint before you accept it"
     }
 }

@@ -366,11 +366,31 @@ fn describe_malformed(setting: &Setting) -> Malformed {
         .rsplit("//")
         .next()
         .unwrap_or_default();
+    let name = &setting.name;
+    let guess = Setting {
+        value: meant.to_owned(),
+        ..setting.clone()
+    };
+    let (advice, meant) = if !is_malformed(&guess) {
+        (format!("write {name}={meant}"), Some(guess.value))
+    } else if name.ends_with(".port") {
+        // NiFi does not expand `${PORT:8080}`, but its number is what was meant.
+        let mut words = meant.split(|letter: char| !letter.is_ascii_digit());
+        let port = words.find_map(|word| word.parse::<u16>().ok());
+        let port = port.map_or("PORT".to_owned(), |port| port.to_string());
+        (format!("write a plain number: {name}={port}"), None)
+    } else {
+        let host = meant.split([' ', '=', '/']).next().unwrap_or_default();
+        (
+            format!("write {name}={host}, and give anything else a line of its own"),
+            None,
+        )
+    };
     Malformed {
         setting: setting.clone(),
-        why: format!("takes {:?} for {}", setting.value, setting.name),
-        advice: format!("write {}={meant}", setting.name),
-        meant: Some(meant.to_owned()),
+        why: format!("takes {:?} for {name}", setting.value),
+        advice,
+        meant,
     }
 }
 

@@ -536,6 +536,10 @@ pub struct Task {
     pub unplaced_template: Option<u64>,
     /// What it reserves. During an update, that can differ from what its service asks for.
     pub reserved: Resources,
+    /// Its stop grace period in seconds, which an update of its service does not change.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub stop_grace: Option<u64>,
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
     /// Its networks, with its addresses on each.

@@ -23,7 +23,8 @@ pub const OVERRIDES: &str = "stack/overrides/";
 /// The origin of a file that was piped in.
 pub const STANDARD_INPUT: &str = "standard input";
 /// The files that are read in a mounted folder. Others there may hold keys.
-pub const IN_FOLDERS: [&str; 5] = [
+pub const IN_FOLDERS: [&str; 6] = [
+    "nifi.properties",
     "prometheus.yml",
     "prometheus.yaml",
     "haproxy.cfg",
@@ -165,7 +166,7 @@ pub struct Surroundings {
     /// The configs of the stack that exist in the swarm with other content.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_configs: Vec<String>,
-    /// The sizes of the files of secrets and configs, in bytes.
+    /// The sizes of the files of secrets and configs, and of other files that were too large to be read, in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sizes: BTreeMap<String, u64>,
     /// Whether this host resolves the NFS and CIFS servers of the volumes; absent if it was not tried.
@@ -495,7 +496,8 @@ impl StackService {
 
     /// Whether a name is the one of the service or an alias, so that it resolves to the VIP.
     pub fn is_called(&self, name: &str) -> bool {
-        self.name.value == name || self.aliases.iter().any(|alias| alias == name)
+        let mut names = std::iter::once(&self.name.value).chain(&self.aliases);
+        names.any(|own| crate::host_name::is_same(own, name))
     }
 
     /// The networks that it names.

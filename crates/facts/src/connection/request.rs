@@ -75,6 +75,31 @@ impl Url {
         is_same_site.then_some(next)
     }
 
+    /// Whether a request for this URL has ended at a login form. A form that stands in for the start page is the start page.
+    #[doc(hidden)]
+    pub fn is_diverted_to_login(&self, last: &Self) -> bool {
+        self.path_alone() != "/" && !self.names_login() && last.names_login()
+    }
+
+    fn names_login(&self) -> bool {
+        const WORDS: [&str; 7] = [
+            "auth",
+            "authorize",
+            "login",
+            "logon",
+            "oauth2",
+            "signin",
+            "sso",
+        ];
+
+        let path = self.path_alone().to_ascii_lowercase();
+        let path = path
+            .replace("sign_in", "signin")
+            .replace("sign-in", "signin");
+        path.split(|letter: char| !letter.is_ascii_alphanumeric())
+            .any(|word| WORDS.contains(&word))
+    }
+
     /// Its scheme, host and port.
     pub fn site(&self) -> String {
         Self {
@@ -190,6 +215,10 @@ pub struct Request {
     /// The backends of the first URL, if it was redirected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub first_backends: Vec<Backend>,
+    /// Whether the redirects led from the page that was asked for to a path that names a login.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_at_login: bool,
     /// Whether the proxy has other sites and none with this host, so that its default answered.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_default_site: bool,
@@ -388,6 +417,27 @@ mod tests {
             ("http://[::1]:8080?next=/x", "http://[::1]:8080/?next=/x"),
         ] {
             assert_eq!(typed.parse::<Url>().unwrap().to_string(), sent);
+        }
+    }
+
+    #[test]
+    fn only_a_redirect_from_a_page_to_a_login_is_a_diversion() {
+        let url = |path: &str| {
+            format!("https://shop.example{path}")
+                .parse::<Url>()
+                .unwrap()
+        };
+        for (asked, last, is_diverted) in [
+            ("/api/cart", "/login?next=/api/cart", true),
+            ("/admin", "/users/sign_in", true),
+            ("/wp-admin/", "/wp-login.php", true),
+            ("/", "/login", false),
+            ("/login", "/login/", false),
+            ("/blog", "/blog/authors", false),
+            ("/cart", "/cart/?from=login", false),
+        ] {
+            let answer = url(asked).is_diverted_to_login(&url(last));
+            assert_eq!(answer, is_diverted, "{asked} to {last}");
         }
     }
 }

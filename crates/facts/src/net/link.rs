@@ -214,6 +214,13 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// Whether the other side accepted or refused the connection, so that packets pass both ways.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_answered(&self) -> bool {
+        matches!(self, Self::Open | Self::Refused { .. })
+    }
+
     /// Whether the attempt shows nothing about the path, because this node lacked a source port, a file descriptor or memory.
     #[must_use]
     pub fn is_untested(&self) -> bool {

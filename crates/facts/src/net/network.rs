@@ -78,6 +78,7 @@ impl Network {
     }
 
     /// Whether the service publishes this port number through it.
+    #[doc(hidden)]
     pub fn publishes(&self, service: &str, port: u16) -> bool {
         let mut ports = self.ports.iter();
         ports.any(|own| own.published == port && own.service == service)

@@ -54,6 +54,9 @@ pub struct Sandbox {
     /// Connections that were followed through this load balancer, for the services whose tables look wrong.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub followed: Vec<FollowedConnections>,
+    /// The VIPs on which no connection gave a verdict, as when the containers here or the service's tasks have their own firewall.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub untried_vips: Vec<IpAddr>,
 }
 
 /// Connections to one service through a load balancer, and where it sent their first packets.
@@ -77,7 +80,7 @@ pub struct FollowedConnections {
 impl FollowedConnections {
     /// Whether each connection was accepted or refused.
     pub fn is_answered(&self) -> bool {
-        matches!(self.last, Outcome::Open | Outcome::Refused { .. })
+        self.last.is_answered()
     }
 }
 
@@ -174,6 +177,16 @@ pub struct Difference<'a> {
 }
 
 impl Sandbox {
+    /// Whether a failed TCP connection to this published port would show a fault. The engine lists ports without their protocol, so
+    /// for one that the tables have lost, a task has to accept TCP.
+    pub fn expects_tcp_at(&self, port: u16) -> bool {
+        let is_in_table = self
+            .protocols_of(port)
+            .is_none_or(|protocols| protocols.contains(&Some(Protocol::Tcp)));
+        let mut to_tasks = self.connects.iter();
+        is_in_table || to_tasks.any(|it| it.port == port && it.outcome == Outcome::Open)
+    }
+
     /// Whether this is the network's load balancer. An overlay without containers counts as having none, because the engine removes
     /// its load balancer when the last container leaves.
     pub fn serves(&self, network: &Network) -> bool {

@@ -2,9 +2,11 @@
 
 use crate::Text;
 use crate::cluster::swarm::Membership;
+use ipnet::IpNet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -78,6 +80,24 @@ pub struct Proxy {
     pub https: String,
     /// The addresses that bypass the proxy, separated by commas.
     pub bypass: String,
+}
+
+impl Proxy {
+    /// Whether a connection to this `HOST:PORT`, if it is known, goes through a proxy. An exception is a host, a subnet or `*`.
+    #[doc(hidden)]
+    pub fn is_used_for(&self, target: Option<&str>) -> bool {
+        let host = target.and_then(|target| Some(target.rsplit_once(':')?.0));
+        let addr = host.and_then(|host| host.parse::<IpAddr>().ok());
+        let is_excepted = self.bypass.split(',').map(str::trim).any(|exception| {
+            let subnet = exception.parse::<IpNet>().ok();
+            let is_in_subnet = subnet
+                .zip(addr)
+                .is_some_and(|(net, addr)| net.contains(&addr));
+            exception == "*" || Some(exception) == host || is_in_subnet
+        });
+        let has_proxy = !self.http.is_empty() || !self.https.is_empty();
+        has_proxy && !is_excepted
+    }
 }
 
 /// The used parts of `GET /version`, or of the headers of `GET /_ping`.
@@ -450,7 +470,26 @@ impl Process {
 
 #[cfg(test)]
 mod tests {
-    use super::{EngineAction, EngineService, Process, ServiceManager};
+    use super::{EngineAction, EngineService, Process, Proxy, ServiceManager};
+
+    #[test]
+    fn an_address_a_subnet_and_a_star_bypass_the_proxy() {
+        for (bypass, is_used) in [
+            ("", true),
+            ("localhost,192.0.2.10,10.0.0.0/8", true),
+            ("localhost, 192.0.2.1", false),
+            ("192.0.2.0/24", false),
+            ("*", false),
+        ] {
+            let proxy = Proxy {
+                https: "http://proxy:3128".into(),
+                bypass: bypass.into(),
+                ..Proxy::default()
+            };
+            let manager = Some("192.0.2.1:2377");
+            assert_eq!(proxy.is_used_for(manager), is_used, "{bypass}");
+        }
+    }
 
     fn dockerd(args: &[&str]) -> Process {
         let args = std::iter::once("dockerd")

@@ -187,7 +187,7 @@ fn visible_flaws(
 }
 
 /// Whole seconds of a duration in nanoseconds.
-fn seconds(nanoseconds: i64) -> u64 {
+pub(super) fn seconds(nanoseconds: i64) -> u64 {
     u64::try_from(nanoseconds / 1_000_000_000).unwrap_or(0)
 }
 

@@ -145,6 +145,7 @@ fn convert_task(answer: TaskAnswer) -> Task {
         unplaced_template: answer.spec.unplaced_digest(),
         image: answer.spec.image,
         reserved: answer.spec.reserved,
+        stop_grace: answer.spec.stop_grace.map(super::services::seconds),
         template: answer.spec.digest,
         addresses: attachments
             .iter()

@@ -14,6 +14,8 @@ pub(super) struct Template {
     pub(super) digest: Option<u64>,
     pub(super) image: String,
     pub(super) reserved: Resources,
+    /// In nanoseconds.
+    pub(super) stop_grace: Option<i64>,
     /// What the placement adds to the digest.
     placement: u64,
 }
@@ -55,6 +57,7 @@ enum Place {
     Top,
     Container,
     Image,
+    StopGrace,
     Resources,
     Reservations,
     ReservedMemory,
@@ -109,6 +112,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
         match self.place {
             Place::ReservedMemory => self.template.reserved.memory_bytes = amount,
             Place::ReservedCpus => self.template.reserved.nano_cpus = amount,
+            Place::StopGrace => self.template.stop_grace = Some(amount),
             _ => {}
         }
         Ok(hash(value))
@@ -140,6 +144,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
             let place = match self.place {
                 Place::Top if key == hash("ContainerSpec") => Place::Container,
                 Place::Container if key == hash("Image") => Place::Image,
+                Place::Container if key == hash("StopGracePeriod") => Place::StopGrace,
                 Place::Top if key == hash("Resources") => Place::Resources,
                 Place::Resources if key == hash("Reservations") => Place::Reservations,
                 Place::Reservations if key == hash("MemoryBytes") => Place::ReservedMemory,

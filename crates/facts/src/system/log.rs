@@ -185,6 +185,7 @@ impl Line {
     }
 
     /// Whether the engine starts its gossip agent, which it does when it joins a swarm or starts as a member.
+    #[doc(hidden)]
     pub fn is_gossip_start(&self) -> bool {
         self.message.starts_with("Initializing Libnetwork Agent")
     }

@@ -1,6 +1,8 @@
 //! Helpers that know nothing about Docker.
 
 pub mod encoding;
+pub mod file;
+pub mod host_name;
 pub(crate) mod json_repair;
 pub mod json_strings;
 pub(crate) mod only;

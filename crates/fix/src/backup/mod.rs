@@ -10,15 +10,15 @@ pub(crate) use relocate::relocate;
 pub use restore::restore;
 pub use save::save;
 
-use crate::aftermath::show_aftermath;
-use crate::comeback;
+use crate::after_new_cluster::show_way_back;
+use crate::after_restart;
 use crate::consent::ask_at_terminal;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Cleared, Preview, Terms};
+use crate::decision::{Approval, Approved, ConsentTerms, PlanForecast, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome, Receipt, ReceiptHeader};
 use crate::lock::StateLock;
-use crate::ops::{Operation, Planned};
+use crate::ops::{Operation, PlannedOperations};
 use crate::run;
 use crate::show;
 use crate::signals::Interrupts;
@@ -95,10 +95,10 @@ fn is_unwritable(error: &io::Error) -> bool {
 /// Prints a plan with its forecast.
 async fn show_plan(
     title: &str,
-    planned: &Planned,
+    planned: &PlannedOperations,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<Assessment> {
+) -> Result<PlanForecast> {
     let assessment = assess(planned, context).await?;
 
     console.say(MessageKind::Plain, &format!("{title}:"));
@@ -111,18 +111,18 @@ async fn show_plan(
     Ok(assessment)
 }
 
-async fn assess(planned: &Planned, context: &FixContext<'_>) -> Result<Assessment> {
-    Assessment::of_this_host(&Preview::new(planned, context).await?, context).await
+async fn assess(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<PlanForecast> {
+    PlanForecast::of_this_host(&Preview::new(planned, context).await?, context).await
 }
 
 /// Fails unless the command line or the person at the terminal agrees.
 pub(crate) async fn agree(
-    assessment: Assessment,
-    terms: &Terms<'_>,
+    assessment: PlanForecast,
+    terms: &ConsentTerms<'_>,
     hint: &str,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<Clearance> {
+) -> Result<Approval> {
     let ask =
         async |name: Option<&str>| ask_at_terminal("Do this", name, hint, context, console).await;
     assessment
@@ -156,7 +156,7 @@ async fn recover_interrupted(
         // The change stays in place. A backup or restore runs no checks, so it cannot verify that change.
         if recovered == run::Interrupted::ToVerify {
             run::close(&lock.receipts, &record, Outcome::Unverified, context).await?;
-            show_aftermath(&record, &lock.receipts, context, console).await;
+            show_way_back(&record, &lock.receipts, context, console).await;
         }
     }
     Ok(())
@@ -167,7 +167,7 @@ async fn recover_interrupted(
 async fn apply<'a>(
     command: &str,
     title: &str,
-    planned: &Cleared<Planned>,
+    planned: &Approved<PlannedOperations>,
     mut stopped_containers: Vec<String>,
     lock: &StateLock,
     context: &FixContext<'a>,
@@ -183,7 +183,7 @@ async fn apply<'a>(
         identity,
         context,
     );
-    stopped_containers.extend(comeback::plain_containers(&planned.operations, context).await);
+    stopped_containers.extend(after_restart::plain_containers(&planned.operations, context).await);
     header.containers = stopped_containers;
     let mut receipt = Receipt::begin(&lock.receipts, header, context.system)?;
 

@@ -2,12 +2,12 @@
 
 use super::restore::{Move, restore_for};
 use super::save;
+use crate::after_restart;
 use crate::api::swarm_state;
-use crate::comeback;
 use crate::context::FixContext;
-use crate::decision::Cleared;
+use crate::decision::Approved;
 use crate::error::Expected;
-use crate::ops::{Planned, start_engine, stop_engine};
+use crate::ops::{PlannedOperations, start_engine, stop_engine};
 use swarm_model::remedy::Relocation;
 use swarm_options::{Backup, Fixing, Restore, Source};
 use swarm_terminal::error::ExpectedError;
@@ -19,7 +19,7 @@ use swarm_terminal::{Console, MessageKind};
 /// `_cleared` only proves that the user has agreed to the move, which is why the backup and the restore do not ask again.
 pub(crate) async fn relocate(
     relocation: &Relocation,
-    _cleared: &Cleared<Planned>,
+    _cleared: &Approved<PlannedOperations>,
     file: std::path::PathBuf,
     source: &Source,
     fixing: &Fixing,
@@ -62,7 +62,7 @@ pub(crate) async fn relocate(
     )?;
     context.ensure_not_interrupted().await?;
 
-    let containers = comeback::running_plain_containers(context).await;
+    let containers = after_restart::running_plain_containers(context).await;
     stop_engine(context)?;
     let moved = Move {
         key: context.restart_key.get().cloned(),
@@ -80,6 +80,6 @@ pub(crate) async fn relocate(
             &format!("dockerd did not start again: {error}"),
         );
     }
-    comeback::unlock_and_start_containers(&containers, context, console).await;
+    after_restart::unlock_and_start_containers(&containers, context, console).await;
     Err(failure)
 }

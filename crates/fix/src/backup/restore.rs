@@ -4,15 +4,15 @@ use super::archive::Unpacked;
 use super::{
     agree, apply, assess, engine_info, is_unwritable, on_this_host, recover_interrupted, show_plan,
 };
-use crate::aftermath::show_aftermath;
+use crate::after_new_cluster::show_way_back;
 use crate::api::swarm_state;
 use crate::consent::Permission;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Terms};
+use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::Expected;
 use crate::journal::Receipt;
 use crate::lock::StateLock;
-use crate::ops::{Planned, RestorePlanner, start_engine};
+use crate::ops::{PlannedOperations, RestorePlanner, start_engine};
 use crate::raft::{SavedManager, node_key};
 use crate::workload;
 use futures_util::future::LocalBoxFuture;
@@ -180,7 +180,7 @@ async fn plan_restore(
     restore: &Restore,
     lock: &StateLock,
     context: &FixContext<'_>,
-) -> Expected<(Planned, PathBuf)> {
+) -> Expected<(PlannedOperations, PathBuf)> {
     let info = engine_info(&restore.source, restore.data_root.as_deref(), context).await?;
     let planned = context
         .interrupts
@@ -191,11 +191,11 @@ async fn plan_restore(
 }
 
 async fn get_consent(
-    assessment: Assessment,
+    assessment: PlanForecast,
     restore: &Restore,
     context: &FixContext<'_>,
     console: &Console,
-) -> Expected<Clearance> {
+) -> Expected<Approval> {
     let level = Level::Destructive;
     let permission = Permission {
         yes: restore.yes,
@@ -203,9 +203,9 @@ async fn get_consent(
         confirm: &restore.confirm,
     };
     // `--confirm` has to name this host. The ID of a cluster is not accepted in its place.
-    let terms = Terms {
+    let terms = ConsentTerms {
         cluster: None,
-        ..Terms::new(permission, level, COMMAND, context)
+        ..ConsentTerms::new(permission, level, COMMAND, context)
     };
     let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
     Ok(agree(assessment, &terms, &hint, context, console).await?)
@@ -227,7 +227,7 @@ async fn show_next_steps(
     if let Some(outage) = workload::outage(context).await {
         console.say(MessageKind::Plain, &format!("For now, {outage}."));
     }
-    show_aftermath(&receipt.record()?, &lock.receipts, context, console).await;
+    show_way_back(&receipt.record()?, &lock.receipts, context, console).await;
     Ok(())
 }
 

@@ -7,11 +7,11 @@ use super::{
 };
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
-use crate::decision::{Cleared, Permission, Terms};
+use crate::decision::{Approved, ConsentTerms, Permission};
 use crate::error::{Expected, FixError, Result};
 use crate::journal;
 use crate::lock::StateLock;
-use crate::ops::{Planned, STATE_COPY_DIR};
+use crate::ops::{PlannedOperations, STATE_COPY_DIR};
 use crate::raft::{Log, SavedManager, damaged, node_key};
 use futures_util::future::LocalBoxFuture;
 use std::fs::{self, File};
@@ -180,7 +180,7 @@ async fn check_freshness(
 
 /// Stops dockerd, copies the swarm state and starts dockerd again. Returns the folder of the copy.
 async fn copy_while_stopped(
-    planned: &Cleared<Planned>,
+    planned: &Approved<PlannedOperations>,
     lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
@@ -235,8 +235,8 @@ async fn plan_and_confirm_stop(
     lock: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<Cleared<Planned>> {
-    let planned = Planned::state_copy(info, context)?;
+) -> Result<Approved<PlannedOperations>> {
+    let planned = PlannedOperations::state_copy(info, context)?;
     planned.ensure_room(&lock.receipts, context)?;
     let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
 
@@ -260,7 +260,7 @@ async fn plan_and_confirm_stop(
         level: Some(Level::Destructive),
         confirm,
     };
-    let terms = Terms::new(permission, Level::Disruptive, COMMAND, context);
+    let terms = ConsentTerms::new(permission, Level::Disruptive, COMMAND, context);
     agree(assessment, &terms, "--yes confirms it", context, console)
         .await?
         .admit(planned)

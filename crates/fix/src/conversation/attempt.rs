@@ -5,17 +5,17 @@
 
 use super::proposal::Proposal;
 use super::{Conversation, EarlyExit, Reply};
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance};
+use crate::decision::{Approval, PlanForecast};
 use crate::error::{FixError, Result};
-use crate::goal::{Goal, Verification};
 use crate::journal::Outcome;
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
+use crate::node_changes::describe_outcome;
 use crate::plan::Plan;
-use crate::sequence::{Heading, Shown};
+use crate::sequence::{FixDescription, ShownChanges};
 use crate::session::{Applied, Job, Tally};
-use crate::work::describe_outcome;
+use crate::success_criteria::{SuccessCriteria, Verification};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_facts::{NodeName, Snapshot};
@@ -35,7 +35,7 @@ impl Conversation<'_> {
         &self,
         mut proposal: Proposal,
         plan: Plan,
-        clearance: Clearance,
+        clearance: Approval,
         facts: Snapshot,
         tally: &mut Tally,
     ) -> Reply {
@@ -94,9 +94,9 @@ impl Conversation<'_> {
     async fn measure_again(
         &self,
         proposal: &Proposal,
-        mut clearance: Clearance,
+        mut clearance: Approval,
         mut facts: Snapshot,
-    ) -> Result<Option<(Goal, Clearance)>> {
+    ) -> Result<Option<(SuccessCriteria, Approval)>> {
         let now = self
             .session
             .examine()
@@ -105,7 +105,7 @@ impl Conversation<'_> {
         // With `--yes` there was no wait for an answer, so the forecast is still fresh.
         if !self.session.permission.yes {
             facts = self.session.survey(self.context).await?;
-            clearance = clearance.renew(Assessment::of_jobs(&proposal.jobs, &facts))?;
+            clearance = clearance.renew(PlanForecast::of_jobs(&proposal.jobs, &facts))?;
         }
 
         let changed_services = proposal
@@ -113,9 +113,9 @@ impl Conversation<'_> {
             .iter()
             .flat_map(|job| &job.work.repairs)
             .filter_map(Repair::service);
-        let mut goal = Goal::new(self.cause, changed_services, &self.swarm.diagnosis);
+        let mut goal = SuccessCriteria::new(self.cause, changed_services, &self.swarm.diagnosis);
         goal.start_from(&now.diagnosis);
-        goal.comparison = Comparison::of_jobs(&proposal.jobs, facts, clearance.accepted());
+        goal.comparison = StateBeforeFix::of_jobs(&proposal.jobs, facts, clearance.accepted());
 
         // If the problem has gone in the meantime, a restart of dockerd is called off. Any other fix still goes ahead,
         // because the problem of a task comes and goes as the task restarts.
@@ -127,7 +127,7 @@ impl Conversation<'_> {
         Ok(Some((goal, clearance)))
     }
 
-    async fn apply(&self, proposal: &mut Proposal, plan: &Plan, clearance: &Clearance) -> Reply {
+    async fn apply(&self, proposal: &mut Proposal, plan: &Plan, clearance: &Approval) -> Reply {
         let mut receipts_by_node: BTreeMap<NodeName, Vec<String>> = BTreeMap::new();
         for job in &mut proposal.jobs {
             self.wait_for_user(&job.steps_before).await?;
@@ -150,12 +150,16 @@ impl Conversation<'_> {
         }
         self.session
             .console
-            .write(|writer| swarm_terminal::steps(writer, 0, steps));
+            .write(|writer| swarm_report::steps(writer, 0, steps));
         self.confirm("Have you done that?", "Type y when you have")
             .await
     }
 
-    async fn verify(&self, goal: &mut Goal, proposal: &Proposal) -> Result<Verification> {
+    async fn verify(
+        &self,
+        goal: &mut SuccessCriteria,
+        proposal: &Proposal,
+    ) -> Result<Verification> {
         let session = self.session;
         let context = self.context;
         self.wait_for_traefik(proposal).await?;
@@ -271,7 +275,7 @@ impl Conversation<'_> {
         &self,
         proposal: Proposal,
         plan: &Plan,
-        goal: Goal,
+        goal: SuccessCriteria,
         verification: Verification,
     ) -> Applied {
         // The text to paste, such as lines for a stack file, is printed only here. The steps in the closing report, which are
@@ -308,7 +312,7 @@ impl Conversation<'_> {
 }
 
 /// The node whose job has reported an expiry, or else the node of the first job.
-fn node_of_expiry(expiry: &Expiry, jobs: &[Job]) -> Target {
+fn node_of_expiry(expiry: &RevertReason, jobs: &[Job]) -> Target {
     let owner = jobs
         .iter()
         .find(|job| job.preview.expiries.contains(expiry));
@@ -325,25 +329,25 @@ fn node_of_expiry(expiry: &Expiry, jobs: &[Job]) -> Target {
 fn receipt_heading(
     job: &Job,
     plan: &Plan,
-    expiries: &[Expiry],
-    averted_expiries: &[Expiry],
-) -> Heading {
+    expiries: &[RevertReason],
+    averted_expiries: &[RevertReason],
+) -> FixDescription {
     let (check, subject) = plan.key();
     let title = match &plan.finding.remedy {
         Some(remedy) => remedy.title.to_string(),
         None => String::new(),
     };
-    let shown = Shown {
+    let shown = ShownChanges {
         changes: job.preview.changes.clone(),
         expiries: expiries.to_vec(),
-        expiries_if_cut_off: if job.work.stack_edits.is_empty() {
+        reverts_if_interrupted: if job.work.stack_edits.is_empty() {
             averted_expiries.to_vec()
         } else {
             Vec::new()
         },
         object: plan.finding.object.clone(),
     };
-    Heading {
+    FixDescription {
         check,
         subject,
         title,

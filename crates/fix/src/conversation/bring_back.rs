@@ -4,12 +4,12 @@
 
 use super::Conversation;
 use super::proposal::Proposal;
-use crate::decision::{Assessment, Clearance};
+use crate::decision::{Approval, PlanForecast};
 use crate::error::Result;
 use crate::journal::Outcome;
-use crate::sequence::{Heading, Shown};
+use crate::node_changes::NodeChanges;
+use crate::sequence::{FixDescription, ShownChanges};
 use crate::session::Job;
-use crate::work::Work;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_facts::service::{RestartCondition, Service, Task};
@@ -29,7 +29,7 @@ impl Conversation<'_> {
         &self,
         proposal: &Proposal,
         before: &Snapshot,
-        clearance: &Clearance,
+        clearance: &Approval,
     ) -> Result<()> {
         let has_no_candidate = before
             .services
@@ -66,7 +66,7 @@ impl Conversation<'_> {
         service: &str,
         proposal: &Proposal,
         facts: &Snapshot,
-        clearance: &Clearance,
+        clearance: &Approval,
     ) -> Result<()> {
         // The manager may have been down when the swarm was examined, and is then the node that was started.
         let manager = self
@@ -77,27 +77,29 @@ impl Conversation<'_> {
             return Ok(());
         };
         let on_manager = proposal.jobs.iter().filter(|job| job.is_at(manager));
-        let work = Work {
+        let work = NodeChanges {
             earlier_receipts: on_manager.filter_map(|job| job.receipt.clone()).collect(),
             repairs: vec![Repair::Update {
                 service: service.to_owned(),
                 changes: vec![ServiceChange::Force],
             }],
-            ..Work::default()
+            ..NodeChanges::default()
         };
 
         let mut jobs = [Job::new(manager.clone(), work)];
         jobs[0].prepare(self.session, self.context).await?;
-        let clearance = clearance.clone().renew(Assessment::of_jobs(&jobs, facts))?;
+        let clearance = clearance
+            .clone()
+            .renew(PlanForecast::of_jobs(&jobs, facts))?;
         let [job] = &mut jobs;
-        let heading = Heading {
+        let heading = FixDescription {
             check: self.cause.finding.check.to_string(),
             subject: self.cause.finding.subject.to_string(),
             title: format!("Start {service} again"),
             is_shared: false,
-            shown: Shown {
+            shown: ShownChanges {
                 changes: job.preview.changes.clone(),
-                ..Shown::default()
+                ..ShownChanges::default()
             },
         };
         job.apply(heading, &clearance, self.session, self.context)

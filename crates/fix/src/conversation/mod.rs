@@ -10,15 +10,15 @@ mod questions;
 mod stack_edits;
 
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Terms};
+use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError};
-use crate::goal::{Goal, Verification};
 use crate::plan::Plan;
 use crate::problem::Problem;
 use crate::session::{Applied, Session, Swarm, Tally};
 use crate::show;
 use crate::signals::Signal;
-use crate::unattended::{Doubt, Situation};
+use crate::success_criteria::{SuccessCriteria, Verification};
+use crate::unattended::{ConditionFacts, UnmetCondition};
 use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,9 +30,10 @@ use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
 use swarm_model::{Remedy, Severity};
 use swarm_options::Level;
+use swarm_report::risk_line;
+use swarm_terminal::MessageKind;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::writer::{Indent, Span};
-use swarm_terminal::{MessageKind, risk_line};
 
 /// How long the effect of manual steps may take to show. If it takes longer, the user can ask for another check.
 const MANUAL_TIMEOUT: Duration = Duration::from_secs(15);
@@ -150,7 +151,7 @@ impl Conversation<'_> {
         }
 
         let facts = Box::pin(self.prepare(&mut proposal)).await?;
-        let mut assessment = Assessment::of_jobs(&proposal.jobs, &facts);
+        let mut assessment = PlanForecast::of_jobs(&proposal.jobs, &facts);
         assessment.add_doubts(self.doubts(&proposal, &facts));
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
@@ -214,13 +215,13 @@ impl Conversation<'_> {
         }
     }
 
-    fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> Terms<'t> {
+    fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> ConsentTerms<'t> {
         let node = self
             .node_for_host_steps(plan)
             .map_or(&self.context.here, |(node, _)| node);
-        Terms {
+        ConsentTerms {
             node,
-            ..Terms::new(
+            ..ConsentTerms::new(
                 self.session.permission,
                 level,
                 &plan.finding.check,
@@ -231,10 +232,10 @@ impl Conversation<'_> {
 
     async fn decide(
         &self,
-        assessment: Assessment,
+        assessment: PlanForecast,
         proposal: &Proposal,
         plan: &Plan,
-    ) -> Reply<Clearance> {
+    ) -> Reply<Approval> {
         // When swarm-doctor 1.0.0 on another node starts this run, it passes `--agreed` with the digest of the plan that the
         // user has confirmed there. Any other plan is declined.
         if let Some(agreed) = &self.session.fix_options.agreed
@@ -266,11 +267,11 @@ impl Conversation<'_> {
     }
 
     /// Tests the conditions of the operations. A safeguard has none, because it only keeps what is there.
-    fn doubts(&self, proposal: &Proposal, facts: &Snapshot) -> Vec<Doubt> {
+    fn doubts(&self, proposal: &Proposal, facts: &Snapshot) -> Vec<UnmetCondition> {
         let ctx = &CheckContext::new(facts);
         let mut doubts = Vec::new();
         for job in proposal.jobs.iter().filter(|job| !job.work.is_safeguard) {
-            let situation = Situation {
+            let situation = ConditionFacts {
                 ctx,
                 node: &job.node,
                 is_broken: self.cause.severity() == Severity::Error,
@@ -286,12 +287,12 @@ impl Conversation<'_> {
         self.say_indented(&risk_line(remedy));
         self.session
             .console
-            .write(|writer| swarm_terminal::losses(writer, 2, remedy));
+            .write(|writer| swarm_report::losses(writer, 2, remedy));
         self.session
             .console
-            .write(|writer| swarm_terminal::steps(writer, 0, &remedy.steps));
+            .write(|writer| swarm_report::steps(writer, 0, &remedy.steps));
 
-        let goal = Goal::new(self.cause, [], &self.swarm.diagnosis);
+        let goal = SuccessCriteria::new(self.cause, [], &self.swarm.diagnosis);
         loop {
             self.confirm(
                 "Do that in another terminal. Check again now?",

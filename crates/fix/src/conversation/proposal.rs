@@ -4,12 +4,12 @@
 //! a service, are assigned step by step, and may alternate with manual steps.
 
 use super::{Conversation, Reply};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
+use crate::node_changes::{HostSteps, NodeChanges};
 use crate::plan::Plan;
 use crate::session::{Job, ReachableNode, rejoin_work};
 use crate::show;
-use crate::unattended::Condition;
-use crate::work::{HostSteps, Work};
+use crate::unattended::UnattendedRule;
 use swarm_facts::{NodeId, Snapshot};
 use swarm_forecast::Forecast;
 use swarm_model::members::stranded::successor_of_lost_swarm;
@@ -25,9 +25,9 @@ pub(super) struct Proposal {
     pub(super) steps_after: Vec<Step>,
     pub(super) level: Level,
     /// The later events, such as a reboot or a deploy, that would undo the change.
-    pub(super) expiries: Vec<Expiry>,
+    pub(super) expiries: Vec<RevertReason>,
     /// The expiries that the edit of the stack file prevents.
-    pub(super) averted_expiries: Vec<Expiry>,
+    pub(super) averted_expiries: Vec<RevertReason>,
     /// Notes about the whole proposal. Each job has its own notes too.
     pub(super) notes: Vec<String>,
 }
@@ -38,7 +38,7 @@ impl Proposal {
     }
 
     /// Adds work as a new job. Repairs and edits join the last job instead, if it is on the same node and no manual step lies between.
-    pub(super) fn add(&mut self, place: &ReachableNode, work: Work) {
+    pub(super) fn add(&mut self, place: &ReachableNode, work: NodeChanges) {
         match self.jobs.last_mut() {
             Some(last)
                 if last.is_at(place) && work.host.is_none() && self.steps_after.is_empty() =>
@@ -170,7 +170,7 @@ impl Conversation<'_> {
             self.mask_secrets(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
 
             // Only proven operations are safe.
-            let levels = job.preview.conditions.iter().map(Condition::level);
+            let levels = job.preview.conditions.iter().map(UnattendedRule::level);
             proposal.level = levels.fold(proposal.level, Level::max);
         }
         Ok(facts)
@@ -186,9 +186,9 @@ impl Conversation<'_> {
         };
         proposal.add(
             place,
-            Work {
+            NodeChanges {
                 host: Some(host),
-                ..Work::default()
+                ..NodeChanges::default()
             },
         );
     }
@@ -211,9 +211,9 @@ impl Conversation<'_> {
             }
             proposal.add(
                 place,
-                Work {
+                NodeChanges {
                     repairs,
-                    ..Work::default()
+                    ..NodeChanges::default()
                 },
             );
             proposal.level = proposal.level.max(Level::of(step));
@@ -249,7 +249,7 @@ impl Conversation<'_> {
         let manual_steps = plan.open_steps();
         if !manual_steps.is_empty() {
             self.say_indented("Then, by hand:");
-            console.write(|writer| swarm_terminal::steps(writer, 0, &manual_steps));
+            console.write(|writer| swarm_report::steps(writer, 0, &manual_steps));
         }
 
         let is_complete_and_reversible = manual_steps.is_empty() && !plan.is_final();

@@ -2,13 +2,13 @@
 
 use super::proposal::Proposal;
 use super::{Conversation, Reply};
-use crate::lasting::Expiry;
-use crate::ops::Planned;
+use crate::lasting::RevertReason;
+use crate::node_changes::NodeChanges;
+use crate::ops::PlannedOperations;
 use crate::session::StackFile;
 use crate::spec::Owner;
 use crate::spec::diff::ServiceDiff;
 use crate::stack_file::Origin;
-use crate::work::Work;
 use swarm_examine::fleet::Reach;
 
 impl Conversation<'_> {
@@ -27,7 +27,7 @@ impl Conversation<'_> {
 
         for diff in diffs {
             // A change that no deploy would undo needs no edit.
-            let Some(mut expiry) = Expiry::of_service(&diff) else {
+            let Some(mut expiry) = RevertReason::of_service(&diff) else {
                 continue;
             };
             self.mask_secrets(expiry.lines.iter_mut());
@@ -50,9 +50,9 @@ impl Conversation<'_> {
     }
 
     fn add_stack_edit(&self, proposal: &mut Proposal, file: &StackFile, diff: ServiceDiff) {
-        let work = Work {
+        let work = NodeChanges {
             stack_edits: vec![(file.path.clone(), diff)],
-            ..Work::default()
+            ..NodeChanges::default()
         };
         proposal.add(&(self.context.here.clone(), Reach::Here), work);
 
@@ -72,7 +72,9 @@ impl Conversation<'_> {
         });
 
         // Try the edit on a throwaway plan, to learn whether the file can take it. Nothing is written.
-        if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
+        if let Err(why) =
+            PlannedOperations::default().write_stack_file(&file.path, diff, self.context)
+        {
             return Ok(Some(format!("{why}.")));
         }
         // The rest makes sure that the file belongs to the stack of the service, so it does not concern other owners.

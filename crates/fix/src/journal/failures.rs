@@ -3,7 +3,7 @@
 use super::{Receipt, Record, records};
 use crate::context::FixContext;
 use crate::error::Result;
-use crate::ops::{Operation, Planned};
+use crate::ops::{Operation, PlannedOperations};
 use std::path::Path;
 use swarm_facts::SignedDuration;
 
@@ -21,7 +21,7 @@ impl Receipt<'_> {
 
 /// The ID of a recent receipt in which the same change has failed, unless it has worked since.
 pub(crate) fn recent_failure_of(
-    planned: &Planned,
+    planned: &PlannedOperations,
     receipts: &Path,
     context: &FixContext<'_>,
 ) -> Result<Option<String>> {
@@ -37,7 +37,7 @@ pub(crate) fn recent_failure_of(
     Ok(None)
 }
 
-fn is_same_change(planned: &Planned, record: &Record) -> bool {
+fn is_same_change(planned: &PlannedOperations, record: &Record) -> bool {
     record.begun.digest == planned.digest()
         || planned
             .operations

@@ -6,7 +6,7 @@ mod unversioned;
 
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use crate::ops::Operation;
 use crate::system::{Identity, System};
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ pub(super) struct ReceiptHeader {
     pub(super) identity: Option<Identity>,
     /// Empty in receipts that do not record it.
     #[serde(default)]
-    pub(super) shown: Shown,
+    pub(super) shown: ShownChanges,
     /// The digest of the plan; empty in receipts that do not record it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) digest: String,
@@ -85,12 +85,12 @@ pub(super) struct ReceiptHeader {
 
 /// The changes and expiries that were shown to the user.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Shown {
+pub struct ShownChanges {
     pub(super) changes: Vec<String>,
-    pub(super) expiries: Vec<Expiry>,
+    pub(super) expiries: Vec<RevertReason>,
     /// The expiries that also apply if the fix is cut off, because the edit of the stack file is in another receipt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) expiries_if_cut_off: Vec<Expiry>,
+    pub(super) reverts_if_interrupted: Vec<RevertReason>,
     /// The `object` of the finding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) object: Option<String>,
@@ -385,7 +385,7 @@ impl Record {
             Event::CutOff => {
                 // The stack file may never have been edited, so the expiries that its edit would have prevented now apply.
                 let shown = &mut self.begun.shown;
-                shown.expiries.append(&mut shown.expiries_if_cut_off);
+                shown.expiries.append(&mut shown.reverts_if_interrupted);
             }
             Event::Undoing => {
                 self.outcome = None;
@@ -427,7 +427,7 @@ impl ReceiptHeader {
             operations: Some(operations),
             shared: false,
             identity: Some(identity),
-            shown: Shown::default(),
+            shown: ShownChanges::default(),
             digest: String::new(),
             containers: Vec::new(),
         }
@@ -476,7 +476,7 @@ mod tests {
 
     #[test]
     fn a_fix_that_was_cut_off_from_its_stack_file_lasts_only_until_the_next_deploy() {
-        let shown = r#""shown":{"changes":[],"expiries":[],"expiries_if_cut_off":[{"until":"deploy","advice":"add it","lines":[]}]}"#;
+        let shown = r#""shown":{"changes":[],"expiries":[],"reverts_if_interrupted":[{"until":"deploy","advice":"add it","lines":[]}]}"#;
         let begun = BEGUN.replacen('{', &format!("{{{shown},"), 1);
         let expiries = |events: &[&str]| {
             parse("x", &journal(events))

@@ -97,7 +97,7 @@ impl From<Line> for Event {
                 operations: None,
                 shared: false,
                 identity: None,
-                shown: super::Shown::default(),
+                shown: super::ShownChanges::default(),
                 digest: String::new(),
                 containers: Vec::new(),
             })),

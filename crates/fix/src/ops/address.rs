@@ -1,9 +1,9 @@
 //! Adding an address to an interface.
 
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -34,7 +34,7 @@ pub(crate) struct AddressAdd {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     add: AddressAdd,
     context: &FixContext<'_>,
 ) -> Result<()> {
@@ -85,7 +85,7 @@ pub(crate) async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>
 }
 
 impl AddressAdd {
-    fn expiry(&self) -> Expiry {
+    fn expiry(&self) -> RevertReason {
         let Self {
             device,
             addr,
@@ -101,7 +101,7 @@ impl AddressAdd {
             format!("netplan, under addresses of {device}:  - {addr}/{prefix}"),
             format!("systemd-networkd, under [Network]:  Address={addr}/{prefix}"),
         ];
-        Expiry::at_reboot(
+        RevertReason::at_reboot(
             format!("add {addr}/{prefix} to the network configuration of {device}{order}"),
             lines,
         )

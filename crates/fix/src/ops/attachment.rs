@@ -1,11 +1,11 @@
 //! Attaching a plain container to a network.
 
 use super::container::inspect;
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::{Expiry, Until};
+use crate::lasting::{RevertReason, RevertingEvent};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -22,7 +22,7 @@ pub(crate) struct Attachment {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     name: &str,
     network: &str,
     context: &FixContext<'_>,
@@ -42,8 +42,8 @@ pub(super) async fn plan(
     let advice = format!(
         "add the network {network} to the file or command that creates the container {name}"
     );
-    planned.expiries.push(Expiry {
-        until: Until::Deploy,
+    planned.expiries.push(RevertReason {
+        until: RevertingEvent::Deploy,
         advice,
         lines: Vec::new(),
     });

@@ -3,7 +3,7 @@
 //! The configuration is only saved. Neither program is asked to reload it, because that can cut the operator's connection.
 
 use super::address::AddressAdd;
-use super::{Change, Operation, Planned, command_line, file, folder, to_argv};
+use super::{Change, Operation, PlannedOperations, command_line, file, folder, to_argv};
 use crate::context::FixContext;
 use crate::error::Result;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub(crate) struct ProfileAddress {
 
 /// Plans to save the address. Returns false unless exactly one of the two programs configures the interface.
 pub(super) fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     address: &AddressAdd,
     context: &FixContext<'_>,
 ) -> Result<bool> {

@@ -7,10 +7,10 @@
 
 use super::firewall::normalize_rule;
 use super::nft::nft_rules;
-use super::{Planned, file};
+use super::{PlannedOperations, file};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
@@ -40,7 +40,11 @@ enum LineEdit {
 }
 
 /// Plans the edit of the file, or notes that the change is temporary.
-pub(super) fn plan(planned: &mut Planned, change: &FirewallChange, context: &FixContext<'_>) {
+pub(super) fn plan(
+    planned: &mut PlannedOperations,
+    change: &FirewallChange,
+    context: &FixContext<'_>,
+) {
     match change {
         FirewallChange::IptablesInsert {
             program,
@@ -92,16 +96,18 @@ pub(super) fn plan(planned: &mut Planned, change: &FirewallChange, context: &Fix
 }
 
 /// Adds a line that the user has to put into the boot rules. Consecutive lines share one expiry.
-fn note_temporary(planned: &mut Planned, line: String) {
+fn note_temporary(planned: &mut PlannedOperations, line: String) {
     match planned.expiries.last_mut() {
         Some(last) if last.advice == ADVICE => last.lines.push(line),
-        _ => planned.expiries.push(Expiry::at_reboot(ADVICE, vec![line])),
+        _ => planned
+            .expiries
+            .push(RevertReason::at_reboot(ADVICE, vec![line])),
     }
 }
 
 /// Plans an edit of the first source whose unit is enabled and in which `find` succeeds. Returns whether there is one.
 fn try_plan_edit(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     sources: RuleFiles,
     find: &dyn Fn(&[&str]) -> Option<LineEdit>,
     context: &FixContext<'_>,

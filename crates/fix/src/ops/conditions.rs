@@ -8,7 +8,7 @@ use super::{Operation, module, service, sysctl, unit};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
-use crate::unattended::{Condition, Edit, Proof, Restart, ServiceEdit};
+use crate::unattended::{Edit, Proof, Restart, ServiceEdit, UnattendedRule};
 use crate::{engine_unit, orphans};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -16,8 +16,8 @@ use swarm_model::{FirewallPurpose, KernelEffect, ServiceChange};
 
 impl Operation {
     /// All of these have to hold.
-    pub(crate) async fn conditions(&self, context: &FixContext<'_>) -> Result<Vec<Condition>> {
-        let proven = Condition::Proven(Proof::Given);
+    pub(crate) async fn conditions(&self, context: &FixContext<'_>) -> Result<Vec<UnattendedRule>> {
+        let proven = UnattendedRule::Proven(Proof::Given);
         let condition = match self {
             Self::File(edit) => of_file(edit, context),
             Self::Sysctl(edit) => {
@@ -30,13 +30,15 @@ impl Operation {
             }
             Self::Firewall(edit) => match edit.purpose {
                 Some(FirewallPurpose::SwarmPort) => proven,
-                Some(FirewallPurpose::ContainerTraffic) => Condition::Edit(Edit::ContainerTraffic),
+                Some(FirewallPurpose::ContainerTraffic) => {
+                    UnattendedRule::Edit(Edit::ContainerTraffic)
+                }
                 Some(FirewallPurpose::Removal) => decision("the firewall rule is no longer wanted"),
                 Some(FirewallPurpose::Clients) | None => decision("anybody may reach the port"),
             },
             // The subnet was seen to be free, the copy goes into the receipt, and the user has given the key.
             Self::GatewayBridge(_) | Self::StateCopy(_) | Self::Unlock(_) => proven,
-            Self::IngressCreate(_) => Condition::Proven(Proof::NetworkIsNeeded),
+            Self::IngressCreate(_) => UnattendedRule::Proven(Proof::NetworkIsNeeded),
 
             Self::Engine(engine) => match engine.action {
                 // The edit that the reload activates has its own condition.
@@ -53,14 +55,16 @@ impl Operation {
             },
 
             Self::Service(edit) => return of_service(edit, context).await,
-            Self::Address(_) | Self::ProfileAddress(_) => Condition::Edit(Edit::OldAddress),
-            Self::NodeRemove(entry) => Condition::Edit(Edit::OldEntry(entry.id.as_str().into())),
+            Self::Address(_) | Self::ProfileAddress(_) => UnattendedRule::Edit(Edit::OldAddress),
+            Self::NodeRemove(entry) => {
+                UnattendedRule::Edit(Edit::OldEntry(entry.id.as_str().into()))
+            }
 
             Self::Config(_) => decision("the config is wrong, and not the server that it names"),
             Self::Container(_) => decision("nobody has stopped the container on purpose"),
             Self::Attachment(_) => decision("the container is meant to be on that network"),
             // Such a folder is for a file of the same plan.
-            Self::Folder(folder) if !folder.is_mounted => Condition::Proven(Proof::Given),
+            Self::Folder(folder) if !folder.is_mounted => UnattendedRule::Proven(Proof::Given),
             Self::Folder(_) => decision("the folder is new, and not on a disk that is missing"),
             Self::NodeLabel(_) => decision("the node is what the label says"),
             Self::Availability(_) => decision("the node is ready for tasks"),
@@ -79,16 +83,16 @@ impl Operation {
     }
 }
 
-fn decision(intent: &str) -> Condition {
-    Condition::Decision(intent.to_owned())
+fn decision(intent: &str) -> UnattendedRule {
+    UnattendedRule::Decision(intent.to_owned())
 }
 
-fn of_file(edit: &FileEdit, context: &FixContext<'_>) -> Condition {
+fn of_file(edit: &FileEdit, context: &FixContext<'_>) -> UnattendedRule {
     let Some(daemon_json) = &edit.validation else {
         // The other files only keep another operation across a boot or a deploy.
         return match edit.is_mounted {
             true => decision("the file is wrong, and not the server that it names"),
-            false => Condition::Proven(Proof::Given),
+            false => UnattendedRule::Proven(Proof::Given),
         };
     };
 
@@ -101,9 +105,11 @@ fn of_file(edit: &FileEdit, context: &FixContext<'_>) -> Condition {
     // Live restore is never valid in a swarm, and a repair of the syntax changes no value.
     let mut keys = daemon_json.changed_keys.iter().map(String::as_str);
     match keys.find(|key| *key != "live-restore") {
-        None => Condition::Proven(Proof::Given),
-        Some(_) if !daemon_json.rejected_keys.is_empty() => Condition::Edit(Edit::RejectedOption),
-        Some("firewall-backend") => Condition::Edit(Edit::FirewallBackend),
+        None => UnattendedRule::Proven(Proof::Given),
+        Some(_) if !daemon_json.rejected_keys.is_empty() => {
+            UnattendedRule::Edit(Edit::RejectedOption)
+        }
+        Some("firewall-backend") => UnattendedRule::Edit(Edit::FirewallBackend),
         Some(key) => decision(&format!(
             "nothing relies on the present value of \"{key}\" in daemon.json"
         )),
@@ -119,9 +125,13 @@ fn unused_data_root(edit: &FileEdit, context: &FixContext<'_>) -> Option<String>
     (!is_used).then(|| root.to_owned())
 }
 
-fn of_kernel(name: &str, effect: KernelEffect, set_otherwise_in: Option<PathBuf>) -> Condition {
+fn of_kernel(
+    name: &str,
+    effect: KernelEffect,
+    set_otherwise_in: Option<PathBuf>,
+) -> UnattendedRule {
     match effect {
-        KernelEffect::Enables => Condition::Proven(Proof::KernelSetting {
+        KernelEffect::Enables => UnattendedRule::Proven(Proof::KernelSetting {
             name: name.to_owned(),
             set_otherwise_in,
         }),
@@ -129,8 +139,8 @@ fn of_kernel(name: &str, effect: KernelEffect, set_otherwise_in: Option<PathBuf>
     }
 }
 
-fn of_engine_start(context: &FixContext<'_>) -> Condition {
-    Condition::Restart(match context.system.engine_pid() {
+fn of_engine_start(context: &FixContext<'_>) -> UnattendedRule {
+    UnattendedRule::Restart(match context.system.engine_pid() {
         Some(_) => Restart::Engine {
             bound_units: engine_unit::bound_units(context),
         },
@@ -145,7 +155,7 @@ fn of_engine_start(context: &FixContext<'_>) -> Condition {
 async fn of_service(
     edit: &service::ServiceEdit,
     context: &FixContext<'_>,
-) -> Result<Vec<Condition>> {
+) -> Result<Vec<UnattendedRule>> {
     let Some(changes) = &edit.changes else {
         return Ok(vec![decision(
             "the last update is the cause, and can be taken back",
@@ -158,11 +168,11 @@ async fn of_service(
 
     let mut conditions = Vec::new();
     if edit.new_spec()?.replaces_tasks_of(&present) {
-        conditions.push(Condition::Restart(Restart::Tasks(edit.name.clone())));
+        conditions.push(UnattendedRule::Restart(Restart::Tasks(edit.name.clone())));
     }
     if changes.iter().any(|change| *change != ServiceChange::Force) {
         let previous = ServiceSpec::previous(&service);
-        conditions.push(Condition::Edit(Edit::Service(ServiceEdit {
+        conditions.push(UnattendedRule::Edit(Edit::Service(ServiceEdit {
             service: edit.name.clone(),
             changes: changes.clone(),
             earlier_targets: previous

@@ -1,13 +1,13 @@
 //! Giving a service an edited copy of one of its configs. Swarm does not let a config change.
 
 use super::rollout::wait_for_rollout;
-use super::saved::Saved;
+use super::saved::SavedFile;
 use super::service;
-use super::{Change, Operation, Planned, file};
+use super::{Change, Operation, PlannedOperations, file};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::{Expiry, Until};
+use crate::lasting::{RevertReason, RevertingEvent};
 use crate::spec::ServiceSpec;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hyper::Method;
@@ -26,7 +26,7 @@ pub(crate) struct ConfigSwap {
     old: String,
     new: String,
     /// The specification of the new config.
-    spec: Saved,
+    spec: SavedFile,
 }
 
 /// The names of a config and of its edited copy.
@@ -39,7 +39,7 @@ pub(super) struct EditedCopy<'a> {
 
 /// `edit` returns `None` if the text is not the one that was examined.
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     service: &str,
     copy: EditedCopy<'_>,
     edit: impl Fn(&str) -> Option<String>,
@@ -68,13 +68,13 @@ pub(super) async fn plan(
         DIFF_CONTEXT_LINES,
     ));
     let advice = format!("{advice}, and deploy it under a new name");
-    planned.expiries.push(Expiry {
-        until: Until::Deploy,
+    planned.expiries.push(RevertReason {
+        until: RevertingEvent::Deploy,
         advice,
         lines: Vec::new(),
     });
 
-    let spec = Saved::new(Some(spec.to_string().into_bytes()));
+    let spec = SavedFile::new(Some(spec.to_string().into_bytes()));
     planned.push(Operation::Config(ConfigSwap {
         service: service.to_owned(),
         old: old.to_owned(),

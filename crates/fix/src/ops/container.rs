@@ -1,10 +1,10 @@
 //! Starting a plain container.
 
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -20,7 +20,7 @@ pub(crate) struct ContainerStart {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     name: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
@@ -34,7 +34,7 @@ pub(super) async fn plan(
     let restart_policy = text(&container["HostConfig"]["RestartPolicy"]["Name"]);
     if !matches!(restart_policy, "always" | "unless-stopped") {
         let command = format!("docker update --restart unless-stopped {name}");
-        planned.expiries.push(Expiry::at_reboot(
+        planned.expiries.push(RevertReason::at_reboot(
             format!("give the container {name} a restart policy"),
             vec![command],
         ));

@@ -1,6 +1,6 @@
 //! Starting, stopping and reloading dockerd through the service manager of the host.
 
-use super::{Change, Operation, Planned, Reversal};
+use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
@@ -62,7 +62,11 @@ impl Action {
     }
 }
 
-pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan(
+    planned: &mut PlannedOperations,
+    action: Action,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let is_running = context.system.engine_pid().is_some();
     let needs_command = match action {
         // A reload is only a signal.
@@ -81,7 +85,10 @@ pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'
 }
 
 /// Plans to start dockerd after a planned stop.
-pub(super) fn plan_start_after_stop(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan_start_after_stop(
+    planned: &mut PlannedOperations,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let argv = command_for(Action::Start, context)?;
     planned.push(Operation::Engine(EngineAction {
         action: Action::Start,

@@ -1,6 +1,6 @@
 //! Removing `--live-restore` from the files that start dockerd.
 
-use super::{Planned, file, unit};
+use super::{PlannedOperations, file, unit};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
@@ -22,7 +22,7 @@ const DROP_INS: &str = "/etc/systemd/system/docker.service.d";
 static FLAG: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r" ?--live-restore(=[A-Za-z01]+)?").unwrap());
 
-pub(super) fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan(planned: &mut PlannedOperations, context: &FixContext<'_>) -> Result<()> {
     let mut candidates = file::conf_files_in(DROP_INS, context)?;
     candidates.extend(FILES.map(PathBuf::from));
     let mut paths = Vec::new();
@@ -40,7 +40,7 @@ pub(super) fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Result<()
         context.system.service_manager(),
         Some(ServiceManager::Systemd { .. })
     );
-    let reload_units = |planned: &mut Planned| match has_systemd {
+    let reload_units = |planned: &mut PlannedOperations| match has_systemd {
         true => unit::plan(planned, unit::Action::ReadFiles, "docker.service", context),
         false => Ok(()),
     };

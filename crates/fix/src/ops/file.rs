@@ -1,8 +1,8 @@
 //! Replacing a configuration file.
 
 use super::daemon_json::Validation;
-use super::saved::Saved;
-use super::{Change, Operation, Planned, json};
+use super::saved::SavedFile;
+use super::{Change, Operation, PlannedOperations, json};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
@@ -15,8 +15,8 @@ use swarm_options::Level;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FileEdit {
     pub(super) path: PathBuf,
-    pub(super) before: Saved,
-    pub(super) after: Saved,
+    pub(super) before: SavedFile,
+    pub(super) after: SavedFile,
     /// Set if the file is daemon.json. Only applying the edit needs it, so receipts do not record it.
     #[serde(skip)]
     pub(super) validation: Option<Validation>,
@@ -27,7 +27,7 @@ pub(crate) struct FileEdit {
 
 /// Plans to set the key at the JSON `pointer` of daemon.json, or to remove it if `new_value` is `None`.
 pub(super) fn plan_edit(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     path: &Path,
     pointer: &str,
     new_value: Option<&str>,
@@ -60,7 +60,7 @@ pub(super) fn plan_edit(
 
 /// Plans to repair the syntax of daemon.json.
 pub(super) fn plan_repair(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     path: &Path,
     repairs: &[JsonRepair],
     context: &FixContext<'_>,
@@ -132,7 +132,7 @@ pub(super) fn find_line(
 
 /// Like [`edit`], for a file that a container mounts.
 pub(super) fn edit_mounted(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     path: &Path,
     context: &FixContext<'_>,
     change: impl Fn(&str) -> Result<String>,
@@ -145,7 +145,10 @@ pub(super) fn edit_mounted(
 }
 
 /// The change of a file that is planned already.
-fn find_planned_edit<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
+fn find_planned_edit<'a>(
+    planned: &'a mut PlannedOperations,
+    path: &Path,
+) -> Option<&'a mut FileEdit> {
     planned
         .operations
         .iter_mut()
@@ -157,14 +160,14 @@ fn find_planned_edit<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mu
 
 /// Plans a change of the text of a file, or adds to the one that is planned already.
 pub(super) fn edit(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     path: &Path,
     context: &FixContext<'_>,
     change: impl Fn(&str) -> Result<String>,
 ) -> Result<()> {
     if let Some(earlier) = find_planned_edit(planned, path) {
         let after = change(as_utf8(earlier.after.planned(), path)?)?;
-        earlier.after = Saved::new(Some(after.into_bytes()));
+        earlier.after = SavedFile::new(Some(after.into_bytes()));
         return Ok(());
     }
 
@@ -173,8 +176,8 @@ pub(super) fn edit(
     if before.as_ref() != Some(&after) {
         let edit = FileEdit {
             path: path.to_owned(),
-            before: Saved::new(before),
-            after: Saved::new(Some(after)),
+            before: SavedFile::new(before),
+            after: SavedFile::new(Some(after)),
             validation: None,
             is_mounted: false,
         };
@@ -194,7 +197,7 @@ fn as_utf8<'a>(content: Option<&'a [u8]>, path: &Path) -> Result<&'a str> {
 /// Writes `content` to a file, or removes the file for `None`. Fails unless the file still has the `expected` content.
 pub(super) fn replace(
     path: &Path,
-    expected: &Saved,
+    expected: &SavedFile,
     content: Option<&[u8]>,
     context: &FixContext<'_>,
 ) -> Result<()> {

@@ -1,8 +1,9 @@
 //! Changing firewall rules through the program that manages them: iptables, nft, firewalld or ufw.
 
+use super::firewall_program::{run, ufw_list_command};
 use super::nft::NftRule;
 use super::rule_store::RuleStore;
-use super::{Change, Operation, Planned, boot_rules, command_line, to_argv};
+use super::{Change, Operation, PlannedOperations, boot_rules, command_line, to_argv};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
@@ -11,9 +12,6 @@ use std::time::Duration;
 use swarm_forecast::RuleEdit;
 use swarm_model::{FirewallChange, FirewallPurpose};
 use swarm_options::Level;
-
-/// The time limit of one program; firewalld writes and loads its rules before it answers.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One command that changes the firewall, with the means to check and to revert it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,7 +54,7 @@ pub(super) enum Inverse {
 }
 
 pub(super) fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     changes: &[FirewallChange],
     context: &FixContext<'_>,
 ) -> Result<()> {
@@ -83,10 +81,6 @@ pub(super) fn plan(
         }
     }
     Ok(())
-}
-
-pub(super) fn run(argv: &[String], context: &FixContext<'_>) -> Result<String> {
-    context.system.run(argv, COMMAND_TIMEOUT)
 }
 
 fn rule_is_gone(change: &FirewallChange) -> FixError {
@@ -377,11 +371,6 @@ fn zone_of(interface: &str, permanent: bool, context: &FixContext<'_>) -> Option
     let mut argv = firewall_cmd(permanent);
     argv.push(format!("--get-zone-of-interface={interface}"));
     run(&argv, context).ok().map(|zone| zone.trim().to_owned())
-}
-
-/// The command that lists ufw's rules, in the form of the commands that add them.
-pub(super) fn ufw_list_command() -> Vec<String> {
-    to_argv(&["ufw", "show", "added"])
 }
 
 /// The rule that a command of ufw adds or deletes, as ufw lists it: `ufw insert 1 allow 2377/tcp` gives `ufw allow 2377/tcp`.

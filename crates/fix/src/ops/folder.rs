@@ -1,9 +1,9 @@
 //! Creating a folder.
 
-use super::{Change, Operation, Planned, to_argv};
+use super::{Change, Operation, PlannedOperations, to_argv};
 use crate::context::FixContext;
 use crate::error::Result;
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,11 +23,16 @@ pub(crate) struct FolderCreate {
 }
 
 /// Plans the folder and its parents, as far as they are missing.
-pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+pub(super) fn create(planned: &mut PlannedOperations, path: &Path, context: &FixContext<'_>) {
     add_missing(planned, path, false, context);
 }
 
-fn add_missing(planned: &mut Planned, path: &Path, is_mounted: bool, context: &FixContext<'_>) {
+fn add_missing(
+    planned: &mut PlannedOperations,
+    path: &Path,
+    is_mounted: bool,
+    context: &FixContext<'_>,
+) {
     let missing: Vec<&Path> = path
         .ancestors()
         .take_while(|folder| !context.system.is_directory(folder))
@@ -45,7 +50,7 @@ fn add_missing(planned: &mut Planned, path: &Path, is_mounted: bool, context: &F
 }
 
 /// Plans a folder that a service mounts, and warns if a reboot would remove it.
-pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
+pub(super) fn plan(planned: &mut PlannedOperations, path: &Path, context: &FixContext<'_>) {
     add_missing(planned, path, true, context);
     planned.notes.push(format!(
         "{} will be empty. If it should have data, mount or copy that instead.",
@@ -56,7 +61,7 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
         .iter()
         .any(|volatile| path.starts_with(volatile))
     {
-        planned.expiries.push(Expiry::at_reboot(
+        planned.expiries.push(RevertReason::at_reboot(
             "let a file in /etc/tmpfiles.d create the folder",
             vec![format!("d {path:?} 0755")],
         ));

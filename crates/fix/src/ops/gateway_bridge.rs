@@ -1,6 +1,6 @@
 //! Creating docker_gwbridge with a subnet of its own.
 
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -21,7 +21,7 @@ pub(crate) struct GatewayBridge {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     subnet: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {

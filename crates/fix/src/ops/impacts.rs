@@ -5,7 +5,7 @@
 
 use super::engine::Action;
 use super::file::{FileEdit, is_managed};
-use super::saved::Saved;
+use super::saved::SavedFile;
 use super::{Operation, service};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
@@ -165,7 +165,7 @@ fn file_edit_impacts(edit: &FileEdit) -> Vec<Impact> {
 
 pub(super) fn restored_file_impacts(
     path: &Path,
-    content: &Saved,
+    content: &SavedFile,
     receipt_dir: &Path,
     context: &FixContext<'_>,
 ) -> Result<Vec<Impact>> {

@@ -2,7 +2,7 @@
 
 use super::mesh_ports::MeshPorts;
 use super::nodes::update_node;
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -19,7 +19,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Plans to give the network another subnet: unpublish the ports of all services, replace the network, and publish them again.
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     subnet: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {

@@ -5,7 +5,7 @@ use super::membership::{
     CERTIFICATE, SETTLE_TIMEOUT, address_if_held, address_of, ensure_advertisable, known_managers,
     local_state, recorded_settings,
 };
-use super::{Change, Operation, Planned, Reversal};
+use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -40,7 +40,7 @@ pub(crate) struct Init {
 }
 
 pub(super) async fn plan_join(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     advertise: Option<&str>,
     as_manager: bool,
     availability: &str,
@@ -77,7 +77,7 @@ pub(super) async fn plan_join(
     Ok(())
 }
 
-impl Planned {
+impl PlannedOperations {
     /// Plans to let this node, which must be the worker `id`, leave and then join the manager at `context.manager_addr`.
     pub(crate) async fn rejoin(
         &mut self,
@@ -141,7 +141,7 @@ fn address_flags(request: &Value) -> String {
 }
 
 pub(super) async fn plan_init(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     advertise: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {

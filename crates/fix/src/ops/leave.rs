@@ -2,7 +2,7 @@
 
 use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, TASK_DATABASE, local_state};
 use super::state_copy::{live_state_copy, plan_backup, restore};
-use super::{Change, Operation, Planned, engine};
+use super::{Change, Operation, PlannedOperations, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -31,7 +31,7 @@ pub(crate) struct Forget {
 }
 
 pub(super) async fn plan_leave(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     force: bool,
     context: &FixContext<'_>,
 ) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Loading a kernel module, now and at every boot.
 
-use super::{Change, Operation, Planned, file};
+use super::{Change, Operation, PlannedOperations, file};
 use crate::context::FixContext;
 use crate::error::Result;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,11 @@ pub(crate) struct ModuleLoad {
     pub(super) name: String,
 }
 
-pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan(
+    planned: &mut PlannedOperations,
+    module: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
     if !is_loaded(module, context) {
         planned.push(Operation::Module(ModuleLoad {
             name: module.into(),

@@ -6,7 +6,7 @@ use super::lost_managers::ensure_all_lost;
 use super::membership::{ensure_advertisable, known_managers, recorded_settings};
 use super::state_copy::{self, live_state_copy, plan_backup};
 use super::unlock::Unlock;
-use super::{Change, Operation, Planned, Reversal, engine, gossip, raft_compare};
+use super::{Change, Operation, PlannedOperations, Reversal, engine, gossip, raft_compare};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -31,7 +31,7 @@ const AUTOLOCK_REFUSAL: &str = "autolock is on in this swarm, and a new cluster 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NewCluster {}
 
-pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan(planned: &mut PlannedOperations, context: &FixContext<'_>) -> Result<()> {
     let info = context.get("/info").await?;
     if info["Swarm"]["ControlAvailable"] != true {
         return Err(FixError::Refused(
@@ -77,7 +77,10 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
 }
 
 /// Plans to let the only manager, whose swarm component does not run, accept its expired certificate and renew it.
-pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn plan_renewal(
+    planned: &mut PlannedOperations,
+    context: &FixContext<'_>,
+) -> Result<()> {
     let info = context.get("/info").await?;
     // An expired certificate keeps the swarm component from starting, which the engine reports as the state `error`.
     if info["Swarm"]["LocalNodeState"] != "error" {

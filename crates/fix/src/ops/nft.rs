@@ -1,6 +1,6 @@
 //! Lists, inserts and deletes the rules of an nftables chain.
 
-use super::firewall::run;
+use super::firewall_program::run;
 use super::to_argv;
 use crate::context::FixContext;
 use crate::error::Result;

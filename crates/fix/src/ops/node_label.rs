@@ -1,7 +1,7 @@
 //! Giving a node a label.
 
 use super::nodes::{inspect_node, update_node};
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, PlannedOperations};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -21,7 +21,7 @@ pub(crate) struct NodeLabel {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     name: &str,
     label: &str,
     value: &str,

@@ -1,6 +1,6 @@
 //! Changing entries of the node list.
 
-use super::{Change, Operation, Planned, Reversal};
+use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -38,7 +38,7 @@ pub(crate) struct Demote {
 }
 
 pub(super) async fn plan_activate(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     id: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
@@ -50,7 +50,7 @@ pub(super) async fn plan_activate(
     Ok(())
 }
 
-pub(super) fn plan_remove(planned: &mut Planned, id: &str, manager: bool) -> Result<()> {
+pub(super) fn plan_remove(planned: &mut PlannedOperations, id: &str, manager: bool) -> Result<()> {
     planned.push(Operation::NodeRemove(NodeRemove {
         id: path_segment(id)?.into(),
         manager,
@@ -58,7 +58,7 @@ pub(super) fn plan_remove(planned: &mut Planned, id: &str, manager: bool) -> Res
     Ok(())
 }
 
-pub(super) fn plan_demote(planned: &mut Planned, id: &str) -> Result<()> {
+pub(super) fn plan_demote(planned: &mut PlannedOperations, id: &str) -> Result<()> {
     planned.push(Operation::Demote(Demote {
         id: path_segment(id)?.into(),
     }));

@@ -1,6 +1,6 @@
 //! Opens a published port to everyone, and says what else that opens.
 
-use super::{Planned, firewall};
+use super::{PlannedOperations, firewall};
 use crate::api::{items, text};
 use crate::context::FixContext;
 use crate::error::Result;
@@ -12,7 +12,7 @@ use swarm_model::phrase::join_names;
 /// Plans a forwarding rule, with a note on the ports that it opens. Such a rule matches only the port inside the container,
 /// so it opens every published port that leads to `container_port`.
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     change: FirewallChange,
     protocol: &str,
     container_port: u16,

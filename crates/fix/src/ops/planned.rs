@@ -6,7 +6,7 @@ use super::{
 };
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use crate::spec::diff::ServiceDiff;
 use std::path::Path;
 use swarm_forecast::{Impact, Pin};
@@ -14,7 +14,7 @@ use swarm_model::Step;
 
 /// The operations of a plan, in order.
 #[derive(Default)]
-pub struct Planned {
+pub struct PlannedOperations {
     pub(crate) operations: Vec<Operation>,
     /// Notes that the user has to read before agreeing.
     pub(crate) notes: Vec<String>,
@@ -25,12 +25,12 @@ pub struct Planned {
     /// The changed settings of services.
     pub(crate) services: Vec<ServiceDiff>,
     /// The reasons why the operations do not last. Those for `services` are not included.
-    pub(crate) expiries: Vec<Expiry>,
+    pub(crate) expiries: Vec<RevertReason>,
     /// The changed lines of swarm configs.
     pub(super) other_diffs: Vec<String>,
 }
 
-impl Planned {
+impl PlannedOperations {
     /// The operations that these steps need on this host as it is now.
     pub(crate) async fn new(steps: &[Step], context: &FixContext<'_>) -> Result<Self> {
         let mut planned = Self::default();

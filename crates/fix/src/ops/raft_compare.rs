@@ -5,7 +5,7 @@ use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde_json::Value;
 use std::path::Path;
-use swarm_diagnosis::members;
+use swarm_diagnosis::read_hosts;
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{Certificate, RaftLog};
@@ -23,7 +23,7 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
     let cluster_id = read_cluster_id(&state, context)?;
 
     let mut compared_ids = vec![own_id.to_owned()];
-    let bundles = members(&context.bundles_to_compare)
+    let bundles = read_hosts(&context.bundles_to_compare)
         .map_err(|error| FixError::Refused(error.to_string()))?;
     for bundle in bundles {
         for host in &bundle.snapshot.hosts {

@@ -1,8 +1,8 @@
 //! Turns each [`Repair`] into operations.
 
 use super::{
-    Planned, address, attachment, config, container, engine, file, folder, node_label, opening,
-    service,
+    PlannedOperations, address, attachment, config, container, engine, file, folder, node_label,
+    opening, service,
 };
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -13,7 +13,7 @@ use std::path::Path;
 use swarm_model::paths::Platform;
 use swarm_model::{FirewallChange, Repair};
 
-impl Planned {
+impl PlannedOperations {
     pub(crate) async fn add_repair(
         &mut self,
         repair: &Repair,

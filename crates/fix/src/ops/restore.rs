@@ -2,7 +2,7 @@
 
 use super::restored_swarm::RestoredSwarm;
 use super::state_copy::{STATE_COPY_DIR, plan_backup};
-use super::{Change, Planned, Reversal, engine, new_cluster};
+use super::{Change, PlannedOperations, Reversal, engine, new_cluster};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::Result;
@@ -32,7 +32,7 @@ pub(crate) struct Revive {
     pub(super) moved: bool,
 }
 
-impl Planned {
+impl PlannedOperations {
     /// Copies the state of this manager while dockerd is stopped.
     pub(crate) fn state_copy(info: &Value, context: &FixContext<'_>) -> Result<Self> {
         let mut planned = Self {

@@ -6,7 +6,7 @@ use super::membership::{
 use super::restore::{Revive, StateInstall};
 use super::restored_swarm::RestoredSwarm;
 use super::state_copy::state_copy;
-use super::{Operation, Planned, engine, lost_managers};
+use super::{Operation, PlannedOperations, engine, lost_managers};
 use crate::api::{items, swarm_state, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -165,7 +165,11 @@ impl RestorePlanner {
     }
 
     /// Plans the restore. Refuses if a swarm is alive on this host, or on a node that this host or the backup knows.
-    pub(crate) async fn plan(&self, info: &Value, context: &FixContext<'_>) -> Result<Planned> {
+    pub(crate) async fn plan(
+        &self,
+        info: &Value,
+        context: &FixContext<'_>,
+    ) -> Result<PlannedOperations> {
         let is_worker = info["Swarm"]["LocalNodeState"] == "active"
             && info["Swarm"]["ControlAvailable"] != true;
         // The node list can be read only on a manager whose swarm has a leader.
@@ -174,9 +178,9 @@ impl RestorePlanner {
             return Err(FixError::Refused(why.into()));
         }
 
-        let mut planned = Planned {
+        let mut planned = PlannedOperations {
             notes: self.ensure_swarm_is_lost(info, context).await?,
-            ..Planned::default()
+            ..PlannedOperations::default()
         };
         let place = swarm_state(info);
         let expected = Some(RestoredSwarm::new(&self.saved, place.clone()));
@@ -205,7 +209,7 @@ impl RestorePlanner {
         Ok(planned)
     }
 
-    fn add_notes(&self, planned: &mut Planned) {
+    fn add_notes(&self, planned: &mut PlannedOperations) {
         if let Some(addr) = self.moves_to {
             planned.notes.push(format!(
                 "The manager moves to {addr}. Workers that do not know this address have to leave and join again."

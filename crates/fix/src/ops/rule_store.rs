@@ -1,7 +1,7 @@
 //! Saves and restores the files in which ufw and firewalld keep their rules.
 
-use super::firewall::{run, ufw_list_command};
-use super::saved::Saved;
+use super::firewall_program::{run, ufw_list_command};
+use super::saved::SavedFile;
 use super::to_argv;
 use crate::context::FixContext;
 use crate::error::Result;
@@ -13,7 +13,7 @@ use swarm_model::FirewallChange;
 /// byte for byte as they were, so we put the old files back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RuleStore {
-    pub(super) files: Vec<(PathBuf, Saved)>,
+    pub(super) files: Vec<(PathBuf, SavedFile)>,
     /// The command that lists the rules.
     pub(super) list: Vec<String>,
     /// The output of that command before the change.
@@ -87,7 +87,7 @@ impl RuleStore {
         let rules = run(&list, context)?;
         let mut files = Vec::new();
         for path in paths {
-            let content = Saved::new(context.system.config(&path)?);
+            let content = SavedFile::new(context.system.config(&path)?);
             files.push((path, content));
         }
         Ok(Self { files, list, rules })

@@ -9,7 +9,7 @@ use swarm_os::sha256;
 
 /// Some bytes, or the absence of a file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Saved {
+pub(crate) struct SavedFile {
     /// The SHA-256 of the content. `None` stands for a missing file.
     digest: Option<String>,
     /// The name of the copy beside the journal.
@@ -19,7 +19,7 @@ pub(crate) struct Saved {
     bytes: Option<Vec<u8>>,
 }
 
-impl Saved {
+impl SavedFile {
     pub(super) fn new(bytes: Option<Vec<u8>>) -> Self {
         Self {
             digest: bytes.as_deref().map(sha256::of),

@@ -3,8 +3,8 @@
 //! A pin is a placement constraint that a fix adds, so that a restarted task stays on the node that has its data.
 
 use super::rollout::{Rollout, wait_for_rollout, wait_for_tasks, was_task_cancelled};
-use super::saved::Saved;
-use super::{Change, Operation, Planned};
+use super::saved::SavedFile;
+use super::{Change, Operation, PlannedOperations};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -27,11 +27,11 @@ use swarm_options::Level;
 pub(crate) struct ServiceEdit {
     pub(super) id: String,
     pub(super) name: String,
-    before: Saved,
-    after: Saved,
+    before: SavedFile,
+    after: SavedFile,
     /// The old specification plus the pin. A revert restarts the tasks too, so it goes through this one before it removes the pin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pinned: Option<Saved>,
+    pinned: Option<SavedFile>,
     /// The new specification is the previous one, perhaps with a pin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_rollback: bool,
@@ -52,7 +52,7 @@ pub(crate) struct ServiceEdit {
 }
 
 pub(super) async fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     name: &str,
     changes: &[ServiceChange],
     context: &FixContext<'_>,
@@ -77,7 +77,7 @@ pub(super) async fn plan(
 
 /// Plans the return to the previous specification as an ordinary edit, so that it is journaled and can be undone.
 pub(super) async fn plan_rollback(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     name: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
@@ -92,7 +92,7 @@ pub(super) async fn plan_rollback(
 
 /// Plans the edit that gives `service` the specification `after`, plus the pin that the plan has for it, if any.
 async fn plan_spec(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     service: &Value,
     mut after: ServiceSpec,
     changes: Option<&[ServiceChange]>,
@@ -165,7 +165,7 @@ async fn plan_spec(
     });
     planned.push(Operation::Service(ServiceEdit {
         has_no_pin: has_no_pin && pinned.is_some(),
-        pinned: pinned.map(|spec| Saved::new(Some(spec.to_bytes()))),
+        pinned: pinned.map(|spec| SavedFile::new(Some(spec.to_bytes()))),
         changes: changes.map(<[_]>::to_vec),
         is_rollback,
         is_only_pin,
@@ -217,8 +217,8 @@ impl ServiceEdit {
             is_rollback: false,
             is_only_pin: false,
             ports: !after.has_endpoint_of(before),
-            before: Saved::new(Some(before.to_bytes())),
-            after: Saved::new(Some(after.to_bytes())),
+            before: SavedFile::new(Some(before.to_bytes())),
+            after: SavedFile::new(Some(after.to_bytes())),
         }
     }
 
@@ -270,8 +270,8 @@ impl ServiceEdit {
     /// Changes the specification, provided that it is still `from`. Returns false if it already is `to`.
     async fn replace_spec(
         &self,
-        from: &Saved,
-        to: &Saved,
+        from: &SavedFile,
+        to: &SavedFile,
         receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<bool> {

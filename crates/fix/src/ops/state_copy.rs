@@ -1,7 +1,7 @@
 //! Copying the swarm state beside a receipt, and restoring it from there in a rollback.
 
 use super::membership::{CERTIFICATE, DOCKER_STATE, TASK_DATABASE, local_state};
-use super::{Change, Operation, Planned, Reversal, engine};
+use super::{Change, Operation, PlannedOperations, Reversal, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::Result;
@@ -27,7 +27,7 @@ pub(crate) struct StateCopy {
 
 /// Plans to stop dockerd, copy the swarm state, apply `while_stopped` and start dockerd again.
 pub(super) fn plan_backup(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     info: &Value,
     while_stopped: Option<Operation>,
     context: &FixContext<'_>,

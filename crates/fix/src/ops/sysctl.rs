@@ -1,9 +1,9 @@
 //! Setting a kernel parameter, now and at every boot.
 
-use super::{Change, Operation, Planned, file};
+use super::{Change, Operation, PlannedOperations, file};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub(crate) struct SysctlEdit {
 }
 
 pub(super) fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     key: &str,
     to: &str,
     context: &FixContext<'_>,
@@ -35,7 +35,7 @@ pub(super) fn plan(
     if is_overridden_at_boot(key, to, context)?
         && file::edit(planned, Path::new(LAST_FILE), context, edit).is_err()
     {
-        planned.expiries.push(Expiry::at_reboot(
+        planned.expiries.push(RevertReason::at_reboot(
             format!("set {key} to {to} in {LAST_FILE}"),
             Vec::new(),
         ));

@@ -1,6 +1,6 @@
 //! Starting a systemd unit, and enabling it for the next boot.
 
-use super::{Change, Operation, Planned, Reversal};
+use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
@@ -28,7 +28,7 @@ pub(crate) struct UnitChange {
 }
 
 pub(super) fn plan(
-    planned: &mut Planned,
+    planned: &mut PlannedOperations,
     action: Action,
     unit: &str,
     context: &FixContext<'_>,

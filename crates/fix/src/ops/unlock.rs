@@ -1,10 +1,10 @@
 //! Unlocking a manager.
 
 use super::membership::{SETTLE_TIMEOUT, local_state};
-use super::{Change, Operation, Planned, Reversal};
+use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Expiry;
+use crate::lasting::RevertReason;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -16,14 +16,16 @@ use swarm_options::Level;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Unlock {}
 
-pub(super) fn plan_unlock(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn plan_unlock(planned: &mut PlannedOperations, context: &FixContext<'_>) -> Result<()> {
     if context.key.is_none() {
         let why = "there is no unlock key; it is read from the terminal, or from standard input with --key-stdin";
         return Err(FixError::Refused(why.into()));
     }
 
     let advice = "turn autolock off if you can do without its protection; otherwise unlock after each restart";
-    planned.expiries.push(Expiry::at_reboot(advice, Vec::new()));
+    planned
+        .expiries
+        .push(RevertReason::at_reboot(advice, Vec::new()));
     planned.push(Operation::Unlock(Unlock {}));
     Ok(())
 }

@@ -6,7 +6,7 @@ use super::module::ModuleLoad;
 use super::nft::NftRule;
 use super::nodes::{Availability, Demote};
 use super::rule_store::RuleStore;
-use super::saved::Saved;
+use super::saved::SavedFile;
 use super::service::ServiceEdit;
 use super::{Change, Reversal, engine, file, impacts, ingress, state_copy};
 use crate::context::FixContext;
@@ -107,7 +107,7 @@ impl RuleFiles {
                 .as_ref()
                 .map(|name| read_backup(&receipt_dir.join(name), context))
                 .transpose()?;
-            files.push((path.clone(), Saved::new(content)));
+            files.push((path.clone(), SavedFile::new(content)));
         }
         Ok(RuleStore {
             files,
@@ -159,7 +159,7 @@ impl Unversioned {
                 ..
             } => impacts::restored_file_impacts(
                 path,
-                &Saved::stored(before.clone(), backup.clone()),
+                &SavedFile::stored(before.clone(), backup.clone()),
                 receipt_dir,
                 context,
             )?,
@@ -253,8 +253,8 @@ impl Change for Unversioned {
             } => {
                 let edit = file::FileEdit {
                     path: path.clone(),
-                    before: Saved::stored(before.clone(), backup.clone()),
-                    after: Saved::stored(after.clone(), None),
+                    before: SavedFile::stored(before.clone(), backup.clone()),
+                    after: SavedFile::stored(after.clone(), None),
                     validation: None,
                     is_mounted: false,
                 };

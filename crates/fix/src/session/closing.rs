@@ -1,7 +1,7 @@
 //! The lines with which a run of `--fix` ends: a verdict on each fix, and the problems that are left.
 
 use super::{Session, Swarm, Tally};
-use crate::ended::Ended;
+use crate::fix_result::FixResult;
 use crate::plan::{Plan, note_open_steps};
 use crate::problem::Problem;
 use crate::unsettled::UnseenTasks;
@@ -15,7 +15,7 @@ impl Session<'_> {
         mut swarm: Swarm,
         unseen_tasks: &UnseenTasks,
         mut tally: Tally,
-    ) -> Ended {
+    ) -> FixResult {
         tally.judge_again(&swarm);
         let mut lines = tally.verdicts(&swarm.diagnosis);
 
@@ -35,7 +35,7 @@ impl Session<'_> {
 
         // A failed or refused fix gets its own exit code, so that it can be distinguished from a finding that was left alone.
         let has_gone_wrong = tally.failed() > 0 || !tally.refused.is_empty();
-        Ended {
+        FixResult {
             diagnosis: Some(swarm.diagnosis),
             summary: lines.join("\n"),
             exit: has_gone_wrong.then_some(ExitCode::Refused),
@@ -72,7 +72,7 @@ impl Session<'_> {
 
     fn describe_remaining_problems(&self, swarm: &Swarm, tally: &Tally) -> Vec<String> {
         let mut lines = Vec::new();
-        for expiry in &tally.interrupted_expiries {
+        for expiry in &tally.reverts_of_interrupted {
             lines.push(format!("Left: {}.", expiry.advice));
         }
 

@@ -3,7 +3,7 @@
 use super::Session;
 use crate::context::FixContext;
 use crate::error::Expected;
-use crate::ops::Planned;
+use crate::ops::PlannedOperations;
 use crate::plan::Plan;
 use crate::script;
 use crate::show;
@@ -49,7 +49,7 @@ impl Session<'_> {
         let mut steps = plan.here.clone();
         steps.retain(|step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. }));
 
-        match Planned::new(&steps, context).await {
+        match PlannedOperations::new(&steps, context).await {
             Ok(planned) => show::plan(
                 self.console,
                 plan,

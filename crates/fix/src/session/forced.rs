@@ -3,7 +3,7 @@
 use super::Swarm;
 use crate::error::{FixError, Result};
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_diagnosis::judge::Cause;
 use swarm_facts::Host;
 use swarm_model::remedies::new_cluster::on_request;
@@ -44,7 +44,7 @@ impl Swarm {
         // itself before it changes anything, so it is enough here that the engine reports having no leader.
         if let Some(host) = host
             && let Some(info) = host.info.peek()
-            && shows(Kind::Leaderless, &info.swarm.error)
+            && has_error(ErrorClass::Leaderless, &info.swarm.error)
         {
             finding.confidence = Confidence::High;
         }

@@ -3,16 +3,16 @@
 
 use super::{Mode, ReachableNode, Session};
 use crate::context::FixContext;
-use crate::decision::Clearance;
+use crate::decision::Approval;
 use crate::error::Result;
 use crate::journal::Outcome;
-use crate::ops::Planned;
+use crate::node_changes::NodeChanges;
+use crate::ops::PlannedOperations;
 use crate::order::Order;
 use crate::preview::{Preview, Undo};
 use crate::restart;
 use crate::run;
-use crate::sequence::Heading;
-use crate::work::Work;
+use crate::sequence::FixDescription;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
 use swarm_model::Step;
@@ -21,26 +21,26 @@ use swarm_terminal::MessageKind;
 pub(crate) struct Job {
     pub(crate) node: NodeName,
     reach: Reach,
-    pub(crate) work: Work,
+    pub(crate) work: NodeChanges,
     /// The manual steps before this job.
     pub(crate) steps_before: Vec<Step>,
     pub(crate) preview: Preview,
     /// The operations behind the preview, if the job is on this host. A remote node plans its own again when it applies the
     /// job, and compares their digest with that of the preview.
-    pub(crate) planned: Planned,
+    pub(crate) planned: PlannedOperations,
     /// The ID of its receipt, once it is applied.
     pub(crate) receipt: Option<String>,
 }
 
 impl Job {
-    pub(crate) fn new((node, reach): ReachableNode, work: Work) -> Self {
+    pub(crate) fn new((node, reach): ReachableNode, work: NodeChanges) -> Self {
         Self {
             node,
             reach,
             work,
             steps_before: Vec::new(),
             preview: Preview::default(),
-            planned: Planned::default(),
+            planned: PlannedOperations::default(),
             receipt: None,
         }
     }
@@ -68,8 +68,8 @@ impl Job {
 
     pub(crate) async fn apply(
         &mut self,
-        heading: Heading,
-        clearance: &Clearance,
+        heading: FixDescription,
+        clearance: &Approval,
         session: &Session<'_>,
         context: &FixContext<'_>,
     ) -> Result<()> {

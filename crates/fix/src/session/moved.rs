@@ -8,15 +8,15 @@
 use super::{Job, Move, Session, Swarm};
 use crate::api::{items, text};
 use crate::backup::{agree, relocate};
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::consent::ask_yes_or_no;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Terms};
-use crate::ended::Ended;
+use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError, Result};
+use crate::fix_result::FixResult;
 use crate::journal::{self, Outcome};
+use crate::node_changes::NodeChanges;
 use crate::show;
-use crate::work::Work;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use swarm_diagnosis::judge::Diagnosis;
@@ -40,7 +40,7 @@ const STALE_ADDRESS: &str = "swarm/stale-advertise-addr";
 #[derive(Default)]
 struct Rejoined {
     /// One comparison for each worker that has joined.
-    comparisons: Vec<Comparison>,
+    comparisons: Vec<StateBeforeFix>,
     /// One line for each worker that has not.
     still_to_join: Vec<String>,
     has_failed: bool,
@@ -50,7 +50,7 @@ struct Rejoined {
 pub(crate) struct AgreedMove {
     offer: Move,
     jobs: Vec<Job>,
-    clearance: Clearance,
+    clearance: Approval,
     backup: PathBuf,
 }
 
@@ -63,15 +63,15 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Option<AgreedMove>> {
         // This job has no operations. It only makes the forecast include what `relocate` does below.
-        let work = Work {
+        let work = NodeChanges {
             further_impacts: vec![Impact::RestartEngine, Impact::Move],
-            ..Work::default()
+            ..NodeChanges::default()
         };
         let mut jobs = vec![Job::new((context.here.clone(), Reach::Here), work)];
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = Assessment::of_jobs(&jobs, &facts);
+        let assessment = PlanForecast::of_jobs(&jobs, &facts);
 
         let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
         let backup = self
@@ -94,7 +94,7 @@ impl Session<'_> {
             ));
         }
 
-        let terms = Terms::new(self.permission, Level::Destructive, &offer.check, context);
+        let terms = ConsentTerms::new(self.permission, Level::Destructive, &offer.check, context);
         let hint = "--yes with --confirm confirms it";
         let clearance = agree(assessment, &terms, hint, context, self.console).await?;
         Ok(Some(AgreedMove {
@@ -110,7 +110,7 @@ impl Session<'_> {
         &mut self,
         agreed: AgreedMove,
         context: &mut FixContext<'_>,
-    ) -> Expected<Ended> {
+    ) -> Expected<FixResult> {
         let AgreedMove {
             offer,
             jobs,
@@ -123,8 +123,8 @@ impl Session<'_> {
 
         // The swarm may have changed while the user was asked.
         let facts = self.survey(context).await?;
-        let clearance = clearance.renew(Assessment::of_jobs(&jobs, &facts))?;
-        let comparison = Comparison::of_jobs(&jobs, facts, clearance.accepted());
+        let clearance = clearance.renew(PlanForecast::of_jobs(&jobs, &facts))?;
+        let comparison = StateBeforeFix::of_jobs(&jobs, facts, clearance.accepted());
 
         for mut job in jobs {
             if job.work.is_safeguard {
@@ -160,7 +160,7 @@ impl Session<'_> {
         Box::pin(self.finish_move(check, comparison, context)).await
     }
 
-    fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &Assessment) {
+    fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &PlanForecast) {
         let addr = relocation.new;
         self.console
             .say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
@@ -189,7 +189,7 @@ impl Session<'_> {
             .say(MessageKind::Bad, &describe_unfinished_move(&workers, swarm));
 
         // Resuming a move needs the same level as starting one.
-        let terms = Terms::new(self.permission, Level::Destructive, STALE_ADDRESS, context);
+        let terms = ConsentTerms::new(self.permission, Level::Destructive, STALE_ADDRESS, context);
         let is_wanted = if self.fix_options.advertise_addr.is_some() {
             terms.ensure_level()?;
             true
@@ -255,9 +255,9 @@ impl Session<'_> {
     pub(crate) async fn finish_move(
         &mut self,
         check: &str,
-        comparison: Comparison,
+        comparison: StateBeforeFix,
         context: &FixContext<'_>,
-    ) -> Expected<Ended> {
+    ) -> Expected<FixResult> {
         let mut swarm = self.examine().await?;
         swarm.snapshot = self.survey(context).await?;
         let workers = self.workers_left_behind(&swarm, context).await?;
@@ -326,7 +326,7 @@ impl Session<'_> {
         .await
     }
 
-    fn note_rejoin(&self, worker: &Node, result: Result<Comparison>, rejoined: &mut Rejoined) {
+    fn note_rejoin(&self, worker: &Node, result: Result<StateBeforeFix>, rejoined: &mut Rejoined) {
         match result {
             Ok(comparison) => rejoined.comparisons.push(comparison),
             Err(why) => {
@@ -343,11 +343,11 @@ impl Session<'_> {
 
     async fn judge_move(
         &self,
-        mut manager_comparison: Comparison,
+        mut manager_comparison: StateBeforeFix,
         mut rejoined: Rejoined,
         swarm: &Swarm,
         context: &FixContext<'_>,
-    ) -> Expected<Ended> {
+    ) -> Expected<FixResult> {
         // The verdict says whether all works only if each worker has joined. Only then is it worth waiting for the tasks.
         let diagnosis = if rejoined.still_to_join.is_empty() {
             self.examine_after_start(context).await?.diagnosis
@@ -359,7 +359,7 @@ impl Session<'_> {
         let jobs: Vec<Job> = swarm
             .reachable_nodes
             .iter()
-            .map(|place| Job::new(place.clone(), Work::default()))
+            .map(|place| Job::new(place.clone(), NodeChanges::default()))
             .collect();
         let mut unexpected_loss = self
             .find_unexpected_loss(&mut manager_comparison, &jobs, context)
@@ -373,11 +373,11 @@ impl Session<'_> {
         let exit = (rejoined.has_failed || unexpected_loss.is_some()).then_some(ExitCode::Refused);
         let mut lines = vec![verdict(unexpected_loss, &rejoined, &diagnosis)];
         lines.extend(rejoined.still_to_join);
-        Ok(Ended {
+        Ok(FixResult {
             exit,
             diagnosis: Some(diagnosis),
             summary: lines.join("\n"),
-            ..Ended::default()
+            ..FixResult::default()
         })
     }
 }

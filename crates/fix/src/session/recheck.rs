@@ -1,13 +1,13 @@
 //! Examines the swarm before and after a fix, and waits until its effects show.
 
 use super::{Job, Mode, SETTLE_TIMEOUT, Session, Swarm, Tally};
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
 use crate::error::{Expected, FixError, Result};
-use crate::goal::{Goal, Judgement, STARTING_GRACE, Verification};
 use crate::problem::Problem;
+use crate::success_criteria::{Judgement, STARTING_GRACE, SuccessCriteria, Verification};
 use crate::unsettled::findings_now_gone;
-use crate::waiting::Waiting;
+use crate::waiting::PollTimer;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
@@ -62,7 +62,11 @@ impl Session<'_> {
             source: swarm_examine::requesting(&self.run_options.source, policy),
             ..self.run_options.clone()
         };
-        let mut gathered = swarm_examine::gather_with_hosts(&run, &self.further_hosts).await?;
+        let additions = swarm_examine::fleet::Additions {
+            hosts: &self.further_hosts,
+            policy: Some(policy),
+        };
+        let mut gathered = swarm_examine::gather_with(&run, additions).await?;
         let reachable_nodes = std::mem::take(&mut gathered.reach);
         let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
         Ok(Swarm {
@@ -77,7 +81,7 @@ impl Session<'_> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         // Only the final examination sends requests to the sites.
         let without_site_requests = self.policy.clone().with_sites(false);
-        let mut waiting = Waiting::begin(context, self.console);
+        let mut waiting = PollTimer::begin(context, self.console);
         loop {
             let swarm = self
                 .interrupts
@@ -101,7 +105,7 @@ impl Session<'_> {
     /// `limit` is how long the operations may take to show their effect.
     pub(crate) async fn verify(
         &self,
-        goal: &Goal,
+        goal: &SuccessCriteria,
         policy: &Policy,
         limit: Duration,
         context: &FixContext<'_>,
@@ -111,7 +115,7 @@ impl Session<'_> {
             .clone()
             .with_sites(policy.sites && goal.needs_requests());
         let deadline = context.system.uptime() + limit;
-        let mut waiting = Waiting::begin(context, self.console);
+        let mut waiting = PollTimer::begin(context, self.console);
 
         loop {
             let after = self
@@ -142,12 +146,12 @@ impl Session<'_> {
     /// Describes something that these jobs have stopped and that does not come back in time.
     pub(crate) async fn find_unexpected_loss(
         &self,
-        comparison: &mut Comparison,
+        comparison: &mut StateBeforeFix,
         jobs: &[Job],
         context: &FixContext<'_>,
     ) -> Result<Option<String>> {
         let deadline = context.system.uptime() + RETURN_TIMEOUT;
-        let mut waiting = Waiting::begin(context, self.console);
+        let mut waiting = PollTimer::begin(context, self.console);
         loop {
             let facts = self.survey(context).await?;
             let Some(loss) = comparison.describe_unexpected_loss(&facts) else {
@@ -176,7 +180,7 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Expected<Swarm> {
         let deadline = context.system.uptime() + SETTLE_TIMEOUT;
-        let mut waiting = Waiting::begin(context, self.console);
+        let mut waiting = PollTimer::begin(context, self.console);
         loop {
             let swarm = self.examine_after_start(context).await?;
             let now = context.system.uptime();

@@ -5,17 +5,17 @@
 
 use super::{Job, Session, Swarm};
 use crate::api::{items, text};
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::consent::ask_at_terminal;
 use crate::context::FixContext;
-use crate::decision::{Assessment, Clearance, Terms};
+use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
-use crate::lasting::Expiry;
-use crate::sequence::{Heading, Shown};
+use crate::lasting::RevertReason;
+use crate::node_changes::{HostSteps, NodeChanges, Rejoin};
+use crate::sequence::{FixDescription, ShownChanges};
 use crate::show;
-use crate::waiting::Waiting;
-use crate::work::{HostSteps, Rejoin, Work};
+use crate::waiting::PollTimer;
 use serde_json::Value;
 use std::time::Duration;
 use swarm_examine::fleet::Reach;
@@ -37,9 +37,9 @@ impl Session<'_> {
         check: &str,
         swarm: &Swarm,
         context: &FixContext<'_>,
-    ) -> Result<Comparison> {
+    ) -> Result<StateBeforeFix> {
         let title = format!("Let {} join again", old.name);
-        let mut comparison = Comparison::default();
+        let mut comparison = StateBeforeFix::default();
 
         // An earlier run may have been interrupted after the join, before it removed the old entry.
         let has_joined = rejoined_entry(old, &CheckContext::new(&swarm.snapshot)).is_some();
@@ -48,7 +48,7 @@ impl Session<'_> {
                 MessageKind::Plain,
                 &format!("... {} leaves and joins again", old.name),
             );
-            let work = Work {
+            let work = NodeChanges {
                 further_impacts: vec![Impact::HandOver],
                 ..rejoin_work(&old.id, &old.availability.to_string(), context).await?
             };
@@ -71,24 +71,24 @@ impl Session<'_> {
         title: &str,
         swarm: &Swarm,
         context: &FixContext<'_>,
-    ) -> Result<Comparison> {
+    ) -> Result<StateBeforeFix> {
         let mut jobs = vec![job];
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = Assessment::of_jobs(&jobs, &facts);
+        let assessment = PlanForecast::of_jobs(&jobs, &facts);
         show::forecast(self.console, assessment.forecast());
         self.show_safeguards(&jobs);
 
         let ask = async |name: Option<&str>| self.confirm_loss(name, context).await;
-        let terms = Terms::new(self.permission, Level::Disruptive, check, context);
+        let terms = ConsentTerms::new(self.permission, Level::Disruptive, check, context);
         let clearance = assessment.decide(&terms, ask).await?;
 
         for job in &mut jobs {
             self.apply_and_close(job, check, title, &clearance, context)
                 .await?;
         }
-        Ok(Comparison::of_jobs(&jobs, facts, clearance.accepted()))
+        Ok(StateBeforeFix::of_jobs(&jobs, facts, clearance.accepted()))
     }
 
     /// Asks the user to accept a loss by typing the `name` of the object at risk. `None` means that no loss is forecast.
@@ -112,7 +112,7 @@ impl Session<'_> {
             }
             show::to_make_it_last(
                 self.console,
-                &Vec::from_iter(preview.services.iter().filter_map(Expiry::of_service)),
+                &Vec::from_iter(preview.services.iter().filter_map(RevertReason::of_service)),
             );
         }
     }
@@ -124,14 +124,14 @@ impl Session<'_> {
         job: &mut Job,
         check: &str,
         title: &str,
-        clearance: &Clearance,
+        clearance: &Approval,
         context: &FixContext<'_>,
     ) -> Result<()> {
-        let shown = Shown {
+        let shown = ShownChanges {
             changes: job.preview.changes.clone(),
-            ..Shown::default()
+            ..ShownChanges::default()
         };
-        let heading = Heading {
+        let heading = FixDescription {
             check: check.to_owned(),
             title: title.to_owned(),
             subject: job.node.to_string(),
@@ -158,9 +158,9 @@ fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
         may_disrupt: true,
         steps: vec![removal],
     };
-    let work = Work {
+    let work = NodeChanges {
         host: Some(host),
-        ..Work::default()
+        ..NodeChanges::default()
     };
     Job::new((context.here.clone(), Reach::Here), work)
 }
@@ -170,7 +170,7 @@ pub(crate) async fn rejoin_work(
     id: &NodeId,
     availability: &str,
     context: &FixContext<'_>,
-) -> Result<Work> {
+) -> Result<NodeChanges> {
     let nodes = context.get("/nodes").await?;
     let leader = items(&nodes).find(|node| node["ManagerStatus"]["Leader"] == true);
     let rejoin = Rejoin {
@@ -181,15 +181,15 @@ pub(crate) async fn rejoin_work(
             .to_owned(),
         token: text(&context.get("/swarm").await?["JoinTokens"]["Worker"]).to_owned(),
     };
-    Ok(Work {
+    Ok(NodeChanges {
         rejoin: Some(rejoin),
-        ..Work::default()
+        ..NodeChanges::default()
     })
 }
 
 /// Waits until the worker is Ready, and its old entry is down.
 async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>, console: &Console) -> Result<()> {
-    let mut waiting = Waiting::begin(context, console);
+    let mut waiting = PollTimer::begin(context, console);
     let why = format!(
         "{} is not yet listed as Ready in place of its old entry",
         old.name

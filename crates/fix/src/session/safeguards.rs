@@ -4,11 +4,11 @@
 //! or another repair, such as a node label.
 
 use super::{Job, Session, Swarm};
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::Assessment;
+use crate::decision::PlanForecast;
 use crate::error::{FixError, Result};
-use crate::work::Work;
+use crate::node_changes::NodeChanges;
 use swarm_facts::Snapshot;
 use swarm_forecast::{Forecast, Loss, Prevention};
 
@@ -16,13 +16,13 @@ use swarm_forecast::{Forecast, Loss, Prevention};
 /// a database move to that node.
 const MAX_ROUNDS: usize = 3;
 
-impl Assessment {
+impl PlanForecast {
     pub(crate) fn of_jobs(jobs: &[Job], facts: &Snapshot) -> Self {
         Self::new(jobs.iter().map(|job| (&job.node, &job.preview)), facts)
     }
 }
 
-impl Comparison {
+impl StateBeforeFix {
     pub(crate) fn of_jobs(jobs: &[Job], before: Snapshot, accepted: &Forecast) -> Self {
         let mut comparison = Self::new(before, accepted);
         for job in jobs {
@@ -42,11 +42,15 @@ impl Session<'_> {
                 .await?);
         }
 
+        let additions = swarm_examine::fleet::Additions {
+            hosts: &self.further_hosts,
+            policy: None,
+        };
         let gathered = self
             .interrupts
-            .unless_interrupted(Box::pin(swarm_examine::gather_with_hosts(
+            .unless_interrupted(Box::pin(swarm_examine::gather_with(
                 &self.run_options,
-                &self.further_hosts,
+                additions,
             )))
             .await?;
         let members = gathered
@@ -83,7 +87,7 @@ impl Session<'_> {
 
         for _ in 0..MAX_ROUNDS {
             let mut has_added = false;
-            for loss in &Assessment::of_jobs(jobs, &facts).forecast().losses {
+            for loss in &PlanForecast::of_jobs(jobs, &facts).forecast().losses {
                 has_added |= self.add_safeguard(loss, jobs, swarm).await?;
             }
             if !has_added {
@@ -130,7 +134,11 @@ impl Session<'_> {
 }
 
 /// A pin goes into the job that updates its service anyway, if there is one.
-fn work_for_pin<'j>(service: &str, jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut Work> {
+fn work_for_pin<'j>(
+    service: &str,
+    jobs: &'j mut Vec<Job>,
+    swarm: &Swarm,
+) -> Option<&'j mut NodeChanges> {
     let updating = jobs
         .iter()
         .position(|job| job.preview.updated_services().any(|name| name == service));
@@ -141,12 +149,12 @@ fn work_for_pin<'j>(service: &str, jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Opt
 }
 
 /// The work that a manager does before all other jobs, which is added on first use. `None` if no manager can be reached.
-fn safeguard_work<'j>(jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut Work> {
+fn safeguard_work<'j>(jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut NodeChanges> {
     let has_safeguard_job = jobs.first()?.work.is_safeguard;
     if !has_safeguard_job {
-        let work = Work {
+        let work = NodeChanges {
             is_safeguard: true,
-            ..Work::default()
+            ..NodeChanges::default()
         };
         jobs.insert(0, Job::new(swarm.manager()?.clone(), work));
     }

@@ -1,9 +1,9 @@
 //! Keeps track of the fixes of one run, and words their verdicts.
 
-use crate::goal::{Goal, Verification};
-use crate::lasting::{Expiry, describe_duration};
+use crate::lasting::{RevertReason, describe_duration};
 use crate::plan::Plan;
 use crate::problem::Problem;
+use crate::success_criteria::{SuccessCriteria, Verification};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
@@ -20,7 +20,7 @@ pub(crate) struct Tally {
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier_causes: Vec<Finding>,
     /// What would undo the interrupted fixes whose stack file was not edited, such as the next deploy.
-    pub(crate) interrupted_expiries: Vec<Expiry>,
+    pub(crate) reverts_of_interrupted: Vec<RevertReason>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
     pub(crate) engine_restarted_at: Option<Duration>,
 }
@@ -28,10 +28,10 @@ pub(crate) struct Tally {
 /// A fix that stays in effect.
 pub(crate) struct Applied {
     pub(crate) plan: Plan,
-    pub(crate) goal: Goal,
+    pub(crate) goal: SuccessCriteria,
     pub(crate) verification: Verification,
     /// The events that would undo it, such as a reboot or a deploy. Empty if the fix lasts.
-    pub(crate) expiries: Vec<Expiry>,
+    pub(crate) expiries: Vec<RevertReason>,
     /// The lines below its verdict, such as how to undo it.
     pub(crate) remarks: Vec<String>,
 }

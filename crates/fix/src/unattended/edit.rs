@@ -3,7 +3,7 @@
 //! The old value must never have worked, although it had time to. The facts must leave one new value, which stays inside the stack
 //! and lets no new caller in. Otherwise a server that was removed on purpose looks like a typing error.
 
-use super::{Doubt, Situation};
+use super::{ConditionFacts, UnmetCondition};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -52,12 +52,12 @@ pub(crate) struct ServiceEdit {
 }
 
 impl Edit {
-    pub(super) fn doubt(&self, situation: &Situation<'_>) -> Option<Doubt> {
+    pub(super) fn doubt(&self, situation: &ConditionFacts<'_>) -> Option<UnmetCondition> {
         match self {
             Self::RejectedOption | Self::OldAddress => None,
             Self::FirewallBackend => (!situation.is_broken).then(|| {
                 let node = situation.node;
-                Doubt::new(
+                UnmetCondition::new(
                     node,
                     format!("the firewall backend of {node} works as long as it is in no swarm"),
                 )
@@ -65,13 +65,13 @@ impl Edit {
             Self::ContainerTraffic => (!situation.is_broken).then(|| {
                 let node = situation.node;
                 let summary = format!("the firewall of {node} may keep containers in on purpose");
-                Doubt::new(node, summary)
+                UnmetCondition::new(node, summary)
             }),
             Self::OldEntry(id) => (!has_joined_again(id, situation.ctx)).then(|| {
                 let summary = format!("the fix assumes that the node {id} never comes back");
-                Doubt::new(id, summary)
+                UnmetCondition::new(id, summary)
             }),
-            Self::Service(edit) => Some(Doubt::new(&edit.service, edit.doubt(situation)?)),
+            Self::Service(edit) => Some(UnmetCondition::new(&edit.service, edit.doubt(situation)?)),
         }
     }
 }
@@ -85,7 +85,7 @@ fn has_joined_again(id: &NodeId, ctx: &CheckContext<'_>) -> bool {
 }
 
 impl ServiceEdit {
-    fn doubt(&self, situation: &Situation<'_>) -> Option<String> {
+    fn doubt(&self, situation: &ConditionFacts<'_>) -> Option<String> {
         let name = &self.service;
         let Some(service) = situation.ctx.service_named(name) else {
             return Some(format!("the specification of {name} could not be read"));
@@ -345,7 +345,7 @@ fn corrects_route(key: &str, service: &Service) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Condition;
+    use super::super::UnattendedRule;
     use super::super::sample::{Change, SERVICE, Sample, assert_doubts, seen};
     use super::*;
 
@@ -447,7 +447,7 @@ mod tests {
             (entry("10.0.1.77"), |_| (), None),
             (entry("203.0.113.9"), |_| (), Some("outside the swarm")),
         ];
-        assert_doubts(cases, Condition::Edit);
+        assert_doubts(cases, UnattendedRule::Edit);
     }
 
     #[test]
@@ -482,7 +482,7 @@ mod tests {
             (label("traefik.docker.network"), |_| (), Some("public")),
             (label("traefik.enable"), add_route, Some("public")),
         ];
-        assert_doubts(cases, Condition::Edit);
+        assert_doubts(cases, UnattendedRule::Edit);
     }
 
     #[test]
@@ -525,6 +525,6 @@ mod tests {
                 Some("on purpose"),
             ),
         ];
-        assert_doubts(cases, Condition::Edit);
+        assert_doubts(cases, UnattendedRule::Edit);
     }
 }

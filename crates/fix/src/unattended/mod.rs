@@ -21,7 +21,7 @@ use swarm_options::Level;
 
 /// The kind of an operation, with what has to hold for it to run unattended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Condition {
+pub(crate) enum UnattendedRule {
     /// The facts prove that nothing else changes.
     Proven(Proof),
     /// A process starts, and gets what it got before.
@@ -33,7 +33,7 @@ pub(crate) enum Condition {
 }
 
 /// The facts on which a condition is tested.
-pub(crate) struct Situation<'a> {
+pub(crate) struct ConditionFacts<'a> {
     pub(crate) ctx: &'a CheckContext<'a>,
     /// Where the operation runs.
     pub(crate) node: &'a NodeName,
@@ -43,14 +43,14 @@ pub(crate) struct Situation<'a> {
 
 /// Why a condition does not hold.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Doubt {
+pub(crate) struct UnmetCondition {
     /// The service, container or node that it is about.
     object: String,
     /// A sentence without its full stop.
     summary: String,
 }
 
-impl Condition {
+impl UnattendedRule {
     pub(crate) fn level(&self) -> Level {
         match self {
             Self::Proven(_) => Level::Safe,
@@ -59,12 +59,12 @@ impl Condition {
     }
 
     /// Returns `None` if the condition holds.
-    pub(crate) fn doubt(&self, situation: &Situation<'_>) -> Option<Doubt> {
+    pub(crate) fn doubt(&self, situation: &ConditionFacts<'_>) -> Option<UnmetCondition> {
         match self {
             Self::Proven(proof) => proof.doubt(situation),
             Self::Restart(restart) => restart.doubt(situation),
             Self::Edit(edit) => edit.doubt(situation),
-            Self::Decision(intent) => Some(Doubt::new(
+            Self::Decision(intent) => Some(UnmetCondition::new(
                 situation.node,
                 format!("the fix assumes that {intent}"),
             )),
@@ -72,14 +72,14 @@ impl Condition {
     }
 }
 
-impl<'a> Situation<'a> {
+impl<'a> ConditionFacts<'a> {
     fn host(&self) -> Option<&'a Host> {
         let hosts = self.ctx.snapshot.hosts.iter();
         only(hosts.filter(|host| host.name == *self.node))
     }
 }
 
-impl Doubt {
+impl UnmetCondition {
     fn new(object: impl ToString, summary: String) -> Self {
         Self {
             object: object.to_string(),
@@ -88,8 +88,8 @@ impl Doubt {
     }
 }
 
-impl From<Doubt> for Loss {
-    fn from(doubt: Doubt) -> Self {
+impl From<UnmetCondition> for Loss {
+    fn from(doubt: UnmetCondition) -> Self {
         Self::new(LossKind::Unproven, doubt.object, doubt.summary)
     }
 }

@@ -1,6 +1,6 @@
 //! Operations whose facts prove that nothing else changes. Only these are safe.
 
-use super::{Doubt, Situation};
+use super::{ConditionFacts, UnmetCondition};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ pub(crate) enum Proof {
 }
 
 impl Proof {
-    pub(super) fn doubt(&self, situation: &Situation<'_>) -> Option<Doubt> {
+    pub(super) fn doubt(&self, situation: &ConditionFacts<'_>) -> Option<UnmetCondition> {
         let node = situation.node;
         let summary = match self {
             Self::Given => return None,
@@ -38,13 +38,13 @@ impl Proof {
                     .to_owned()
             }
         };
-        Some(Doubt::new(node, summary))
+        Some(UnmetCondition::new(node, summary))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::Condition;
+    use super::super::UnattendedRule;
     use super::super::sample::{Change, assert_doubts};
     use super::*;
 
@@ -69,6 +69,6 @@ mod tests {
                 Some("on purpose"),
             ),
         ];
-        assert_doubts(cases, Condition::Proven);
+        assert_doubts(cases, UnattendedRule::Proven);
     }
 }

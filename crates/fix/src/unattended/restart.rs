@@ -2,7 +2,7 @@
 //!
 //! The forecast compares daemon.json and the unit with the running dockerd, option by option.
 
-use super::{Doubt, Situation};
+use super::{ConditionFacts, UnmetCondition};
 use crate::orphans::Orphan;
 use serde::{Deserialize, Serialize};
 use swarm_checks::engine::log_shows_failed_engine;
@@ -30,16 +30,16 @@ pub(crate) enum Restart {
 }
 
 impl Restart {
-    pub(super) fn doubt(&self, situation: &Situation<'_>) -> Option<Doubt> {
+    pub(super) fn doubt(&self, situation: &ConditionFacts<'_>) -> Option<UnmetCondition> {
         let node = situation.node;
         match self {
-            Self::Engine { bound_units: None } => Some(Doubt::new(
+            Self::Engine { bound_units: None } => Some(UnmetCondition::new(
                 node,
                 format!("systemd on {node} did not say which units stop with dockerd"),
             )),
             Self::Engine {
                 bound_units: Some(units),
-            } if !units.is_empty() => Some(Doubt::new(
+            } if !units.is_empty() => Some(UnmetCondition::new(
                 node,
                 format!(
                     "systemd on {node} stops {} with dockerd, and the doctor cannot know what that removes",
@@ -61,7 +61,7 @@ impl Restart {
                     let summary = format!(
                         "somebody has stopped dockerd on {node} and changed its settings since its last start, and may not have finished"
                     );
-                    return Some(Doubt::new(node, summary));
+                    return Some(UnmetCondition::new(node, summary));
                 }
                 orphans
                     .iter()
@@ -75,12 +75,12 @@ impl Restart {
     }
 }
 
-fn doubt_about_orphan(orphan: &Orphan, node: &NodeName) -> Option<Doubt> {
+fn doubt_about_orphan(orphan: &Orphan, node: &NodeName) -> Option<UnmetCondition> {
     let name = &orphan.name;
     if orphan.is_auto_removed {
         let summary =
             format!("the start of dockerd on {node} stops {name}, and `--rm` then deletes it");
-        return Some(Doubt::new(name, summary));
+        return Some(UnmetCondition::new(name, summary));
     }
     Some(changed_since_start(
         &orphan.newer_file.as_ref()?.to_string_lossy(),
@@ -89,15 +89,15 @@ fn doubt_about_orphan(orphan: &Orphan, node: &NodeName) -> Option<Doubt> {
     ))
 }
 
-fn changed_since_start(path: &str, name: &str, node: &NodeName) -> Doubt {
+fn changed_since_start(path: &str, name: &str, node: &NodeName) -> UnmetCondition {
     let summary = format!(
         "{path} on {node} has changed since {name} started, so {name} may not start as it did"
     );
-    Doubt::new(name, summary)
+    UnmetCondition::new(name, summary)
 }
 
 /// The forecast reports a host whose containers are unknown.
-fn newer_file(host: &Host, is_restarted: impl Fn(&str) -> bool) -> Option<Doubt> {
+fn newer_file(host: &Host, is_restarted: impl Fn(&str) -> bool) -> Option<UnmetCondition> {
     let inventory = host.inventory.peek()?;
     let tasks = inventory
         .tasks
@@ -135,7 +135,7 @@ fn has_started_with_its_settings(host: &Host, lifetime: Option<i64>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Condition;
+    use super::super::UnattendedRule;
     use super::super::sample::{Change, SERVICE, assert_doubts, seen};
     use super::*;
     use swarm_facts::inventory::{PlainContainer, TaskContainer};
@@ -221,6 +221,6 @@ mod tests {
             (tasks(SERVICE), edit_file_of_task, Some("/srv/db.conf")),
             (tasks("other"), edit_file_of_task, None),
         ];
-        assert_doubts(cases, Condition::Restart);
+        assert_doubts(cases, UnattendedRule::Restart);
     }
 }

@@ -1,6 +1,6 @@
 //! A recorded swarm on which the tables of the conditions are tested.
 
-use super::{Condition, Situation};
+use super::{ConditionFacts, UnattendedRule};
 use std::fmt::Debug;
 use swarm_facts::inventory::Inventory;
 use swarm_facts::service::Service;
@@ -46,12 +46,12 @@ pub(super) fn seen<T>(fact: &mut Fact<T>) -> &mut T {
 /// Each case has a condition, a change of the sample, and words of the expected doubt.
 pub(super) fn assert_doubts<T: Debug>(
     cases: impl IntoIterator<Item = (T, Change, Option<&'static str>)>,
-    kind: fn(T) -> Condition,
+    kind: fn(T) -> UnattendedRule,
 ) {
     for (row, (condition, change, words)) in (1..).zip(cases) {
         let mut sample = Sample::new();
         change(&mut sample);
-        let doubt = kind(condition).doubt(&Situation {
+        let doubt = kind(condition).doubt(&ConditionFacts {
             ctx: &CheckContext::new(&sample.snapshot),
             node: &"node1".into(),
             is_broken: sample.is_broken,

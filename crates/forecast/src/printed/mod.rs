@@ -20,7 +20,7 @@ pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>, checks: &[
 }
 
 fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
-    for step_indexes in step_indexes_by_way(remedy) {
+    for step_indexes in step_indexes_by_alternative(remedy) {
         withhold_blocked_steps(remedy, &step_indexes, ctx);
         review_steps(remedy, &step_indexes, check, ctx, checks);
     }
@@ -94,7 +94,7 @@ fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
 }
 
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.
-pub fn step_indexes_by_way(remedy: &Remedy) -> Vec<Vec<usize>> {
+pub fn step_indexes_by_alternative(remedy: &Remedy) -> Vec<Vec<usize>> {
     let (alternatives, main): (Vec<usize>, _) =
         (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative());
     let mut ways = vec![main];

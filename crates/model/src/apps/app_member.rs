@@ -7,7 +7,7 @@ use super::unread_settings::UnreadSettings;
 use crate::phrase::joined;
 use crate::{CheckContext, Evidence, Findings, Subject};
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::app::{
     App, Apps, ClusterNode, Config, Endpoint, HostSetting, Program, Setting, Settings, version,
 };
@@ -332,7 +332,7 @@ fn has_failed_before_start(app: &App, apps: &Apps) -> bool {
         .iter()
         .filter(|exited| exited.service == app.service);
     let mut last_lines = exits.filter_map(|exited| exited.lines.last());
-    !app.running && last_lines.any(|line| shows(Kind::CannotReplaceMount, line))
+    !app.running && last_lines.any(|line| has_error(ErrorClass::CannotReplaceMount, line))
 }
 
 fn report_unread_settings(member: &Member<'_>, report_gap: &mut dyn FnMut(Subject, Gap)) {

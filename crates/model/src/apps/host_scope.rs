@@ -40,10 +40,7 @@ pub enum HostScope {
 pub fn scope_of_literal(host: &str) -> Option<HostScope> {
     match host.trim_matches(['[', ']']) {
         "" | "0.0.0.0" | "::" | "*" => Some(HostScope::AnyAddress),
-        "localhost" | "ip6-localhost" | "localhost.localdomain" => Some(HostScope::Loopback),
-        host if host.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()) => {
-            Some(HostScope::Loopback)
-        }
+        host if swarm_facts::host_name::is_loopback(host) => Some(HostScope::Loopback),
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 use swarm_catalogue::programs::{LoopbackServer, PROGRAMS, contains_word};
 
 /// A server that listens only on the loopback address.
-pub struct Loopback {
+pub struct LoopbackBinding {
     /// The command that starts the server, such as `flask run`.
     pub program: String,
     /// The value of the option that sets the loopback address. `None` if loopback is the server's default.
@@ -18,7 +18,7 @@ pub struct Loopback {
 pub fn loopback_server<'a>(
     command: &'a [String],
     mut variables: impl Iterator<Item = &'a str>,
-) -> Option<Loopback> {
+) -> Option<LoopbackBinding> {
     // With `sh -c`, the whole command line is a single argument.
     let words: Vec<&str> = command
         .iter()
@@ -51,7 +51,7 @@ pub fn loopback_server<'a>(
         .iter()
         .any(|option| matches!(option.as_str(), "-c" | "--config"));
 
-    Some(Loopback {
+    Some(LoopbackBinding {
         program: server.words.join(" "),
         certain: option.is_some() || !may_have_config_file,
         option,
@@ -82,9 +82,15 @@ fn server_started_by<'w>(words: &'w [&'w str]) -> Option<(&'static LoopbackServe
 
 /// The value of the first argument that says where to listen.
 fn listen_address<'w>(server: &LoopbackServer, arguments: &[&'w str]) -> Option<&'w str> {
-    let first = arguments.first()?;
-    if takes_positional_address(server) && !first.starts_with('-') {
-        return Some(first);
+    // Options may stand before it, as in `runserver --noreload 0.0.0.0:8000`.
+    let first = arguments.first().filter(|first| !first.starts_with('-'));
+    let with_port = arguments
+        .iter()
+        .find(|word| !word.starts_with('-') && word.contains(':'));
+    if takes_positional_address(server)
+        && let Some(address) = first.or(with_port)
+    {
+        return Some(address);
     }
 
     for (index, word) in arguments.iter().enumerate() {
@@ -112,7 +118,7 @@ fn is_loopback(address: &str) -> bool {
         None if address.matches(':').count() == 1 => address.split(':').next().unwrap_or_default(),
         None => address,
     };
-    host == "localhost" || host == "::1" || host.starts_with("127.")
+    swarm_facts::host_name::is_loopback(host)
 }
 
 #[cfg(test)]
@@ -160,5 +166,12 @@ mod tests {
         ] {
             assert_eq!(found(command), None, "{command}");
         }
+    }
+
+    #[test]
+    fn an_option_may_stand_before_the_address() {
+        let command = ["manage.py", "runserver", "--noreload", "0.0.0.0:8000"].map(String::from);
+        assert!(loopback_server(&command, [].into_iter()).is_none());
+        assert!(loopback_server(&command[..3], [].into_iter()).is_some());
     }
 }

@@ -186,7 +186,13 @@ fn recognise_member<'a>(
     };
     let is_relevant = |name: &str| program.wants(name) && !ignored_variables.contains(&name);
     let mut settings = Settings::from_env_and_args(env(), &service.command, &is_relevant);
-    for file in readable_mounted_files(stack, service) {
+    // The start script of NiFi's image overwrites the addresses in a mounted folder with its variables.
+    let is_overwritten = |file: &&Sourced<MountedFile>| {
+        program.name == "nifi"
+            && service.command.is_empty()
+            && !mounted_paths(stack, service).contains(&file.path)
+    };
+    for file in readable_mounted_files(stack, service).filter(|file| !is_overwritten(file)) {
         settings.add_file(&file.path, &file.text.0, &is_relevant);
     }
 

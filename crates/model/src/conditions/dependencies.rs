@@ -1,7 +1,7 @@
 //! The graph of which workloads connect to which.
 
 use crate::CheckContext;
-use crate::paths::client_services;
+use crate::paths::running_workloads;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Dependencies<'m> {
@@ -16,7 +16,7 @@ impl<'m> Dependencies<'m> {
             proxies: BTreeSet::new(),
         };
         let ignore_gap = |_, _| ();
-        for client in client_services(ctx, ignore_gap) {
+        for client in running_workloads(ctx, ignore_gap) {
             if client.is_proxy() {
                 graph.proxies.insert(client.name);
             }

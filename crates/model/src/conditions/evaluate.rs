@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 /// All that one examination knows about the conditions.
 #[derive(Clone, Copy)]
-pub struct Model<'m> {
+pub struct ConditionModel<'m> {
     pub ctx: &'m CheckContext<'m>,
     /// The observations from facts and probes, and the gaps that checks left.
     pub observed: &'m [Observation],
@@ -42,7 +42,7 @@ impl Evaluation<'_> {
     }
 }
 
-impl<'m> Model<'m> {
+impl<'m> ConditionModel<'m> {
     /// The state of one condition for one subject.
     pub fn state(self, condition: Condition, subject: &Subject) -> State {
         self.evaluate(&[condition], &|place| place == subject)
@@ -65,7 +65,7 @@ impl<'m> Model<'m> {
         problems.sort_by_key(|finding| Reverse(finding.severity));
         for finding in problems {
             if let Some(condition) = finding.broken().find(|broken| conditions.contains(broken))
-                && let Some(place) = affected_places(finding).find(is_asked)
+                && let Some(place) = subjects_and_nodes(finding).find(is_asked)
             {
                 evaluation.add(self.broken_by(finding, condition, place));
                 evaluation.findings.push(finding);
@@ -113,9 +113,9 @@ impl<'m> Model<'m> {
     }
 }
 
-fn affected_places(finding: &Finding) -> impl Iterator<Item = Subject> {
+pub(super) fn subjects_and_nodes(finding: &Finding) -> impl Iterator<Item = Subject> {
     let nodes = finding.on_nodes.iter().cloned().map(Subject::Node);
-    finding.places().cloned().chain(nodes)
+    finding.affected_subjects().cloned().chain(nodes)
 }
 
 /// Whether an observation counts for every subject. That is so for a check that could not complete, because it might have found a

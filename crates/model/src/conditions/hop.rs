@@ -1,6 +1,8 @@
 //! One line in the answer of `swarm-doctor why`.
 
+use super::evaluate::subjects_and_nodes;
 use super::{Basis, Observation, State};
+use crate::Finding;
 
 /// One thing that has to hold. Other crates can make one only from an observation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +45,17 @@ impl Hop {
         } else {
             &self.what
         }
+    }
+
+    /// Whether nothing but this finding shows that the hop is broken.
+    #[doc(hidden)]
+    pub fn is_broken_by(&self, finding: &Finding) -> bool {
+        self.observations.first().is_some_and(|first| {
+            first.basis == Basis::Finding
+                && first.state == State::Broken
+                && finding.broken().any(|broken| broken == first.condition)
+                && subjects_and_nodes(finding).any(|place| place == first.subject)
+        })
     }
 
     /// The hop that shows one observation.

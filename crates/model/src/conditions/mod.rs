@@ -15,15 +15,19 @@ mod spread;
 
 pub use condition::{Condition, Layer};
 pub use edges::EDGES;
-pub use evaluate::{Evaluation, Model};
+pub use evaluate::{ConditionModel, Evaluation};
 pub use hop::{Hop, Statement};
 pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
 pub use spread::{condition_of_flow, possible_causes};
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::CausalLinks as Role;
+
 /// How the findings of a check relate to conditions. All lists are empty for advice, and for a fault without an effect yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Role {
+pub struct CausalLinks {
     /// The conditions that are seen to be broken. The reason may be another finding.
     pub shows: &'static [Condition],
     /// The conditions for whose failure the finding is itself the reason.
@@ -32,7 +36,7 @@ pub struct Role {
     pub may_rest_on: &'static [Condition],
 }
 
-impl Role {
+impl CausalLinks {
     /// The role of advice.
     pub const NONE: Self = Self {
         shows: &[],

@@ -47,7 +47,12 @@ impl Observer {
     }
 
     /// Makes an observation from a fact. A gap gives the state `Unknown`.
-    pub fn reads(&self, condition: Condition, subject: Subject, reading: Reading) -> Observation {
+    pub fn observation(
+        &self,
+        condition: Condition,
+        subject: Subject,
+        reading: Reading,
+    ) -> Observation {
         let (state, evidence) = reading.unwrap_or_else(|gap| (State::Unknown, gap.why.to_string()));
         let Self { vantage, at } = self.clone();
         Observation {
@@ -87,13 +92,13 @@ impl Observer {
         let evidence = format!("{link}: {}", test.why);
         Some(Observation {
             basis: Basis::Probe,
-            ..self.reads(condition, link, Ok((state, evidence)))
+            ..self.observation(condition, link, Ok((state, evidence)))
         })
     }
 
     /// Records that a condition is unknown because its node was not examined.
-    pub fn misses_node(&self, condition: Condition, node: &NodeName) -> Observation {
-        self.reads(
+    pub fn not_examined(&self, condition: Condition, node: &NodeName) -> Observation {
+        self.observation(
             condition,
             Subject::Node(node.clone()),
             Ok((State::Unknown, format!("{node} was not examined"))),
@@ -116,7 +121,7 @@ impl Observer {
                 let reading = Ok((State::Unknown, format!("{} is incomplete", check.meta.id)));
                 observations.push(Observation {
                     basis,
-                    ..self.reads(condition, subject.clone(), reading)
+                    ..self.observation(condition, subject.clone(), reading)
                 });
             }
         }
@@ -136,15 +141,16 @@ pub fn host(host: &Host) -> Vec<Observation> {
     let observer = Observer::on(host);
     readings
         .into_iter()
-        .map(|(condition, reading)| observer.reads(condition, host.into(), reading))
+        .map(|(condition, reading)| observer.observation(condition, host.into(), reading))
         .collect()
 }
 
 /// Observes which prerequisites of a swarm member the host meets. Those that it lacks are left out.
 pub(crate) fn prerequisites(host: &Host) -> Vec<Observation> {
     let observer = Observer::on(host);
-    let holds =
-        |condition, evidence| observer.reads(condition, host.into(), Ok((State::Holds, evidence)));
+    let holds = |condition, evidence| {
+        observer.observation(condition, host.into(), Ok((State::Holds, evidence)))
+    };
 
     let mut observations = Vec::new();
     if host.info.peek().is_some_and(|info| !info.live_restore) {
@@ -227,7 +233,11 @@ pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
             _ => State::Broken,
         };
         let evidence = format!("the managers list it as {}", node.state.as_str());
-        observations.push(observer.reads(Condition::Ready, node.into(), Ok((state, evidence))));
+        observations.push(observer.observation(
+            Condition::Ready,
+            node.into(),
+            Ok((state, evidence)),
+        ));
     }
     observations
 }

@@ -2,7 +2,7 @@
 
 use super::impact::{Impact, Impacts};
 use super::spread::Spread;
-use super::{Basis, Condition, Layer, Model};
+use super::{Basis, Condition, ConditionModel, Layer};
 use crate::{Confidence, Finding, Meta, Severity, Subject};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -107,7 +107,7 @@ impl<'a> CheckOrder<'a> {
     }
 }
 
-impl Model<'_> {
+impl ConditionModel<'_> {
     /// Puts each finding under its root cause, and orders the causes by what they break.
     ///
     /// `is_counted` has one entry for each finding, which is false if the user ignores it. The consequences of an ignored finding go
@@ -227,7 +227,7 @@ impl Model<'_> {
         // A built-in check that raises errors always has grounds, and a user's rule has neither grounds nor a role.
         let is_error_of_user_rule = severity == Severity::Error
             && cause.finding.grounds.is_none()
-            && cause.finding.role == super::Role::NONE;
+            && cause.finding.role == super::CausalLinks::NONE;
 
         Priority {
             severity: Reverse(severity),

@@ -8,7 +8,7 @@
 //! 3. Add the errors of the services that it depends on.
 
 use super::dependencies::Dependencies;
-use super::{Basis, Condition, Model, State, edges};
+use super::{Basis, Condition, ConditionModel, State, edges};
 use crate::{CheckContext, Finding, Flow, Meta, Severity, Str, Subject};
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -45,7 +45,7 @@ pub(super) struct Spread<'a> {
 }
 
 impl<'a> Spread<'a> {
-    pub(super) fn new(model: Model<'a>) -> Self {
+    pub(super) fn new(model: ConditionModel<'a>) -> Self {
         let found = model.found;
         let snapshot = model.ctx.snapshot;
         let mut spread = Self {
@@ -149,6 +149,25 @@ impl<'a> Spread<'a> {
             && distance <= self.max_distance(cause, effect)
             && cause.shares_flow(effect, condition)
             && (cause.shares_node(effect) || cause.shares_place(effect))
+            && !self.are_about_different_services(cause, effect)
+    }
+
+    /// A worker reports the failing tasks of a service as a problem of the node. Sharing that node does not link two services.
+    fn are_about_different_services(&self, cause: &Finding, effect: &Finding) -> bool {
+        let Some(id) = &effect.logged_service else {
+            return false;
+        };
+        match (&cause.logged_service, &cause.subject) {
+            (Some(other), _) => other != id,
+            (None, Subject::Service(name)) => {
+                let is_logged = self
+                    .ctx
+                    .service(id)
+                    .is_some_and(|service| service.name == *name);
+                !is_logged && !cause.shares_place(effect)
+            }
+            (None, _) => false,
+        }
     }
 
     /// Finds the most severe error of the workload `needed`, on which `effect` depends.
@@ -294,7 +313,7 @@ fn rank_report<'n>(reporter: &'n NodeName, peers: &[NodeName]) -> (u8, &'n NodeN
 }
 
 /// The conditions that all probes of a subject show to hold.
-fn conditions_proven_by_probes(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
+fn conditions_proven_by_probes(model: ConditionModel<'_>) -> BTreeSet<(&Subject, Condition)> {
     let mut worst = BTreeMap::new();
     for observation in model
         .observed
@@ -419,8 +438,8 @@ impl Finding {
 
     /// Whether the finding is an error of this service, or the reason for one.
     fn stops(&self, service: &Subject) -> bool {
-        let is_reason =
-            !self.role.explains.is_empty() && self.places().any(|place| place == service);
+        let is_reason = !self.role.explains.is_empty()
+            && self.affected_subjects().any(|place| place == service);
         // Failing requests are what a stopped service leads to, so they do not count as what stops it.
         let is_symptom = self.shows(Condition::Serving) || self.shows(Condition::Request);
         // A user's rule, or an error in an unused setting, breaks no condition that the service needs.
@@ -482,9 +501,9 @@ impl Finding {
             }
         }
 
-        self.places().any(|place| {
+        self.affected_subjects().any(|place| {
             other
-                .places()
+                .affected_subjects()
                 .any(|other_place| place.overlaps(other_place))
         })
     }

@@ -2,7 +2,7 @@
 //!
 //! This is needed for a "copy": a host whose disk is mounted elsewhere, or a log file that someone sent. A copy has no engine to ask.
 
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Gap, GapReason, Host};
@@ -29,7 +29,7 @@ pub fn component_error(log: &Log) -> Option<(&Line, &str)> {
         .iter()
         .rev()
         .filter(|line| line.program == Program::Engine)
-        .take_while(|line| !shows(Kind::SessionBegins, &line.message))
+        .take_while(|line| !has_error(ErrorClass::SessionBegins, &line.message))
         .find_map(|line| {
             let error = line.message.strip_prefix("cluster exited with error: ")?;
             Some((line, error))

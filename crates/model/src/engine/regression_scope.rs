@@ -1,6 +1,6 @@
 //! Decides which known regressions concern a host. Each `row` is one entry of `regressions.toml`.
 
-use super::regressions::{Condition, REGRESSIONS, Regression};
+use super::regressions::{REGRESSIONS, Regression, Trigger};
 use crate::networks::gateway_bridge::GATEWAY;
 use crate::{CheckResult, Evidence, Findings, Remedy, Target};
 use swarm_catalogue::engine_version::EngineVersion;
@@ -11,14 +11,14 @@ use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, Node, NodeState};
 use swarm_facts::{Gap, Host, Snapshot};
 
 /// A regression that concerns a host.
-pub struct Concern {
+pub struct RegressionMatch {
     pub row: &'static Regression,
     /// The affected version, such as `engine 28.2.2`.
     version: String,
     evidence: Evidence,
 }
 
-impl Concern {
+impl RegressionMatch {
     /// Returns a concern if the host is in a swarm, runs an affected version and meets the regression's condition.
     pub fn of(
         row: &'static Regression,
@@ -80,7 +80,7 @@ impl Concern {
         let row = self.row;
         let fixed_in = row.fixed_in.as_deref().unwrap_or("a release that fixes it");
         let target = match row.condition {
-            Condition::EncryptedOverlayOfMixedVersions => {
+            Trigger::EncryptedOverlayOfMixedVersions => {
                 Target::Described("each node with such a version")
             }
             _ => Target::from(&host.name),
@@ -96,7 +96,7 @@ impl Concern {
 
 /// Reports each of the wanted regressions that concerns the host.
 pub fn report_concerns(
-    wanted: fn(Condition) -> bool,
+    wanted: fn(Trigger) -> bool,
     host: &Host,
     snapshot: &Snapshot,
     out: &mut Findings<'_>,
@@ -105,7 +105,7 @@ pub fn report_concerns(
     host.info.get()?;
 
     for row in REGRESSIONS.iter().filter(|row| wanted(row.condition)) {
-        match Concern::of(row, host, snapshot) {
+        match RegressionMatch::of(row, host, snapshot) {
             Ok(None) => {}
             Ok(Some(concern)) => {
                 let finding = out.report(host, concern.summary(), concern.evidence.clone());
@@ -123,24 +123,24 @@ fn find_affected_version(
     row: &'static Regression,
     host: &Host,
     snapshot: &Snapshot,
-) -> Result<Option<Concern>, Gap> {
+) -> Result<Option<RegressionMatch>, Gap> {
     let version = host.version.get()?;
     let os = host.os.get()?;
 
     if affects_engine(row, &version.engine) {
-        return Ok(Some(Concern::new(
+        return Ok(Some(RegressionMatch::new(
             row,
             version,
             format!("engine {}", version.engine),
         )));
     }
     // This regression breaks the traffic between affected and unaffected engines, so it also concerns an unaffected host.
-    if row.condition == Condition::EncryptedOverlayOfMixedVersions {
+    if row.condition == Trigger::EncryptedOverlayOfMixedVersions {
         return find_affected_peer(row, host, snapshot);
     }
     Ok(row
         .has_kernel(&os.kernel)
-        .then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
+        .then(|| RegressionMatch::new(row, os, format!("kernel {}", os.kernel))))
 }
 
 /// If this host has an encrypted overlay, finds another node with an affected engine.
@@ -148,7 +148,7 @@ fn find_affected_peer(
     row: &'static Regression,
     host: &Host,
     snapshot: &Snapshot,
-) -> Result<Option<Concern>, Gap> {
+) -> Result<Option<RegressionMatch>, Gap> {
     if !has_encrypted_overlay(host)? {
         return Ok(None);
     }
@@ -162,7 +162,7 @@ fn find_affected_peer(
 
     let node = nodes_with_known_engine(nodes).find(|node| affects_engine(row, &node.engine));
     Ok(node.map(|node| {
-        Concern::new(
+        RegressionMatch::new(
             row,
             nodes,
             format!("engine {} of {}", node.engine, node.name),
@@ -188,53 +188,53 @@ fn meets_condition(
     snapshot: &Snapshot,
 ) -> Result<bool, Gap> {
     Ok(match row.condition {
-        Condition::Always => true,
+        Trigger::Always => true,
         // A worker cannot count the nodes, but its swarm has at least a manager as well.
-        Condition::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
-        Condition::PublishedPort => {
+        Trigger::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
+        Trigger::PublishedPort => {
             let services = snapshot.services.get()?;
             services
                 .iter()
                 .flat_map(|service| &service.ports)
                 .any(|port| port.ingress)
         }
-        Condition::PublishedUdpPort => {
+        Trigger::PublishedUdpPort => {
             let services = snapshot.services.get()?;
             let mut ports = services.iter().flat_map(|service| &service.ports);
             ports.any(|port| port.ingress && port.protocol == Some(Protocol::Udp))
         }
-        Condition::EncryptedOverlay => has_encrypted_overlay(host)?,
-        Condition::EncryptedOverlayOfMixedVersions => {
+        Trigger::EncryptedOverlay => has_encrypted_overlay(host)?,
+        Trigger::EncryptedOverlayOfMixedVersions => {
             has_encrypted_overlay(host)? && affects_only_some(row, snapshot.nodes.get()?)
         }
-        Condition::EncryptedOverlayOnCustomPort => {
+        Trigger::EncryptedOverlayOnCustomPort => {
             // 0 stands for the default port.
             has_encrypted_overlay(host)?
                 && !matches!(snapshot.cluster.get()?.data_path_port, 0 | DATA_PATH_PORT)
         }
-        Condition::Ipv6Address => info.swarm.node_addr.is_some_and(|addr| addr.is_ipv6()),
+        Trigger::Ipv6Address => info.swarm.node_addr.is_some_and(|addr| addr.is_ipv6()),
         // The engine creates the networks `bridge` and `docker_gwbridge` itself, so only others are a user's.
-        Condition::LocalNetwork => host.networks.get()?.iter().any(|network| {
+        Trigger::LocalNetwork => host.networks.get()?.iter().any(|network| {
             network.driver == "bridge" && !["bridge", GATEWAY].contains(&network.name.as_str())
         }),
-        Condition::EqualSubnets => has_duplicate_overlay_subnet(host.networks.get()?),
-        Condition::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,
-        Condition::Autolock => snapshot.cluster.get()?.autolock,
-        Condition::Alias => snapshot
+        Trigger::EqualSubnets => has_duplicate_overlay_subnet(host.networks.get()?),
+        Trigger::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,
+        Trigger::Autolock => snapshot.cluster.get()?.autolock,
+        Trigger::Alias => snapshot
             .services
             .get()?
             .iter()
             .any(|service| !service.network_aliases.is_empty()),
-        Condition::PlacementPreference => snapshot
+        Trigger::PlacementPreference => snapshot
             .services
             .get()?
             .iter()
             .any(|service| !service.placement.spread_over.is_empty()),
         // Every service is taken to get its image from a registry.
-        Condition::RegistryImage => !snapshot.services.get()?.is_empty(),
-        Condition::ProxyForManagers => reaches_manager_through_proxy(info),
+        Trigger::RegistryImage => !snapshot.services.get()?.is_empty(),
+        Trigger::ProxyForManagers => reaches_manager_through_proxy(info),
         // Such a regression is reported only after the engine has crashed.
-        Condition::Panic => false,
+        Trigger::Panic => false,
     })
 }
 
@@ -263,6 +263,7 @@ fn reaches_manager_through_proxy(info: &Info) -> bool {
         return false;
     }
 
+    // The affected engines are older than Go 1.11, which began to take subnets as exceptions.
     let exceptions: Vec<&str> = proxy.bypass.split(',').map(str::trim).collect();
     info.swarm
         .managers

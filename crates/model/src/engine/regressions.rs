@@ -5,6 +5,10 @@ use std::sync::LazyLock;
 use swarm_catalogue::embedded;
 use swarm_catalogue::engine_version::EngineVersion;
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::Trigger as Condition;
+
 /// A range of kernel releases: `5.4.0-` is followed by a number within the range, and then by the suffix.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,7 +41,7 @@ impl KernelRange {
 /// The condition under which a regression has an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Condition {
+pub enum Trigger {
     /// On every node.
     Always,
     /// The swarm has more than one node.
@@ -74,7 +78,7 @@ pub enum Condition {
     Panic,
 }
 
-impl Condition {
+impl Trigger {
     /// Whether the effect is certain as soon as the nodes talk to each other.
     pub fn is_certain(self) -> bool {
         matches!(
@@ -106,7 +110,7 @@ pub struct Regression {
     engines: Vec<(EngineVersion, EngineVersion)>,
     #[serde(default)]
     kernels: Vec<KernelRange>,
-    pub condition: Condition,
+    pub condition: Trigger,
     frame: Option<String>,
     /// The effect, as a statement.
     pub effect: String,
@@ -202,7 +206,7 @@ mod tests {
                 row.id
             );
             assert_eq!(
-                row.condition == Condition::Panic,
+                row.condition == Trigger::Panic,
                 row.frame.is_some(),
                 "{}",
                 row.id

@@ -1,7 +1,8 @@
 //! The result that a check writes into.
 
+use super::sentence::Sentence;
 use super::{Confidence, Evidence, Finding, Subject};
-use crate::Meta;
+use crate::{Headline, Meta};
 use swarm_facts::Gap;
 
 /// What one check found, and what it could not judge.
@@ -25,16 +26,17 @@ impl<'a> Findings<'a> {
     pub fn report(
         &mut self,
         subject: impl Into<Subject>,
-        summary: impl Into<String>,
+        summary: impl Into<Headline>,
         first: Evidence,
     ) -> &mut Finding {
+        let sentence = Sentence::new(summary.into());
         let index = self.found.len();
         self.found.push(Finding {
             check: self.meta.id.clone(),
             severity: self.meta.severity,
             confidence: Confidence::High,
             subject: subject.into(),
-            summary: summary.into(),
+            summary: sentence.write().text(),
             known_error: None,
             evidence: vec![first],
             also_affected: Vec::new(),
@@ -59,11 +61,11 @@ impl<'a> Findings<'a> {
             doubts: Vec::new(),
             object: None,
             named_update: None,
-            depth: super::Depth::Setting,
+            depth: super::ExplanationDepth::Setting,
             leads: Vec::new(),
             working: Vec::new(),
             suspicion: None,
-            sentence: super::sentence::Sentence::default(),
+            sentence,
             is_searched: false,
             hops: Vec::new(),
         });
@@ -74,7 +76,7 @@ impl<'a> Findings<'a> {
     pub fn report_all(
         &mut self,
         subject: impl Into<Subject>,
-        summary: impl Into<String>,
+        summary: impl Into<Headline>,
         evidence: impl IntoIterator<Item = Evidence>,
     ) -> Option<&mut Finding> {
         let mut evidence = evidence.into_iter();

@@ -1,7 +1,9 @@
 //! Writes the summary of a finding from its headline and its clauses. Nothing else puts a summary together.
 
-use super::Finding;
+use super::{Finding, Subject};
 use crate::phrase::because;
+use crate::{Evidence, Headline};
+use std::borrow::Cow;
 
 /// Something that is known about a failure, beyond the headline.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,46 +26,59 @@ pub enum Clause {
 impl Clause {
     /// Writes a sentence that belongs to no finding.
     pub fn sentence(headline: &str, clauses: Vec<Self>) -> String {
-        let headline = headline.to_owned();
-        Sentence { headline, clauses }.write()
+        let mut sentence = Sentence::new(headline.into());
+        sentence.clauses = clauses;
+        sentence.write().text()
     }
 }
 
-/// The parts of a summary that has clauses.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// The parts of a summary.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sentence {
-    headline: String,
+    headline: Headline,
     clauses: Vec<Clause>,
+    may_omit_subject: bool,
 }
 
 impl Sentence {
+    pub(super) fn new(headline: Headline) -> Self {
+        Self {
+            headline,
+            clauses: Vec::new(),
+            may_omit_subject: false,
+        }
+    }
+
     /// The causes come first, then the tally, and then the rest in its order.
-    fn write(&self) -> String {
+    pub(super) fn write(&self) -> Headline {
         let mut causes = Vec::new();
         let mut tally = String::new();
-        let mut rest = String::new();
+        let mut rest = Headline::default();
         for clause in &self.clauses {
             match clause {
                 Clause::Because(cause) => causes.push(cause.as_str()),
                 Clause::Tally(text) => tally = format!(" ({text})"),
-                Clause::Quote { source, line } => rest += &format!("; {source}: {line}"),
-                Clause::Change { text, .. } | Clause::Also(text) => rest += &format!("; {text}"),
-                Clause::Aside(text) => rest += &format!(" ({text})"),
+                Clause::Quote { source, line } => {
+                    rest.push(headline!("; {source}: {}", Headline::with_ids(line)))
+                }
+                Clause::Change { text, .. } | Clause::Also(text) => {
+                    rest.push(headline!("; {text}"))
+                }
+                Clause::Aside(text) => rest.push(headline!(" ({text})")),
             }
         }
 
-        let headline = &self.headline;
-        let why = match causes.join(", because ") {
-            none if none.is_empty() => none,
-            causes if headline.contains(" because ") => format!(": {causes}"),
-            causes => because(&causes),
+        let why = match causes[..] {
+            [] => String::new(),
+            [cause] => because(cause),
+            _ => format!(": {}", causes.join(", because ")),
         };
-        format!("{headline}{why}{tally}{rest}")
+        headline!("{}{why}{tally}{}", self.headline, rest)
     }
 
     /// Changes each of its texts.
-    pub(crate) fn mask(&mut self, mask: impl Fn(&mut String)) {
-        mask(&mut self.headline);
+    fn mask(&mut self, mask: impl Fn(&mut String)) {
+        self.headline.mask(&mask);
         for clause in &mut self.clauses {
             let (Clause::Because(text)
             | Clause::Tally(text)
@@ -80,12 +95,7 @@ impl Sentence {
 impl Finding {
     /// Adds what is known beyond the headline.
     pub fn add_clauses(&mut self, clauses: impl IntoIterator<Item = Clause>) -> &mut Self {
-        if self.sentence.clauses.is_empty() {
-            self.sentence.headline.clone_from(&self.summary);
-        }
-        self.sentence.clauses.extend(clauses);
-        self.summary = self.sentence.write();
-        self
+        self.change_sentence(|sentence| sentence.clauses.extend(clauses))
     }
 
     /// Adds a statement after a semicolon.
@@ -94,10 +104,69 @@ impl Finding {
     }
 
     /// Gives it another headline, and drops the clauses of the old one.
-    pub fn restate(&mut self, headline: String) -> &mut Self {
-        self.sentence = Sentence::default();
-        self.summary = headline;
+    pub fn restate(&mut self, headline: impl Into<Headline>) -> &mut Self {
+        self.change_sentence(|sentence| *sentence = Sentence::new(headline.into()))
+    }
+
+    /// Says that the words may not name the service or network that is the subject, as those of a user's rule may not.
+    pub fn may_omit_subject(&mut self) -> &mut Self {
+        self.change_sentence(|sentence| sentence.may_omit_subject = true)
+    }
+
+    /// Names a node that the headline knows only by its address.
+    pub fn name_address(&mut self, address: &str, name: &str) -> &mut Self {
+        self.change_sentence(|sentence| sentence.headline.name_address(address, name))
+    }
+
+    pub(crate) fn mask_sentence(&mut self, mask: impl Fn(&mut String)) {
+        self.change_sentence(|sentence| sentence.mask(mask));
+    }
+
+    /// The summary, with its names and IDs.
+    pub fn wording(&self) -> Headline {
+        self.current_sentence().write()
+    }
+
+    /// Whether the summary says what the subject is. It names a service or network unless its check says otherwise, but
+    /// often leaves out the node.
+    pub fn names_subject(&self) -> bool {
+        let sentence = self.current_sentence();
+        let is_always_named = !sentence.may_omit_subject
+            && matches!(self.subject, Subject::Service(_) | Subject::Network(_));
+        let mut names = self.subject.names().into_iter();
+        is_always_named || names.all(|name| sentence.headline.has_name(name))
+    }
+
+    /// Changes the parts, and writes the summary from them.
+    fn change_sentence(&mut self, change: impl FnOnce(&mut Sentence)) -> &mut Self {
+        let mut sentence = self.current_sentence().into_owned();
+        change(&mut sentence);
+        self.summary = sentence.write().text();
+        self.sentence = sentence;
         self
+    }
+
+    /// A program that uses the library may have set the public `summary` itself, and then that counts.
+    fn current_sentence(&self) -> Cow<'_, Sentence> {
+        if self.sentence.write().text() == self.summary {
+            return Cow::Borrowed(&self.sentence);
+        }
+        Cow::Owned(Sentence {
+            may_omit_subject: true,
+            ..Sentence::new(self.summary.as_str().into())
+        })
+    }
+
+    /// Whether a clause already quotes the value of this evidence, which has the form `label: value`.
+    pub fn quotes(&self, evidence: &Evidence) -> bool {
+        let Evidence::Value { shown, .. } = evidence else {
+            return false;
+        };
+        let value = shown.split_once(": ").map(|(_, value)| value);
+        let mut clauses = self.clauses().iter();
+        clauses.any(
+            |clause| matches!(clause, Clause::Quote { line, .. } if Some(line.as_str()) == value),
+        )
     }
 
     pub fn clauses(&self) -> &[Clause] {
@@ -125,14 +194,8 @@ mod tests {
                 vec![Because(text("a")), Because(text("b")), Aside(text("c"))],
                 "web fails: a, because b (c)",
             ),
-            (
-                "web fails because a",
-                vec![Because(text("b"))],
-                "web fails because a: b",
-            ),
         ] {
-            let headline = text(headline);
-            assert_eq!(Sentence { headline, clauses }.write(), expected);
+            assert_eq!(Clause::sentence(headline, clauses), expected);
         }
     }
 }

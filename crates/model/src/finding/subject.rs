@@ -62,6 +62,28 @@ impl Subject {
         }
     }
 
+    /// Its name, or the names of the two ends of the path. The swarm has none.
+    #[doc(hidden)]
+    pub fn names(&self) -> Vec<&str> {
+        match self {
+            Self::Cluster => Vec::new(),
+            Self::Node(node) => vec![node.as_str()],
+            Self::Link { from, to } => vec![from.as_str(), to.as_str()],
+            Self::Service(name) | Self::Network(name) => vec![name],
+        }
+    }
+
+    /// The node, or the two ends of the path.
+    #[doc(hidden)]
+    pub fn nodes_mut(&mut self) -> impl Iterator<Item = &mut NodeName> {
+        let nodes = match self {
+            Self::Node(node) => vec![node],
+            Self::Link { from, to } => vec![from, to],
+            Self::Cluster | Self::Service(_) | Self::Network(_) => Vec::new(),
+        };
+        nodes.into_iter()
+    }
+
     /// Whether a problem on `self` can show at `other`: they are the same, one is the whole swarm, or one is
     /// an end of the other.
     pub fn overlaps(&self, other: &Self) -> bool {

@@ -40,15 +40,19 @@ pub fn report_blocked_port(
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = subject_and_peers(host, &to, affects_all_peers);
         let summary = if is_unconfirmed_join_target {
-            format!(
-                "{here} cannot join through {to} because {port} is closed there; nothing shows that this host is a manager"
+            headline!(
+                "{} cannot join through {} because {port} is closed there; nothing shows that this host is a manager",
+                here,
+                to
             )
         } else if affects_all_peers {
-            format!("{port} of {peers} is unreachable from {here}")
+            headline!("{port} of {} is unreachable from {}", peers, here)
         } else {
             let manager = if is_manager_port { "manager " } else { "" };
-            format!(
-                "{port} from {here} to {manager}{to} is {}",
+            headline!(
+                "{port} from {} to {manager}{} is {}",
+                here,
+                to,
                 describe_outcome(outcome)
             )
         };

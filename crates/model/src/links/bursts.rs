@@ -63,8 +63,10 @@ pub fn report_affected_paths(
     for (first, group) in group_paths(affected, affects_all_peers) {
         let to = &ctx.name_of_peer(first.path.reach.peer);
         let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
-        let summary = format!(
-            "packets between {here} and {peers} {what_happens}: {}",
+        let summary = headline!(
+            "packets between {} and {} {what_happens}: {}",
+            here,
+            peers,
             first.burst
         );
         let evidence = group

@@ -46,7 +46,7 @@ impl Detour {
 
         Some(Self {
             cause,
-            remedy: remedy!("paths/end-detour", host, addr, home).running([command]),
+            remedy: remedy!("paths/end-detour", host, addr, home).with_commands([command]),
         })
     }
 

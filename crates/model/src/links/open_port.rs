@@ -52,7 +52,7 @@ fn open_incoming(node: &NodeName, port: Flow, examined: &Host) -> Step {
     let commands = ports
         .into_iter()
         .flat_map(|port| allow_port_commands(port, examined));
-    step!("shared/open-in-firewall-and-cloud", node).running(commands)
+    step!("shared/open-in-firewall-and-cloud", node).with_commands(commands)
 }
 
 /// The ports on which the nodes of a swarm reach each other, besides that of the managers.

@@ -64,9 +64,7 @@ impl<'a> Reach<'a> {
 
     /// Whether the host answered any probe. A refused connection is an answer.
     pub fn host_answers(&self) -> bool {
-        self.probes
-            .iter()
-            .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }))
+        self.probes.iter().any(|probe| probe.outcome.is_answered())
     }
 
     /// Whether this outcome points to a firewall. Silence counts only if another probe shows that the host is up.

@@ -1,7 +1,7 @@
 //! A manager that left its swarm while other nodes depended on it.
 
 use std::collections::BTreeSet;
-use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_catalogue::{ErrorClass, has_error, match_signature};
 use swarm_facts::SignedDuration;
 use swarm_facts::Timestamp;
 use swarm_facts::log::{Line, Log};
@@ -25,7 +25,7 @@ impl<'a> Departure<'a> {
         let end = log
             .lines
             .iter()
-            .rposition(|line| shows(Kind::AgentEnds, &line.message))?;
+            .rposition(|line| has_error(ErrorClass::AgentEnds, &line.message))?;
         let line = &log.lines[end];
         let own_id = line.fields.get("node.id")?;
         let left_at = line.at?;
@@ -48,7 +48,8 @@ impl<'a> Departure<'a> {
         }
 
         // Raft logs the IDs of all managers, which it calls voters, separated by spaces.
-        let voters_line = earlier.find_map(|line| match_signature(Kind::Voters, &line.message));
+        let voters_line =
+            earlier.find_map(|line| match_signature(ErrorClass::Voters, &line.message));
         let managers =
             voters_line.and_then(|found| Some(found.value("voters")?.split(' ').count()));
         Some(Self {
@@ -67,7 +68,7 @@ fn count_dropped_sessions(log: &Log, own_id: &str, left_at: Timestamp) -> usize 
             .at
             .is_some_and(|at| at.duration_since(left_at).abs() <= SESSIONS_END_WITHIN);
         if is_simultaneous
-            && let Some(dropped) = match_signature(Kind::SessionDropped, &line.message)
+            && let Some(dropped) = match_signature(ErrorClass::SessionDropped, &line.message)
             && let Some(id) = dropped.value("node")
             && id != own_id
         {

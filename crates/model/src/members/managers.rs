@@ -2,10 +2,10 @@
 
 use crate::links::reachability::{ensure_tested, tcp_connect};
 use crate::phrase::join_names;
-use crate::{CheckContext, Command, Effect, Step, Target};
+use crate::{CheckContext, Command, Effect, Headline, Step, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::engine::EngineAction;
 use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::swarm::GOSSIP_PORT;
@@ -19,7 +19,7 @@ pub fn lacks_leader(ctx: &CheckContext<'_>) -> bool {
         .iter()
         .filter_map(|host| host.info.peek());
     ctx.snapshot.nodes.peek().is_none()
-        && infos.any(|info| shows(Kind::Leaderless, &info.swarm.error))
+        && infos.any(|info| has_error(ErrorClass::Leaderless, &info.swarm.error))
 }
 
 /// The managers that a node knows.
@@ -39,12 +39,12 @@ pub struct Manager {
     pub label: String,
     pub addr: IpAddr,
     pub id: Option<NodeId>,
-    pub standing: Standing,
+    pub standing: ManagerStatus,
 }
 
 /// What the probes of a manager showed.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Standing {
+pub enum ManagerStatus {
     /// Its manager port accepts connections.
     Answers,
     /// Its ports accept connections, but gossip has lost it. The kernel also accepts them for a program that hangs.
@@ -61,7 +61,7 @@ pub enum Standing {
     Silent,
 }
 
-impl Standing {
+impl ManagerStatus {
     /// The state as a clause.
     pub fn story(self) -> &'static str {
         match self {
@@ -119,7 +119,8 @@ impl Standing {
                 vec![EngineAction::Status.into()],
             ),
         };
-        Step::manual(node, effect, text, ["sudo swarm-doctor run".to_owned()]).running(commands)
+        Step::manual(node, effect, text, ["sudo swarm-doctor run".to_owned()])
+            .with_commands(commands)
     }
 }
 
@@ -168,7 +169,7 @@ impl Managers {
             + self
                 .others
                 .iter()
-                .filter(|other| other.standing == Standing::Answers)
+                .filter(|other| other.standing == ManagerStatus::Answers)
                 .count()
     }
 
@@ -176,33 +177,36 @@ impl Managers {
     pub fn silent(&self) -> impl Iterator<Item = &Manager> {
         self.others
             .iter()
-            .filter(|other| other.standing != Standing::Answers)
+            .filter(|other| other.standing != ManagerStatus::Answers)
     }
 
     /// The number of unreachable managers whose host is up and may still be a member.
     pub fn recoverable(&self) -> usize {
         self.silent()
-            .filter(|other| !matches!(other.standing, Standing::Silent | Standing::Left))
+            .filter(|other| !matches!(other.standing, ManagerStatus::Silent | ManagerStatus::Left))
             .count()
     }
 
     /// Describes the quorum, as in `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
-    pub fn count(&self) -> String {
+    pub fn count(&self) -> Headline {
         let silent: Vec<_> = self.silent().map(|other| other.label.as_str()).collect();
-        let mut count = format!(
+        let mut count = headline!(
             "{} of {} managers answer and {} are needed",
             self.present(),
             self.known(),
             self.needed()
         );
         if !silent.is_empty() {
-            count += &format!(", with no answer from {}", silent.join(", "));
+            count.push(headline!(
+                ", with no answer from {}",
+                Headline::names(silent)
+            ));
         }
         if !self.old_entries.is_empty() {
-            count += &format!(
+            count.push(headline!(
                 "; raft still counts an earlier manager at {}",
                 join_names(&self.old_entries)
-            );
+            ));
         }
         count
     }
@@ -222,24 +226,26 @@ impl Managers {
     }
 }
 
-fn assess_manager(manager_probe: &Probe, probes: &[Probe], host: &Host) -> Standing {
+fn assess_manager(manager_probe: &Probe, probes: &[Probe], host: &Host) -> ManagerStatus {
     let peer = &manager_probe.peer;
     let peer_probes: Vec<_> = probes.iter().filter(|probe| probe.peer == *peer).collect();
     let is_gossip_open = peer_probes
         .iter()
         .find(|probe| probe.attempt == tcp_connect(GOSSIP_PORT))
         .is_some_and(|probe| probe.outcome == Outcome::Open);
-    let host_answers = peer_probes
-        .iter()
-        .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }));
+    let host_answers = peer_probes.iter().any(|probe| probe.outcome.is_answered());
 
     match manager_probe.outcome {
-        Outcome::Open if manager_probe.shows_other_swarm(host.swarm_id()) => Standing::OtherSwarm,
-        Outcome::Open if is_gossip_open && lost_from_gossip(host, peer.addr) => Standing::Hangs,
-        Outcome::Open => Standing::Answers,
-        _ if is_gossip_open => Standing::PortShut,
-        _ if host_answers => Standing::EngineOff,
-        _ => Standing::Silent,
+        Outcome::Open if manager_probe.shows_other_swarm(host.swarm_id()) => {
+            ManagerStatus::OtherSwarm
+        }
+        Outcome::Open if is_gossip_open && lost_from_gossip(host, peer.addr) => {
+            ManagerStatus::Hangs
+        }
+        Outcome::Open => ManagerStatus::Answers,
+        _ if is_gossip_open => ManagerStatus::PortShut,
+        _ if host_answers => ManagerStatus::EngineOff,
+        _ => ManagerStatus::Silent,
     }
 }
 

@@ -5,7 +5,6 @@ use crate::links::local_addresses::{is_docker_bridge, is_routable};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use swarm_facts::host::Interface;
-use swarm_facts::link::Outcome;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, Host, Sourced};
 
@@ -85,9 +84,9 @@ fn host_answers_at(host: &Host, addr: IpAddr) -> bool {
     let Ok(probes) = host.probes.get() else {
         return false;
     };
-    probes.iter().any(|probe| {
-        probe.peer.addr == addr && matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. })
-    })
+    probes
+        .iter()
+        .any(|probe| probe.peer.addr == addr && probe.outcome.is_answered())
 }
 
 /// Guesses the new address of the only unreachable manager: the only address that is connected to this host's manager port and

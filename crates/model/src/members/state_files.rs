@@ -1,6 +1,6 @@
 //! Which file of the engine's state an error is about.
 
-use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_catalogue::{ErrorClass, has_error, match_signature};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Fact, Gap, GapReason, Host};
@@ -68,11 +68,11 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
         None => error.rsplit(": ").next().unwrap_or(error),
     };
     let signatures = [
-        (Kind::NodeCertificateDamaged, StateFile::Certificate),
-        (Kind::RootCertificateDamaged, StateFile::Root),
-        (Kind::RaftEndIncomplete, StateFile::RaftEnd),
-        (Kind::RaftDamaged, StateFile::Raft),
-        (Kind::TaskDatabaseInvalid, StateFile::Tasks),
+        (ErrorClass::NodeCertificateDamaged, StateFile::Certificate),
+        (ErrorClass::RootCertificateDamaged, StateFile::Root),
+        (ErrorClass::RaftEndIncomplete, StateFile::RaftEnd),
+        (ErrorClass::RaftDamaged, StateFile::Raft),
+        (ErrorClass::TaskDatabaseInvalid, StateFile::Tasks),
     ];
     for (kind, file) in signatures {
         if let Some(found) = match_signature(kind, error) {
@@ -84,7 +84,7 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
         }
     }
 
-    if !shows(Kind::OtherRootCa, error) {
+    if !has_error(ErrorClass::OtherRootCa, error) {
         return Ok(None);
     }
 
@@ -106,11 +106,11 @@ pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line
         StateFile::DockerState
     };
     let signatures = [
-        (Kind::StateJsonInvalid, damaged_json_file),
-        (Kind::NetworkDatabaseDamaged, StateFile::Networks),
-        (Kind::RaftBehind, StateFile::Raft),
-        (Kind::VolumeDatabaseInvalid, StateFile::Volumes),
-        (Kind::BuildCacheInvalid, StateFile::BuildCache),
+        (ErrorClass::StateJsonInvalid, damaged_json_file),
+        (ErrorClass::NetworkDatabaseDamaged, StateFile::Networks),
+        (ErrorClass::RaftBehind, StateFile::Raft),
+        (ErrorClass::VolumeDatabaseInvalid, StateFile::Volumes),
+        (ErrorClass::BuildCacheInvalid, StateFile::BuildCache),
     ];
 
     since_start(log)
@@ -122,7 +122,7 @@ pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line
         .find_map(|line| {
             let (_, file) = signatures
                 .iter()
-                .find(|(kind, _)| shows(*kind, &line.message))?;
+                .find(|(kind, _)| has_error(*kind, &line.message))?;
             Some((*file, line))
         })
 }
@@ -134,7 +134,7 @@ fn is_malformed<T>(fact: &Fact<T>) -> bool {
 
 /// Whether the Go runtime ended a program because threads or memory ran out. The stack trace then shows an arbitrary goroutine.
 pub fn is_exhaustion(line: &Line) -> bool {
-    line.level == Level::Unknown && shows(Kind::Exhaustion, &line.message)
+    line.level == Level::Unknown && has_error(ErrorClass::Exhaustion, &line.message)
 }
 
 /// Whether the Go runtime was asked for more memory at once than a host has. Such a length was read from a damaged file.

@@ -139,19 +139,31 @@ impl<'a> LoadBalancer<'a> {
     }
 
     /// What the connections through it to a service showed.
-    pub fn trial(&self, server: &VirtualServer) -> Trial<'a> {
+    pub fn trial(&self, server: &VirtualServer) -> ConnectionTest<'a> {
+        let is_meaningful = |followed: &FollowedConnections| {
+            !self.network.ingress || self.sandbox.expects_tcp_at(followed.target.port())
+        };
         let mut followed = self.sandbox.followed.iter();
-        match followed.find(|own| own.service == server.service) {
+        match followed.find(|own| own.service == server.service && is_meaningful(own)) {
             Some(followed) => self.judge_followed(followed, server),
             None => self.judge_handshakes(server),
         }
+    }
+
+    /// The services whose VIP was neither seen to answer nor to fail.
+    pub fn untried_vips(&self) -> impl Iterator<Item = &'a VirtualServer> {
+        let servers = self.network.servers.iter();
+        servers.filter(|server| {
+            self.sandbox.untried_vips.contains(&server.vip)
+                && matches!(self.trial(server), ConnectionTest::NotMade)
+        })
     }
 
     fn judge_followed(
         &self,
         followed: &'a FollowedConnections,
         server: &VirtualServer,
-    ) -> Trial<'a> {
+    ) -> ConnectionTest<'a> {
         let passed_to = &followed.passed_to;
         let reaches_stranger = passed_to.iter().any(|addr| !server.tasks.contains(addr));
         let differences = self.differences();
@@ -162,13 +174,13 @@ impl<'a> LoadBalancer<'a> {
         let leaves_task_out = missing.any(|task| !passed_to.contains(task));
 
         if !followed.is_answered() || passed_to.is_empty() || reaches_stranger || leaves_task_out {
-            Trial::Failed(Failure::Followed(followed))
+            ConnectionTest::Failed(Failure::Followed(followed))
         } else {
-            Trial::Passed
+            ConnectionTest::Passed
         }
     }
 
-    fn judge_handshakes(&self, server: &VirtualServer) -> Trial<'a> {
+    fn judge_handshakes(&self, server: &VirtualServer) -> ConnectionTest<'a> {
         let mut attempts: Vec<&Connect> = if self.network.ingress {
             let attempts = self.sandbox.connects_through.iter();
             attempts
@@ -183,9 +195,9 @@ impl<'a> LoadBalancer<'a> {
         attempts.retain(|connect| !connect.outcome.is_untested());
 
         match attempts.iter().find(|own| own.outcome != Outcome::Open) {
-            Some(failed) => Trial::Failed(Failure::Handshake(failed)),
-            None if attempts.is_empty() => Trial::NotMade,
-            None => Trial::Passed,
+            Some(failed) => ConnectionTest::Failed(Failure::Handshake(failed)),
+            None if attempts.is_empty() => ConnectionTest::NotMade,
+            None => ConnectionTest::Passed,
         }
     }
 
@@ -197,7 +209,7 @@ impl<'a> LoadBalancer<'a> {
 
 /// The result of connections to one service through a load balancer.
 #[derive(Clone, Copy)]
-pub enum Trial<'a> {
+pub enum ConnectionTest<'a> {
     Passed,
     /// One of them failed, or they did not reach exactly the tasks of the service.
     Failed(Failure<'a>),

@@ -60,5 +60,5 @@ pub fn ensure_set_up(
         network.name,
         SET_UP_GRACE.as_secs()
     );
-    Err(networks.undecidable(reason))
+    Err(networks.starting(reason))
 }

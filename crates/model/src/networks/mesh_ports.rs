@@ -19,12 +19,12 @@ pub struct PortInMesh<'a> {
     pub published: u16,
     pub target: u16,
     pub protocol: Protocol,
-    pub certainty: Certainty,
+    pub certainty: ProtocolCertainty,
 }
 
 /// How much is known of the protocol of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Certainty {
+pub enum ProtocolCertainty {
     Known,
     /// The number is published for this protocol, but perhaps by another service or to another target.
     Shared,
@@ -89,7 +89,7 @@ impl PortInMesh<'_> {
 
     fn conflicts_with(&self, listener: &Listener) -> bool {
         let may_share_protocol =
-            self.protocol == listener.protocol || self.certainty == Certainty::Assumed;
+            self.protocol == listener.protocol || self.certainty == ProtocolCertainty::Assumed;
         self.published == listener.port && may_share_protocol
     }
 }
@@ -98,8 +98,8 @@ impl PortInMesh<'_> {
 impl fmt::Display for PortInMesh<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.certainty {
-            Certainty::Assumed => write!(f, "{}", self.published),
-            Certainty::Known | Certainty::Shared => {
+            ProtocolCertainty::Assumed => write!(f, "{}", self.published),
+            ProtocolCertainty::Known | ProtocolCertainty::Shared => {
                 write!(f, "{}/{}", self.published, self.protocol)
             }
         }
@@ -132,7 +132,7 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
         let inferred = infer_protocols(host, published, &records);
         for record in records {
             let (protocols, certainty) = match protocols_in_specification(record, services) {
-                Some(protocols) => (protocols, Certainty::Known),
+                Some(protocols) => (protocols, ProtocolCertainty::Known),
                 None => inferred.clone(),
             };
             for protocol in protocols {
@@ -154,7 +154,7 @@ fn infer_protocols(
     host: &Host,
     published: u16,
     records: &[&MeshPort],
-) -> (Vec<Protocol>, Certainty) {
+) -> (Vec<Protocol>, ProtocolCertainty) {
     let has_sctp = protocols_in_balancer(host, published).contains(&None);
     // There is one record for each protocol, so all but that for SCTP have to be TCP or UDP.
     let tcp_and_udp_count = records.len() - usize::from(has_sctp);
@@ -164,11 +164,11 @@ fn infer_protocols(
     // If the records differ in their service or target, the node does not show which protocol belongs to which.
     let are_records_equal = records.iter().all(|record| *record == records[0]);
     if shows_no_protocol {
-        (vec![Protocol::Tcp], Certainty::Assumed)
+        (vec![Protocol::Tcp], ProtocolCertainty::Assumed)
     } else if are_records_equal {
-        (protocols, Certainty::Known)
+        (protocols, ProtocolCertainty::Known)
     } else {
-        (protocols, Certainty::Shared)
+        (protocols, ProtocolCertainty::Shared)
     }
 }
 

@@ -21,7 +21,7 @@ const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// A service or a plain container. A service is seen through one of its containers if possible, or else by its specification.
 #[derive(Clone)]
-pub struct ClientService<'a> {
+pub struct RunningWorkload<'a> {
     pub name: &'a str,
     /// The specification, if this is a service and a manager was examined.
     pub service: Option<&'a Service>,
@@ -35,7 +35,7 @@ pub struct ClientService<'a> {
     source: Source,
 }
 
-impl<'a> ClientService<'a> {
+impl<'a> RunningWorkload<'a> {
     /// Whether its settings or the labels of other services give it backends.
     pub fn is_proxy(&self) -> bool {
         self.dependencies.iter().any(|dependency| {
@@ -294,10 +294,10 @@ fn exposes_tcp_port(service: &Service) -> bool {
 }
 
 /// All clients: first the examined containers, then the services without one. Calls `report_gap` for what could not be examined.
-pub fn client_services<'a>(
+pub fn running_workloads<'a>(
     ctx: &CheckContext<'a>,
     mut report_gap: impl FnMut(Subject, Gap),
-) -> Vec<ClientService<'a>> {
+) -> Vec<RunningWorkload<'a>> {
     let mut workloads = from_containers(ctx, &mut report_gap);
     for workload in &workloads {
         report_unread_parts(workload, &mut report_gap);
@@ -313,7 +313,7 @@ pub fn client_services<'a>(
 fn from_containers<'a>(
     ctx: &CheckContext<'a>,
     report_gap: &mut dyn FnMut(Subject, Gap),
-) -> Vec<ClientService<'a>> {
+) -> Vec<RunningWorkload<'a>> {
     let mut workloads = Vec::new();
     for host in &ctx.snapshot.hosts {
         let clients = match host.clients.get() {
@@ -328,7 +328,12 @@ fn from_containers<'a>(
                 let source = clients.source.clone();
                 report_gap(host.into(), Gap { source, why });
             } else {
-                workloads.push(ClientService::new(client, &host.name, &clients.source, ctx));
+                workloads.push(RunningWorkload::new(
+                    client,
+                    &host.name,
+                    &clients.source,
+                    ctx,
+                ));
             }
         }
     }
@@ -351,7 +356,7 @@ fn from_containers<'a>(
     workloads
 }
 
-fn report_unread_parts(workload: &ClientService<'_>, report_gap: &mut dyn FnMut(Subject, Gap)) {
+fn report_unread_parts(workload: &RunningWorkload<'_>, report_gap: &mut dyn FnMut(Subject, Gap)) {
     let Some((client, _)) = workload.log_source else {
         return;
     };
@@ -367,7 +372,7 @@ fn report_unread_parts(workload: &ClientService<'_>, report_gap: &mut dyn FnMut(
     }
 }
 
-fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &CheckContext<'a>) {
+fn add_unexamined_services<'a>(workloads: &mut Vec<RunningWorkload<'a>>, ctx: &CheckContext<'a>) {
     // Only a manager lists the services.
     let Ok(services) = ctx.snapshot.services.get() else {
         return;
@@ -377,7 +382,7 @@ fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &Che
     for (service, servers) in ctx.named_servers() {
         let should_run = service.replicas != Some(0) && !service.job;
         if should_run && !examined.contains(service.name.as_str()) {
-            workloads.push(ClientService::from_specification(
+            workloads.push(RunningWorkload::from_specification(
                 service,
                 servers.clone(),
                 &services.source,
@@ -392,7 +397,7 @@ fn logged_error_during_request(client: &Client) -> bool {
 }
 
 /// Adds the connection that the user asks about to the dependencies of its client.
-fn add_asked_connection<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
+fn add_asked_connection<'a>(workloads: &mut [RunningWorkload<'a>], ctx: &CheckContext<'a>) {
     let Some(asked) = &ctx.interest.connection else {
         return;
     };
@@ -411,7 +416,7 @@ fn add_asked_connection<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckCont
 }
 
 /// Marks the services whose container has just failed, and adds the connections that its last lines complain of.
-fn note_exits<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
+fn note_exits<'a>(workloads: &mut [RunningWorkload<'a>], ctx: &CheckContext<'a>) {
     let all_apps = ctx
         .snapshot
         .hosts
@@ -464,14 +469,14 @@ fn addresses_behind(host: &str, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
 /// The service or container with a name that the user typed, possibly without its stack.
 pub fn client_service_meant<'a, 'c>(
     typed: &str,
-    workloads: &'c [ClientService<'a>],
+    workloads: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
-) -> Option<&'c ClientService<'a>> {
+) -> Option<&'c RunningWorkload<'a>> {
     if let Some(workload) = find_by_name(typed, workloads) {
         return Some(workload);
     }
     if ctx.snapshot.services.peek().is_some() {
-        return find_by_name(&ctx.service_meant(typed)?.name, workloads);
+        return find_by_name(&ctx.resolve_service(typed)?.name, workloads);
     }
 
     // A worker has no list of services, so guess the stack from the names of its containers.
@@ -487,8 +492,8 @@ pub fn client_service_meant<'a, 'c>(
 
 fn find_by_name<'a, 'c>(
     name: &str,
-    workloads: &'c [ClientService<'a>],
-) -> Option<&'c ClientService<'a>> {
+    workloads: &'c [RunningWorkload<'a>],
+) -> Option<&'c RunningWorkload<'a>> {
     workloads.iter().find(|workload| {
         workload.name == name
             || workload

@@ -1,6 +1,6 @@
 //! Changes an address in a file of a container, wherever the file comes from: a mount, a config, or the image.
 
-use super::{ClientService, Platform};
+use super::{Platform, RunningWorkload};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_edit::{add_config, create_config, edit_config, next_name};
@@ -13,7 +13,7 @@ const READABLE_AND_EXECUTABLE: u32 = 0o555;
 
 /// The steps that write `new` in place of the address at `location`, and start the container with the changed file.
 pub fn edit_address_steps(
-    workload: &ClientService<'_>,
+    workload: &RunningWorkload<'_>,
     location: &FileLine,
     new: &str,
     ctx: &CheckContext<'_>,
@@ -43,7 +43,7 @@ fn line_edit(location: &FileLine, new: &str) -> LineEdit {
 }
 
 fn edit_mounted_file(
-    workload: &ClientService<'_>,
+    workload: &RunningWorkload<'_>,
     location: &FileLine,
     source: &str,
     new: &str,
@@ -67,7 +67,7 @@ fn edit_mounted_file(
         edit,
     });
 
-    let mut steps = vec![write.offering(repair)];
+    let mut steps = vec![write.with_offered_repairs(repair)];
     // A proxy that watches its folder loads the change by itself.
     if !workload.routing().is_some_and(RouteTable::watches_folder) {
         steps.push(restart_workload(
@@ -80,7 +80,7 @@ fn edit_mounted_file(
 
 /// A swarm config cannot be changed, so the service gets an edited copy.
 fn replace_config(
-    workload: &ClientService<'_>,
+    workload: &RunningWorkload<'_>,
     location: &FileLine,
     config: &ConfigFile,
     new: &str,
@@ -103,13 +103,13 @@ fn replace_config(
         path,
         config = config.name
     )
-    .running(commands)
-    .offering([repair])
+    .with_commands(commands)
+    .with_offered_repairs([repair])
 }
 
 /// Mounts an edited copy over a file of the image. The commands need a container on a manager to copy the file from.
 fn cover_file_of_image(
-    workload: &ClientService<'_>,
+    workload: &RunningWorkload<'_>,
     location: &FileLine,
     new: &str,
     ctx: &CheckContext<'_>,
@@ -138,10 +138,10 @@ fn cover_file_of_image(
         ..ConfigFile::default()
     };
     let update = update_command([add_config(&config_name, &file)], workload.name);
-    step!("paths/cover-file-of-image", node, new, line, path).running([create.into(), update])
+    step!("paths/cover-file-of-image", node, new, line, path).with_commands([create.into(), update])
 }
 
-pub(super) fn restart_workload(workload: &ClientService<'_>, text: String) -> Step {
+pub(super) fn restart_workload(workload: &RunningWorkload<'_>, text: String) -> Step {
     let name = shell_quote(workload.name);
     if workload.is_plain() {
         Step::manual(

@@ -147,7 +147,7 @@ fn link_to_causes(
     let server = Subject::workload(trace.server_name());
     match fault {
         PathFailure::NoSharedNetwork => {
-            finding.rests_on(Condition::Name);
+            finding.may_be_caused_by(Condition::Name);
         }
         PathFailure::Stray(_) => {
             finding.also_affects(server);
@@ -162,32 +162,34 @@ fn link_to_causes(
             finding.needs_service(&meant.name);
         }
         PathFailure::NoRecord => {
-            finding.also_affects(server).rests_on(Condition::Records);
+            finding
+                .also_affects(server)
+                .may_be_caused_by(Condition::Records);
         }
         PathFailure::Unanswered(task) => {
             finding
                 .also_affects(server)
                 .on_nodes(task.node.clone())
-                .rests_on(Condition::Overlay)
-                .rests_on(Condition::Payload);
+                .may_be_caused_by(Condition::Overlay)
+                .may_be_caused_by(Condition::Payload);
         }
         PathFailure::Vip => {
             finding
                 .also_affects(server)
-                .rests_on(Condition::Backends)
-                .rests_on(Condition::Vip);
+                .may_be_caused_by(Condition::Backends)
+                .may_be_caused_by(Condition::Vip);
         }
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
-            finding.rests_on(Condition::Published);
+            finding.may_be_caused_by(Condition::Published);
         }
         // Internal networks, or a refusal by the outside host, already explain the failure.
         PathFailure::Outside(_) if is_internal(trace, ctx) => {}
         PathFailure::Outside(Some(Outcome::Refused { .. })) => {}
         PathFailure::Outside(Some(_)) => {
-            finding.rests_on(Condition::Egress);
+            finding.may_be_caused_by(Condition::Egress);
         }
         PathFailure::Outside(None) => {
-            finding.rests_on(Condition::Upstream);
+            finding.may_be_caused_by(Condition::Upstream);
         }
         PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_)))
         | PathFailure::GaveUp(_)
@@ -436,7 +438,7 @@ pub fn summarize_path_failure(
 /// The scheduler's error, as a suffix for a summary, if the newest task of a service is pending.
 fn pending_reason(service: &str, ctx: &CheckContext<'_>) -> Option<String> {
     let newest = ctx
-        .tasks_of(ctx.service_meant(service)?)
+        .tasks_of(ctx.resolve_service(service)?)
         .max_by_key(|task| task.created)?;
     let is_stuck = newest.state == TaskState::Pending && !newest.error.is_empty();
     is_stuck.then(|| format!(": {}", newest.error))

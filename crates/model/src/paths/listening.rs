@@ -1,6 +1,6 @@
 //! Explains why a container's sockets refuse a connection, and how to make its program listen on all addresses.
 
-use super::ClientService;
+use super::RunningWorkload;
 use super::edit::edit_address_steps;
 use crate::apps::loopback_servers::loopback_server;
 use crate::phrase::join_names;
@@ -140,7 +140,7 @@ pub fn listen_everywhere(
     let mut change = service.and_then(|service| replace_loopback_setting(service, port));
 
     // If no setting has the loopback address, a line in a configuration file may. The first step edits that line.
-    if let Some(workload) = ClientService::called(name, ctx)
+    if let Some(workload) = RunningWorkload::called(name, ctx)
         && change.is_none()
         && let Some((container, _)) = workload.log_source
         && let Some(loopback_line) = &container.loopback

@@ -17,7 +17,7 @@ mod stray;
 mod target;
 mod trace;
 
-pub use client::{ClientService, client_service_meant, client_services, stopped_container};
+pub use client::{RunningWorkload, client_service_meant, running_workloads, stopped_container};
 pub use edit::edit_address_steps;
 pub use finding::{report_path_failure, summarize_path_failure};
 pub use readdress::readdress;
@@ -26,3 +26,7 @@ pub use route::{Platform, place_of, workload_of};
 pub use stray::StrayAddress;
 pub use target::{Instance, Server, has_address, usual_port};
 pub use trace::{PathFailure, Trace, guess_listener_mismatch};
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::RunningWorkload as ClientService;

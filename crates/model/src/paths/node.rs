@@ -96,7 +96,9 @@ impl<'a> NodePort<'a> {
         } = *self;
 
         match &self.mismatch {
-            None => remedy!("paths/admit-containers", host, port).running([self.allow_command()]),
+            None => {
+                remedy!("paths/admit-containers", host, port).with_commands([self.allow_command()])
+            }
             Some(_) if port == METRICS_PORT => {
                 let edit = Step::EditJson {
                     node: host.into(),

@@ -336,7 +336,7 @@ fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
         client,
         to
     )
-    .running(command)
+    .with_commands(command)
 }
 
 /// Puts the client and the server on a common network.

@@ -3,7 +3,7 @@
 use super::listening::ListenerMismatch;
 use super::target::known_networks;
 use super::trace::guess_listener_mismatch;
-use super::{ClientService, PathFailure, Server, Trace};
+use super::{PathFailure, RunningWorkload, Server, Trace};
 use crate::CheckContext;
 use swarm_facts::TaskState;
 use swarm_facts::connection::routes::Route;
@@ -55,7 +55,7 @@ pub fn place_of(route: &Route) -> String {
 /// The name of the workload that a route is for.
 pub fn workload_of<'a>(
     route: &'a Route,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> &'a str {
     if let Some(owner) = &route.owner {

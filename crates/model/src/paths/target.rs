@@ -1,6 +1,6 @@
 //! The server end of a connection: the service or container behind a name or an address, with its tasks and their sockets.
 
-use super::ClientService;
+use super::RunningWorkload;
 use crate::CheckContext;
 use crate::tasks::task_slots::{is_on_down_node, seconds_since};
 use std::net::IpAddr;
@@ -72,7 +72,11 @@ impl<'a> Instance<'a> {
 
 impl<'a> Server<'a> {
     /// Finds the server that a client means by `host`, even if they share no network.
-    pub fn behind(host: &str, client: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+    pub fn behind(
+        host: &str,
+        client: &RunningWorkload<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
         if let Some(container) = Self::find_plain_container(host, client, ctx) {
             return Some(container);
         }
@@ -109,7 +113,7 @@ impl<'a> Server<'a> {
     /// Finds the container outside any service that has this name or address, or to which the client resolves it.
     fn find_plain_container(
         host: &str,
-        client: &ClientService<'a>,
+        client: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         // A service with that name takes precedence.
@@ -166,7 +170,7 @@ impl<'a> Server<'a> {
             .filter(|task| !is_on_down_node(task, nodes))
             .map(|task| Instance::from_task(task, networks, nodes, ctx));
         let log_source =
-            ClientService::called(&service.name, ctx).and_then(|workload| workload.log_source);
+            RunningWorkload::called(&service.name, ctx).and_then(|workload| workload.log_source);
 
         Self {
             name: &service.name,
@@ -257,7 +261,7 @@ pub fn has_address(service: &Service, addr: IpAddr, ctx: &CheckContext<'_>) -> b
 /// Prefers a service with this alias on a network of the client, then one with this hostname there, and then any with the name.
 fn find_service_by_name<'a>(
     host: &str,
-    client: &ClientService<'a>,
+    client: &RunningWorkload<'a>,
     services: &'a [Service],
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
@@ -294,7 +298,7 @@ fn find_service_by_name<'a>(
 }
 
 /// The host itself if it is an address, or else the first address that the client resolved it to.
-fn resolve(host: &str, client: &ClientService<'_>) -> Option<IpAddr> {
+fn resolve(host: &str, client: &RunningWorkload<'_>) -> Option<IpAddr> {
     if let Ok(addr) = host.parse() {
         return Some(addr);
     }
@@ -303,7 +307,7 @@ fn resolve(host: &str, client: &ClientService<'_>) -> Option<IpAddr> {
 }
 
 /// A route of a proxy may mean a container on the same node, even if the two share no network.
-fn is_beside_proxy(container: &Client, node: &NodeName, proxy: &ClientService<'_>) -> bool {
+fn is_beside_proxy(container: &Client, node: &NodeName, proxy: &RunningWorkload<'_>) -> bool {
     let is_on_same_node = proxy
         .container
         .is_some_and(|(_, proxy_node)| proxy_node == node);

@@ -13,7 +13,7 @@ pub use service::guess_listener_mismatch;
 
 use super::listening::ListenerMismatch;
 use super::node::NodePort;
-use super::{ClientService, Instance, Server, StrayAddress};
+use super::{Instance, RunningWorkload, Server, StrayAddress};
 use crate::CheckContext;
 use crate::tasks::task_slots::seconds_since;
 use std::net::IpAddr;
@@ -31,7 +31,7 @@ const MIN_EARLIER_FAILURES: u32 = 2;
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
-    pub client_service: &'t ClientService<'a>,
+    pub client_service: &'t RunningWorkload<'a>,
     pub dependency: &'t Dependency,
     /// The service behind the host.
     pub server: Option<Server<'a>>,
@@ -108,7 +108,7 @@ impl PathFailure<'_> {
 impl<'a, 't> Trace<'a, 't> {
     /// Follows one dependency of a client.
     pub fn of(
-        client_service: &'t ClientService<'a>,
+        client_service: &'t RunningWorkload<'a>,
         dependency: &'t Dependency,
         ctx: &CheckContext<'a>,
     ) -> Self {

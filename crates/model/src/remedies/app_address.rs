@@ -73,7 +73,7 @@ pub fn edit_mounted(
             new: format!("{}={host}", setting.name),
         },
     };
-    Some(Step::manual(node, Effect::Configures, text, [command]).offering([repair]))
+    Some(Step::manual(node, Effect::Configures, text, [command]).with_offered_repairs([repair]))
 }
 
 /// Restarts the tasks, so that they read their files again.

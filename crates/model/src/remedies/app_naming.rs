@@ -302,7 +302,7 @@ fn write_name_into_config(
         config = config.name,
         template
     );
-    Some(step.running(edit_config(member.service, config, &script)))
+    Some(step.with_commands(edit_config(member.service, config, &script)))
 }
 
 /// The option of `docker service update` that gives these arguments new values. `None` if the place of a value is not certain.

@@ -43,5 +43,5 @@ pub fn with_subnet(
         text,
         services = about_services(ctx)
     )
-    .running(create_again_in_use(&[wanted], ctx))
+    .with_commands(create_again_in_use(&[wanted], ctx))
 }

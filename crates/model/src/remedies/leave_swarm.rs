@@ -34,6 +34,6 @@ pub fn leave_first(host: &Host) -> Remedy {
     } else {
         leave
     };
-    steps.push(step!("shared/leave-and-repeat", name).running([leave]));
+    steps.push(step!("shared/leave-and-repeat", name).with_commands([leave]));
     remedy!("shared/leave-present-swarm", host, name).then(steps)
 }

@@ -309,7 +309,7 @@ pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
         line: with_retries(&format!("docker node rm {word}")),
         changes: Vec::from_iter(id.map(|id| SwarmChange::RemoveNode(id.to_string()))),
     }];
-    step!("shared/remove-old-entry", Target::AnyManager).running(commands)
+    step!("shared/remove-old-entry", Target::AnyManager).with_commands(commands)
 }
 
 /// A shell word for the ID of a node's old entry. If the ID is unknown, it looks up the entry with that name that is down.

@@ -21,7 +21,7 @@ pub fn remove_node(manager: Target, old: &Node, present: &Node) -> Step {
             let changes = demotion
                 .into_iter()
                 .chain([SwarmChange::RemoveNode(old.id.to_string())]);
-            step!("shared/remove-entry-by-id", manager, was = old_addr).running(changes)
+            step!("shared/remove-entry-by-id", manager, was = old_addr).with_commands(changes)
         }
         _ => step,
     }

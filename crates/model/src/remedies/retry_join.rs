@@ -8,7 +8,7 @@ use crate::members::join_failure::JoinFailure;
 use crate::{Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
 use swarm_catalogue::swarm_change::SwarmChange;
-use swarm_catalogue::{Kind, Node as RemedyPlace};
+use swarm_catalogue::{ErrorClass, Node as RemedyPlace};
 use swarm_facts::Host;
 use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, MANAGER_PORT};
 
@@ -19,7 +19,7 @@ pub fn retry_join(
     manager: Option<&str>,
     failure: &JoinFailure,
 ) -> Remedy {
-    let is_blocked = failure.error.is(Kind::BlockedPort);
+    let is_blocked = failure.error.is(ErrorClass::BlockedPort);
     let target = node_with_cause(host, manager, failure);
     let mut steps = if is_blocked {
         open_ports(host, target, manager, failure)
@@ -88,7 +88,7 @@ fn open_ports(
     )];
     // The first step runs on the manager. If the joining node has ufw or firewalld too, it needs its own ports opened.
     if failure.error.row.on == RemedyPlace::Manager && Frontend::find(host).is_some() {
-        steps.push(step!("join/open-node-ports", host).running(node_port_commands));
+        steps.push(step!("join/open-node-ports", host).with_commands(node_port_commands));
     }
     steps
 }
@@ -102,7 +102,9 @@ pub fn join_again(
 ) -> Vec<Step> {
     let role = role_name(as_manager);
     let join = step!("join/with-printed-token", host, role)
-        .running([Command::from(SwarmChange::Join).wrapped(|_| join_command(None, manager_addr))]);
+        .with_commands([
+            Command::from(SwarmChange::Join).wrapped(|_| join_command(None, manager_addr))
+        ]);
     if must_leave {
         vec![step!("shared/end-failed-join", host), join]
     } else {

@@ -153,10 +153,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
 fn warn_if_all_tasks_stopped(remedy: &mut Remedy, service: &Service) {
     let config = &service.update_config;
     let replicas = service.replicas.unwrap_or(0);
-    // A parallelism of 0 means no limit. But a service without update settings shows 0 too, and swarm replaces its tasks one by
-    // one. So 0 counts only if the update changed those settings.
-    let is_unlimited =
-        config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
+    let is_unlimited = config.parallelism == 0;
     let stops_all = !config.start_first && (is_unlimited || config.parallelism >= replicas);
 
     if replicas > 1 && stops_all {

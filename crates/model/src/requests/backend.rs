@@ -1,8 +1,8 @@
 //! Compares the answer of a proxy with those of its backends.
 
-use super::Visit;
+use super::UrlProbes;
 use crate::CheckContext;
-use crate::paths::{ClientService, Server, Trace};
+use crate::paths::{RunningWorkload, Server, Trace};
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
 
 /// The backend whose failure accounts for the answer of the proxy.
@@ -18,7 +18,7 @@ impl<'a> FailedBackend<'a> {
     fn new(
         backend: &'a Backend,
         answer: Option<&'a Exchange>,
-        proxy: &ClientService<'a>,
+        proxy: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Self {
         let server = Server::behind(&backend.host, proxy, ctx)
@@ -32,11 +32,11 @@ impl<'a> FailedBackend<'a> {
     }
 }
 
-impl<'a> Visit<'a> {
+impl<'a> UrlProbes<'a> {
     /// Finds the backend that gave the same answer as the proxy or, after a gateway error, the one that the proxy did not reach.
     pub fn failed_backend(
         &self,
-        proxy: &ClientService<'a>,
+        proxy: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<FailedBackend<'a>> {
         let request = self.sent.request;
@@ -76,7 +76,7 @@ impl<'a> Visit<'a> {
     /// Prefers a backend that the proxy has logged an error about, and then one with a broken path.
     fn find_unreached_backend(
         &self,
-        proxy: &ClientService<'a>,
+        proxy: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<FailedBackend<'a>> {
         let request = self.sent.request;
@@ -113,7 +113,7 @@ impl<'a> Visit<'a> {
 
 fn trace_backend<'a, 't>(
     backend: &Backend,
-    proxy: &'t ClientService<'a>,
+    proxy: &'t RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Trace<'a, 't>> {
     let dependency = proxy.dependency(&backend.host, Some(backend.port))?;

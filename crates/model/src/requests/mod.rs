@@ -1,6 +1,6 @@
 //! The HTTP requests that the doctor has sent to test sites, and what their answers show.
 //!
-//! Several nodes may request the same URL, which is identified by its digest. A [`Visit`] groups those requests. The `front` of a
+//! Several nodes may request the same URL, which is identified by its digest. A [`UrlProbes`] groups those requests. The `front` of a
 //! request is its exchange with the published port.
 
 mod backend;
@@ -83,7 +83,7 @@ pub fn unsent_requests<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Sourc
 }
 
 /// One URL, with the requests that the nodes sent for it.
-pub struct Visit<'a> {
+pub struct UrlProbes<'a> {
     /// The most informative of the requests.
     pub sent: SentRequest<'a>,
     pub all: Vec<SentRequest<'a>>,
@@ -96,23 +96,24 @@ pub struct Visit<'a> {
 }
 
 /// One visit for each URL.
-pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<Visit<'a>> {
+pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<UrlProbes<'a>> {
     let mut by_url: BTreeMap<&str, Vec<SentRequest<'a>>> = BTreeMap::new();
     for sent in sent_requests(ctx) {
         by_url.entry(&sent.request.digest).or_default().push(sent);
     }
     by_url
         .into_values()
-        .filter_map(|all| Visit::new(all, ctx))
+        .filter_map(|all| UrlProbes::new(all, ctx))
         .collect()
 }
 
 /// How informative a request is. The first field that differs decides.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Relevance {
-    /// The node tried both 80 and 443, and so found that the load balancer in front of the swarm uses the port without TLS.
-    knows_balancer_port: bool,
-    /// False if the node sent the request to itself, has no workload on the port, and refused the connection.
+    /// TLS ends at a load balancer in front of the swarm, and this node has found that out: its attempt with TLS was discarded,
+    /// and plain HTTP answered.
+    found_plain_http_port: bool,
+    /// Something listens on the port, or is meant to.
     has_target: bool,
     has_failed: bool,
     is_final_answer: bool,
@@ -126,7 +127,7 @@ impl Relevance {
     fn of(request: &Request) -> Self {
         let state = state_of(&request.front);
         Self {
-            knows_balancer_port: request.skips_tls && !request.discarded.is_empty(),
+            found_plain_http_port: request.skips_tls && !request.discarded.is_empty(),
             has_target: request.service.is_some()
                 || request.other_node.is_some()
                 || request.front.reply != Reply::Refused,
@@ -145,7 +146,7 @@ impl Relevance {
     }
 }
 
-impl<'a> Visit<'a> {
+impl<'a> UrlProbes<'a> {
     fn new(all: Vec<SentRequest<'a>>, ctx: &CheckContext<'a>) -> Option<Self> {
         let sent = *all.iter().max_by_key(|sent| Relevance::of(sent.request))?;
         let port = sent.request.front.addr.port();
@@ -221,8 +222,11 @@ impl<'a> Visit<'a> {
 
     /// What the request shows about a condition.
     pub fn observation(&self, condition: Condition, state: State, evidence: String) -> Observation {
-        let reading =
-            Observer::on(self.sent.from).reads(condition, self.subject(), Ok((state, evidence)));
+        let reading = Observer::on(self.sent.from).observation(
+            condition,
+            self.subject(),
+            Ok((state, evidence)),
+        );
         Observation {
             basis: Basis::Probe,
             ..reading

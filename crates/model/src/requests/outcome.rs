@@ -1,11 +1,11 @@
 //! What the answer of the published port means. A status below 400 is a success only if the right program sent it.
 //!
-//! A [`Visit`] groups the requests for one URL. A request's `front` exchange is with a node's published port, and its `public`
+//! A [`UrlProbes`] groups the requests for one URL. A request's `front` exchange is with a node's published port, and its `public`
 //! exchanges are with the addresses that the site's name resolves to, which may be an external load balancer.
 
-use super::{PublicOutcome, Visit};
+use super::{PublicOutcome, UrlProbes};
 use crate::conditions::{Observation, State};
-use crate::paths::{ClientService, Platform};
+use crate::paths::{Platform, RunningWorkload};
 use crate::{CheckContext, Condition};
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Exchange, Reply, Served};
@@ -33,7 +33,7 @@ pub enum Outcome {
 
 const UNDECIDED_WITHOUT_REASON: Outcome = Outcome::Undecided("");
 
-impl Visit<'_> {
+impl UrlProbes<'_> {
     /// Rules out the cases in which the status would mislead, and then judges by the status.
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let request = self.sent.request;
@@ -90,6 +90,9 @@ impl Visit<'_> {
             }
             State::Broken => Outcome::Failed,
             State::Unknown => UNDECIDED_WITHOUT_REASON,
+            State::Holds if request.ends_at_login => {
+                Outcome::Undecided("; that is a login page, and not the page that was asked for")
+            }
             // Without an answer from the public address, the TLS part of the way is untested.
             State::Holds if request.skips_tls && request.public.is_empty() => Outcome::Undecided(
                 "; nothing has port 443, so it went to port 80, and TLS has to end in front of the swarm",
@@ -103,7 +106,7 @@ impl Visit<'_> {
         let Some(name) = self.workload else {
             return false;
         };
-        let routing = ClientService::called(name, ctx).and_then(|proxy| proxy.routing());
+        let routing = RunningWorkload::called(name, ctx).and_then(|proxy| proxy.routing());
         routing.is_some_and(|table| table.proxy == Proxy::Caddy)
             || Platform::with_proxy(name).is_some()
     }

@@ -1,6 +1,6 @@
 //! Compares the answer at a site's public address with the swarm's own answer.
 
-use super::{Visit, state_of};
+use super::{UrlProbes, state_of};
 use crate::conditions::State;
 use std::net::IpAddr;
 use swarm_facts::connection::request::{Exchange, PublicExchange, Reply};
@@ -32,7 +32,7 @@ impl PublicOutcome {
     }
 }
 
-impl<'a> Visit<'a> {
+impl<'a> UrlProbes<'a> {
     /// The answers at the public addresses.
     pub fn public(&self) -> impl Iterator<Item = (&'a Exchange, PublicOutcome)> {
         // Nodes may resolve a name differently, so use only the answers of the first node that tried the public addresses.

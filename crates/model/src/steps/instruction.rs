@@ -67,13 +67,14 @@ impl Step {
     }
 
     /// The same change, which a person has to agree to. `--fix` does not apply it unattended.
+    #[doc(hidden)]
     pub fn needs_consent(&self) -> Self {
         let change_nothing = |_: &mut Instruction| ();
         self.clone().edited(change_nothing)
     }
 
     /// Adds commands that a check computes.
-    pub fn running(self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
+    pub fn with_commands(self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
         self.edited(|instruction| {
             instruction
                 .commands
@@ -84,12 +85,12 @@ impl Step {
     }
 
     /// Adds repairs, with the commands that make them.
-    pub fn making(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+    pub fn with_repairs(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
         self.edited(|instruction| instruction.add_repairs(repairs))
     }
 
     /// Declares the repairs that do the same as all its commands. It is for those that have no [`Repair::command`].
-    pub fn offering(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
+    pub fn with_offered_repairs(self, repairs: impl IntoIterator<Item = Repair>) -> Self {
         self.edited(|instruction| instruction.repairs.extend(repairs))
     }
 

@@ -33,7 +33,7 @@ impl KnownRemedy for ErrorMatch {
             .iter()
             .map(|command| self.command(command));
         Step::manual(node, self.row.effect, self.remedy(), None)
-            .running(commands)
+            .with_commands(commands)
             .using(self.logged())
     }
 }

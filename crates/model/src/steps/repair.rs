@@ -142,6 +142,7 @@ impl RuleChain {
 
 impl Repair {
     /// The command that makes the repair. Returns `None` if that depends on more than the repair holds, such as how a file is mounted.
+    #[doc(hidden)]
     pub fn command(&self) -> Option<Command> {
         Some(match self {
             Self::Update { service, changes } => update_command(changes.clone(), service),

@@ -4,7 +4,7 @@ use super::exit_output::{SIGKILL_EXIT_CODE, failed_health_check};
 use crate::CheckContext;
 use crate::engine_history::{Restarts, engine_starts};
 use std::collections::HashMap;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp};
 
@@ -42,6 +42,13 @@ pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> Ended
     }
 }
 
+/// Whether a task ran for longer than a program that fails at its start, or than a quick job.
+#[doc(hidden)]
+pub fn has_outlived_start(task: &Task) -> bool {
+    let life = task.created.zip(task.since);
+    life.is_some_and(|(created, ended)| ended.duration_since(created) >= MIN_LIFE)
+}
+
 fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
     let by_node = ctx.index.restarts.get_or_init(|| restarts_by_node(ctx));
     let of_node = task.node.as_ref().and_then(|node| by_node.get(node));
@@ -62,9 +69,9 @@ fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> 
     // began its new session.
     // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
     let fits_shutdown = matches!(task.exit_code, Some(0 | 137 | 143 | 255))
-        || shows(Kind::ContainerGone, &task.error);
+        || has_error(ErrorClass::ContainerGone, &task.error);
     fits_shutdown
-        && ended.duration_since(created) >= MIN_LIFE
+        && has_outlived_start(task)
         && restarts
             .last_session
             .is_some_and(|session| was_reported_at(session, task, service, ctx))

@@ -8,7 +8,7 @@ mod command;
 use crate::links::local_addresses::is_public;
 use crate::{CheckContext, Clause, Evidence, Severity};
 use swarm_catalogue::claim::{Claim, Writer};
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, KnownErrors, When, has_error};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::{Line, continuation_lines};
@@ -30,7 +30,7 @@ pub fn find_exited_container<'a>(
 
 /// Whether a health check ended the task.
 pub fn failed_health_check(task: &Task) -> bool {
-    shows(Kind::Unhealthy, &task.error)
+    has_error(ErrorClass::Unhealthy, &task.error)
 }
 
 /// Whether something else ended the program, so that its last lines do not tell why.
@@ -91,7 +91,7 @@ impl Explained<'_> {
         let has_files = !service.mounts.is_empty()
             || !service.configs.is_empty()
             || !service.secrets.is_empty();
-        self.error.is(Kind::OwnMount)
+        self.error.is(ErrorClass::OwnMount)
             && self.error.claim("name").is_none()
             && !has_files
             && service.user.is_empty()
@@ -133,7 +133,7 @@ pub fn explain_last_lines(
 
     match found {
         // A start script carries on after it fails to write a file, and the program then misses that file.
-        Some(cause) if cause.error.is(Kind::MissingFile) => {
+        Some(cause) if cause.error.is(ErrorClass::MissingFile) => {
             find_failed_write(&lines, writer, errors).or(Some(cause))
         }
         Some(cause) => Some(cause),
@@ -166,7 +166,11 @@ fn find_failed_write<'a>(
     writer: Writer,
     errors: KnownErrors,
 ) -> Option<Explained<'a>> {
-    const WRITE_ERRORS: [Kind; 3] = [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount];
+    const WRITE_ERRORS: [ErrorClass; 3] = [
+        ErrorClass::ReadOnly,
+        ErrorClass::NoSpace,
+        ErrorClass::OwnMount,
+    ];
 
     lines
         .iter()
@@ -232,7 +236,7 @@ pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorM
 pub fn is_unresolved_in(line: &str, host: &str) -> bool {
     let row = KnownErrors::BUILT_IN
         .matching(ErrorSource::Program, line)
-        .find(|row| row.kind == Some(Kind::Unresolved));
+        .find(|row| row.kind == Some(ErrorClass::Unresolved));
     row.is_some_and(|row| {
         ErrorMatch::of(row, line.trim())
             .claim("name")
@@ -282,11 +286,11 @@ pub fn exit_output(exited: &Exited) -> Option<Clause> {
 pub fn is_error(line: &str) -> bool {
     // Java and Node.js start a stack frame with `at`, and a Python traceback quotes the `raise` statement.
     let is_stack_frame = line.starts_with("at ") || line.starts_with("raise ");
-    !is_below_error_level(line) && !is_stack_frame && shows(Kind::AnyError, line)
+    !is_below_error_level(line) && !is_stack_frame && has_error(ErrorClass::AnyError, line)
 }
 
 fn is_below_error_level(line: &str) -> bool {
-    shows(Kind::Mild, line)
+    has_error(ErrorClass::Mild, line)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::KnownRemedy as _;
 use crate::remedy::shell_line;
 use crate::{CheckContext, Claim, Evidence, Remedy, ServiceChange, Step, Target};
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, KnownErrors};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::host_and_port;
@@ -74,8 +74,8 @@ impl Cause {
     pub fn of(output: &str) -> Option<Self> {
         let error = KnownErrors::BUILT_IN.find(ErrorSource::Health, output)?;
         Some(match error.row.kind {
-            Some(Kind::MissingProgram) => Self::Missing(error),
-            Some(Kind::TooSlow) => Self::Slow(error),
+            Some(ErrorClass::MissingProgram) => Self::Missing(error),
+            Some(ErrorClass::TooSlow) => Self::Slow(error),
             // The only other row for health checks is `health/connection-refused`, which has no kind.
             _ => Self::Refused(error),
         })

@@ -7,6 +7,7 @@ pub mod last_update;
 pub mod local_data;
 pub mod missing_image;
 pub mod mounted_files;
+pub mod pending;
 pub mod present;
 pub mod purpose;
 pub mod state;

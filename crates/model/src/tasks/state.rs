@@ -5,6 +5,7 @@
 
 use super::ending::{EndedBy, ended_by};
 use super::exit_output::is_killed;
+use super::pending::awaits_room;
 use super::purpose::{Purpose, describe_rest, has_clients, purpose};
 use super::task_slots::{
     Slot, is_on_down_node, never_started, node_name, not_replaced, task_lifetime, wanted_slots,
@@ -149,6 +150,7 @@ impl ServiceState {
     }
 
     /// Whether its tasks exit soon after their start.
+    #[doc(hidden)]
     pub fn is_crashing(&self) -> bool {
         matches!(
             self.phase,
@@ -390,7 +392,7 @@ impl<'a> Tasks<'a, '_> {
             Preparing => MAX_PREPARING_SECS,
             _ => service.health_deadline.max(MAX_STARTING_SECS),
         };
-        (seconds_in_state(task) > max_seconds).then_some(task)
+        (seconds_in_state(task) > max_seconds && !awaits_room(task, self.ctx)).then_some(task)
     }
 
     fn is_recent(&self, event: Option<Timestamp>) -> bool {

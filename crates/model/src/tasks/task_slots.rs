@@ -7,7 +7,7 @@ use crate::CheckContext;
 use crate::listed::items_or_empty;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeId, NodeName, ServiceId, SignedDuration, TaskState, Timestamp};
@@ -62,7 +62,7 @@ fn select_slots<'a>(
     }
 
     let tasks = items_or_empty(&ctx.snapshot.tasks);
-    let by_service = ctx.index.slots.get_or_init(|| index_slots(tasks));
+    let by_service = ctx.index.slots.get_or_init(|| index_slots(tasks, ctx));
     by_service
         .get(&service.id)
         .into_iter()
@@ -72,18 +72,36 @@ fn select_slots<'a>(
         .collect()
 }
 
-fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
+fn index_slots(tasks: &[Task], ctx: &CheckContext<'_>) -> HashMap<ServiceId, Vec<IndexedSlot>> {
     let mut by_service: HashMap<&ServiceId, Vec<usize>> = HashMap::new();
     for (position, task) in tasks.iter().enumerate() {
         by_service.entry(&task.service).or_default().push(position);
     }
+    let services = ctx.snapshot.services.peek().into_iter().flatten();
+    let replicated_jobs = services.filter(|service| service.job && service.replicas.is_some());
+    let replicated_jobs = BTreeSet::from_iter(replicated_jobs.map(|job| &job.id));
     by_service
         .into_iter()
-        .map(|(service, positions)| (service.clone(), group_by_slot(positions, tasks)))
+        .map(|(service, positions)| {
+            let counts_from_zero = replicated_jobs.contains(service);
+            (
+                service.clone(),
+                group_by_slot(positions, tasks, counts_from_zero),
+            )
+        })
         .collect()
 }
 
-fn group_by_slot(mut positions: Vec<usize>, tasks: &[Task]) -> Vec<IndexedSlot> {
+fn group_by_slot(
+    mut positions: Vec<usize>,
+    tasks: &[Task],
+    counts_from_zero: bool,
+) -> Vec<IndexedSlot> {
+    // All tasks of a global service have slot 0, so their node tells them apart. The slots of a replicated job begin at 0.
+    let slot_key = |task: &Task| {
+        let is_global = task.slot == 0 && !counts_from_zero;
+        (task.slot, task.node.clone().filter(|_| is_global))
+    };
     positions.sort_by_key(|&position| {
         let task = &tasks[position];
         (slot_key(task), Reverse((task.created, &task.id)))
@@ -96,16 +114,6 @@ fn group_by_slot(mut positions: Vec<usize>, tasks: &[Task]) -> Vec<IndexedSlot> 
             is_wanted: Slot::new(group, tasks).is_wanted(),
         })
         .collect()
-}
-
-/// All tasks of a global service have slot 0, so their node tells them apart.
-fn slot_key(task: &Task) -> impl Ord {
-    let node = if task.slot == 0 {
-        task.node.as_ref()
-    } else {
-        None
-    };
-    (task.slot, node)
 }
 
 impl<'a> Slot<'a> {
@@ -268,7 +276,8 @@ pub fn never_started(task: &Task) -> bool {
     match task.state {
         TaskState::Rejected => true,
         TaskState::Failed => {
-            !shows(Kind::ProgramEnded, &task.error) && !shows(Kind::ContainerGone, &task.error)
+            !has_error(ErrorClass::ProgramEnded, &task.error)
+                && !has_error(ErrorClass::ContainerGone, &task.error)
         }
         _ => false,
     }
@@ -276,7 +285,7 @@ pub fn never_started(task: &Task) -> bool {
 
 /// Whether another task removed a network from the node at the same moment. The next attempt does not meet that again.
 fn lost_a_race(task: &Task) -> bool {
-    shows(Kind::NetworkRace, &task.error)
+    has_error(ErrorClass::NetworkRace, &task.error)
 }
 
 /// Whether the node lacks the image of a task and could not pull it.

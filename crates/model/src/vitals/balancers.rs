@@ -1,11 +1,13 @@
 //! Observations about a service from the load balancers of the examined nodes.
 
+use super::{Component, Connection, Vital};
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
 use crate::networks::balancers::{LoadBalancer, is_unused};
 use crate::phrase::join_names;
 use crate::{CheckContext, Condition, Subject};
 use std::collections::HashMap;
+use swarm_facts::Host;
 use swarm_facts::container::Connect;
 use swarm_facts::link::Outcome;
 use swarm_facts::network::VirtualServer;
@@ -96,6 +98,35 @@ impl<'a> Balancer<'a> {
         service: &str,
         reading: (State, String),
     ) -> Observation {
-        Observer::on(self.inner.host).reads(condition, Subject::workload(service), Ok(reading))
+        Observer::on(self.inner.host).observation(
+            condition,
+            Subject::workload(service),
+            Ok(reading),
+        )
     }
+}
+
+/// The VIPs that could not be tried from the containers of a node.
+#[doc(hidden)]
+pub fn untried_vips(host: &Host) -> Vec<Vital> {
+    let Ok(sandboxes) = host.sandboxes.get() else {
+        return Vec::new();
+    };
+    let balancers = LoadBalancer::seen_on(host);
+    let servers = balancers.iter().flat_map(LoadBalancer::untried_vips);
+    let to_vital = |server: &VirtualServer| {
+        let connection = Connection {
+            client: host.name.to_string(),
+            host: server.service.clone(),
+            port: None,
+            target: format!("the VIP of {}", server.service),
+            server: server.service.clone(),
+        };
+        let part = Component::Dependency(connection);
+        let mut vital = Vital::new(part, Observer::on(host), &sandboxes.source);
+        vital.evidence =
+            "no container here reached both the load balancer and the tasks".to_owned();
+        vital
+    };
+    servers.map(to_vital).collect()
 }

@@ -3,7 +3,7 @@
 //! A [`Vital`] is something that users rely on and that was measured, such as a published port. A finding explains a vital if it is
 //! about the same place, and breaks a condition that the vital needs. [`Layer`] orders the conditions from the host upwards.
 
-use super::{Connection, Health, Outage, Part, Vital, Vitals};
+use super::{Component, Connection, Health, InferredFailure, Vital, Vitals};
 use crate::conditions::Layer;
 use crate::{Condition, Finding, Flow, Severity, Subject};
 use std::collections::BTreeMap;
@@ -55,20 +55,24 @@ impl Vital {
             |limit: Layer| finding.role.layer().is_some_and(|layer| layer <= limit);
 
         match &self.part {
-            Part::Node(_) => is_at_or_below(Layer::Control) && finding.affected_by(&subject),
-            Part::Control => finding.shows(Condition::Quorum) || is_at_or_below(Layer::Engine),
-            Part::Link { .. } => {
+            Component::Node(_) => is_at_or_below(Layer::Control) && finding.affected_by(&subject),
+            Component::Control => finding.shows(Condition::Quorum) || is_at_or_below(Layer::Engine),
+            Component::Link { .. } => {
                 is_at_or_below(Layer::Data)
-                    && finding.places().any(|place| place.overlaps(&subject))
+                    && finding
+                        .affected_subjects()
+                        .any(|place| place.overlaps(&subject))
             }
-            Part::Service(_) => finding.subject == subject && finding.breaks_any(TASK_CONDITIONS),
-            Part::Port { port, .. } => self.is_port_explained_by(finding, *port),
-            Part::Route(connection) | Part::Dependency(connection) => {
+            Component::Service(_) => {
+                finding.subject == subject && finding.breaks_any(TASK_CONDITIONS)
+            }
+            Component::Port { port, .. } => self.is_port_explained_by(finding, *port),
+            Component::Route(connection) | Component::Dependency(connection) => {
                 finding.explains_connection(connection)
             }
-            Part::Site(site) => finding.urls.contains(&site.digest),
-            Part::Member { .. } => {
-                finding.places().any(|place| *place == subject)
+            Component::Site(site) => finding.urls.contains(&site.digest),
+            Component::Member { .. } => {
+                finding.affected_subjects().any(|place| *place == subject)
                     && finding.role.layer() >= Some(Layer::Task)
             }
         }
@@ -89,8 +93,8 @@ impl Vital {
             return true;
         }
 
-        let gives_reason =
-            !finding.role.explains.is_empty() && finding.places().any(|place| *place == workload);
+        let gives_reason = !finding.role.explains.is_empty()
+            && finding.affected_subjects().any(|place| *place == workload);
         if (is_about_workload || gives_reason) && finding.breaks_any(LISTENER_CONDITIONS) {
             return true;
         }
@@ -104,12 +108,12 @@ impl Vital {
 
     /// Whether a finding shows that the probes of this port did not get into the routing mesh.
     fn is_bypassed_by(&self, finding: &Finding) -> bool {
-        let Part::Port { port: own_port, .. } = &self.part else {
+        let Component::Port { port: own_port, .. } = &self.part else {
             return false;
         };
         self.is_in_mesh
             && finding.outages.iter().any(|outage| match outage {
-                Outage::MeshBypassed { port, .. } => port == own_port,
+                InferredFailure::MeshBypassed { port, .. } => port == own_port,
                 _ => false,
             })
     }
@@ -165,7 +169,10 @@ impl<'f> FindingIndex<'f> {
                 .connections
                 .iter()
                 .map(|(client, _)| Subject::workload(client));
-            let places = finding.places().chain(&finding.leads_to).cloned();
+            let places = finding
+                .affected_subjects()
+                .chain(&finding.leads_to)
+                .cloned();
             for place in places.chain(clients) {
                 index
                     .by_subject
@@ -186,7 +193,7 @@ impl<'f> FindingIndex<'f> {
         vital: &'v Vital,
     ) -> impl Iterator<Item = (usize, &'f Finding)> + 'v {
         let server = match &vital.part {
-            Part::Route(connection) | Part::Dependency(connection) => {
+            Component::Route(connection) | Component::Dependency(connection) => {
                 Some(Subject::workload(&connection.server))
             }
             _ => None,
@@ -196,7 +203,7 @@ impl<'f> FindingIndex<'f> {
             .filter_map(|subject| self.by_subject.get(&subject))
             .flatten();
         // Only a finding about the service itself can explain the vital of a service.
-        let wide_reaching = if matches!(vital.part, Part::Service(_)) {
+        let wide_reaching = if matches!(vital.part, Component::Service(_)) {
             &[][..]
         } else {
             &self.wide_reaching
@@ -211,7 +218,7 @@ impl<'f> FindingIndex<'f> {
 impl Vitals {
     /// For each broken vital, the positions of the warnings and errors that explain it. A finding that only reports a broken
     /// vital, without a reason, does not count.
-    pub fn explanations(&self, findings: &[&Finding]) -> BTreeMap<&Part, Vec<usize>> {
+    pub fn explanations(&self, findings: &[&Finding]) -> BTreeMap<&Component, Vec<usize>> {
         let mut broken = self
             .iter()
             .filter(|vital| vital.health == Health::Broken)
@@ -251,7 +258,7 @@ impl Vitals {
     pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
         let mut is_confirmed = false;
         for vital in &mut self.all {
-            if let Part::Route(connection) | Part::Dependency(connection) = &vital.part
+            if let Component::Route(connection) | Component::Dependency(connection) = &vital.part
                 && vital.has_failed_hop()
                 && finding.names_connection(connection)
             {
@@ -281,7 +288,7 @@ impl Vitals {
                     .iter()
                     .any(|(_, error)| vital.is_bypassed_by(error));
             // A service is always in doubt, because a task that keeps crashing is listed as running between two exits.
-            if !is_in_doubt && !matches!(vital.part, Part::Service(_)) {
+            if !is_in_doubt && !matches!(vital.part, Component::Service(_)) {
                 continue;
             }
 

@@ -1,6 +1,6 @@
 //! Whether two nodes exchange gossip and overlay packets. Each kind of traffic gets a [`Vital`], which is a health with its evidence.
 
-use super::{Channel, Health, Part, Vital};
+use super::{Channel, Component, Health, Vital};
 use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::links::overlay_echo::{JOIN_GRACE, Joins, REJOIN_GRACE, is_up};
@@ -63,7 +63,7 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
                 }
             };
 
-            let part = Part::Link {
+            let part = Component::Link {
                 from: host.name.clone(),
                 to: to.clone(),
                 channel,

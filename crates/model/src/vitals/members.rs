@@ -2,7 +2,7 @@
 //!
 //! Such a node is a [`Member`]. This module turns its [`Standing`] into a [`Vital`], which is a health with its evidence.
 
-use super::{Health, Part, Vital};
+use super::{Component, Health, Vital};
 use crate::apps::app_member::{Member, visible_members};
 use crate::conditions::State;
 use crate::conditions::observe::Observer;
@@ -29,7 +29,7 @@ fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
     let observer = member
         .host(ctx)
         .map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
-    let part = Part::Member {
+    let part = Component::Member {
         service: member.service.to_owned(),
         name,
         program,
@@ -148,7 +148,7 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
 impl Member<'_> {
     /// The reason why a run cannot pass yet, while this member starts or joins.
     pub fn gap(&self, ctx: &CheckContext<'_>) -> Option<swarm_facts::Gap> {
-        let is_own = |part: &Part| matches!(part, Part::Member { name, .. } if name == self.name());
+        let is_own = |part: &Component| matches!(part, Component::Member { name, .. } if name == self.name());
         ctx.member_vitals()
             .iter()
             .find(|vital| is_own(&vital.part))?

@@ -6,7 +6,7 @@
 use crate::CheckContext;
 use crate::apps::app_member::Member;
 use crate::paths::startup::start_time;
-use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, Row};
+use swarm_catalogue::{ErrorClass, ErrorMatch, ErrorSource, KnownErrors, Row};
 use swarm_facts::SignedDuration;
 use swarm_facts::app::{App, HttpProbe};
 use swarm_facts::connection::sockets;
@@ -98,7 +98,7 @@ fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stan
 fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
     let (message, _) = logged_by_nifi(&app.log)?;
     let is_late = !is_new(app);
-    let is_heartbeat = message.is(Kind::Connected);
+    let is_heartbeat = message.is(ErrorClass::Connected);
 
     // A heartbeat counts unless the API, whose answer is newer than the log, says that the node is not connected.
     if is_heartbeat && is_connected != Some(false) {
@@ -119,7 +119,7 @@ fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
     } else {
         // Any message but one about joining reports a problem that waiting will not solve.
         Some(Standing::NotJoined {
-            is_late: is_late || !message.is(Kind::Joining),
+            is_late: is_late || !message.is(ErrorClass::Joining),
         })
     }
 }
@@ -130,7 +130,7 @@ fn awaits_admission(log: &[String]) -> bool {
         let found = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line);
         found.is_some_and(|found| {
             // `over` lists the messages that end this state. Without any, the log cannot show that the node still waits.
-            found.is(Kind::Joining)
+            found.is(ErrorClass::Joining)
                 && !found.row.over.is_empty()
                 && !is_resolved(found.row, &log[index..])
         })
@@ -193,7 +193,7 @@ pub fn logged_by_nifi(log: &[String]) -> Option<(ErrorMatch, &String)> {
         let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else {
             continue;
         };
-        let is_heartbeat = found.is(Kind::Connected);
+        let is_heartbeat = found.is(ErrorClass::Connected);
         if !is_resolved(found.row, &log[index + 1..]) {
             unresolved.push((found, line));
         }

@@ -6,24 +6,29 @@
 mod balancers;
 mod connections;
 mod explained;
+mod inferred_failure;
 mod links;
 mod members;
 pub mod membership;
 mod nodes;
-mod outage;
 mod ports;
 mod services;
 mod sites;
 mod vital;
 
+pub use balancers::untried_vips;
 pub use connections::WeighedConnection;
+pub use inferred_failure::InferredFailure;
 pub use links::sampled_links;
-pub use outage::Outage;
 pub use ports::{PortFailure, TriedPort};
-pub use vital::{Channel, Connection, Health, Part, Site, Vital};
+pub use vital::{Channel, Component, Connection, Health, Site, Vital};
 
 use crate::{CheckContext, Flow};
 use std::sync::OnceLock;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{Component as Part, InferredFailure as Outage};
 
 /// The vitals of one snapshot. Each kind is measured at its first use, so a check needs only the facts of its own kind.
 #[derive(Default)]
@@ -142,7 +147,7 @@ impl Vitals {
         self.all.iter()
     }
 
-    pub fn get(&self, part: &Part) -> Option<&Vital> {
+    pub fn get(&self, part: &Component) -> Option<&Vital> {
         self.all
             .binary_search_by(|vital| vital.part.cmp(part))
             .ok()
@@ -150,13 +155,13 @@ impl Vitals {
     }
 
     pub fn of_service(&self, name: &str) -> Option<&Vital> {
-        self.get(&Part::Service(name.to_owned()))
+        self.get(&Component::Service(name.to_owned()))
     }
 
     /// The published ports, each with its workload.
     pub fn ports(&self) -> impl Iterator<Item = (&Vital, &str, Flow)> + Clone {
         self.iter().filter_map(|vital| match &vital.part {
-            Part::Port { workload, port } => Some((vital, workload.as_str(), *port)),
+            Component::Port { workload, port } => Some((vital, workload.as_str(), *port)),
             _ => None,
         })
     }
@@ -164,7 +169,9 @@ impl Vitals {
     /// The routes and dependencies.
     pub fn connections(&self) -> impl Iterator<Item = (&Vital, &Connection)> + Clone {
         self.iter().filter_map(|vital| match &vital.part {
-            Part::Route(connection) | Part::Dependency(connection) => Some((vital, connection)),
+            Component::Route(connection) | Component::Dependency(connection) => {
+                Some((vital, connection))
+            }
             _ => None,
         })
     }

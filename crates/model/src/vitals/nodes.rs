@@ -3,12 +3,12 @@
 //! Each answer is a [`Vital`], a measured health with its evidence. A node is judged by the managers' node list and, if it was
 //! examined, by its own engine.
 
-use super::{Health, Part, Vital};
+use super::{Component, Health, Vital};
 use crate::conditions::State;
 use crate::conditions::observe::{self, Observer};
 use crate::{CheckContext, Condition, Subject};
 use std::collections::BTreeSet;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::swarm::{LocalState, Node, NodeState};
 use swarm_facts::{Availability, Fact, Gap, GapReason, Host, SignedDuration, Source};
 
@@ -56,7 +56,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 
 fn vital_from_node_list(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
     let vital = Vital::new(
-        Part::Node(node.name.clone()),
+        Component::Node(node.name.clone()),
         Observer::of_swarm(ctx.snapshot),
         source,
     );
@@ -108,7 +108,11 @@ fn vital_from_host(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
 }
 
 fn new_host_vital(host: &Host, source: &Source) -> Vital {
-    Vital::new(Part::Node(host.name.clone()), Observer::on(host), source)
+    Vital::new(
+        Component::Node(host.name.clone()),
+        Observer::on(host),
+        source,
+    )
 }
 
 fn vital_without_engine(host: &Host, gap: &Gap, ctx: &CheckContext<'_>) -> Vital {
@@ -145,7 +149,8 @@ fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
 
 /// A manager lists the nodes only if the leader answers, so the node list serves as the test.
 fn control_vital(ctx: &CheckContext<'_>) -> Option<Vital> {
-    let new_vital = |source| Vital::new(Part::Control, Observer::of_swarm(ctx.snapshot), source);
+    let new_vital =
+        |source| Vital::new(Component::Control, Observer::of_swarm(ctx.snapshot), source);
     let gap = match &ctx.snapshot.nodes {
         Fact::Unseen(gap) => gap,
         Fact::Seen(nodes) => {
@@ -175,7 +180,8 @@ fn control_vital(ctx: &CheckContext<'_>) -> Option<Vital> {
             gap.why.to_string(),
         );
     }
-    if matches!(&gap.why, GapReason::Refused { what, .. } if shows(Kind::Leaderless, what)) {
+    if matches!(&gap.why, GapReason::Refused { what, .. } if has_error(ErrorClass::Leaderless, what))
+    {
         vital.health = Health::Broken;
     }
     Some(vital)

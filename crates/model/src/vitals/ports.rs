@@ -8,7 +8,7 @@
 //!    could explain the failure.
 
 use super::balancers::Balancer;
-use super::{Health, Part, Vital};
+use super::{Component, Health, Vital};
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, State};
 use crate::networks::mesh_ports::has_hanging_request;
@@ -179,7 +179,7 @@ impl Publisher<'_, '_> {
     fn measure(&self, port: &PublishedPort, source: &Source) -> Option<TriedPort> {
         let name = &self.service.name;
         let protocol = port.protocol?;
-        let part = Part::Port {
+        let part = Component::Port {
             workload: name.clone(),
             port: Flow {
                 protocol,
@@ -575,7 +575,11 @@ fn container_port_vital(
     let name = &container.name;
     let target_port = container.published[&number];
     let subject = Subject::workload(name);
-    let mut vital = Vital::new(Part::tcp_port(name, number), Observer::on(host), source);
+    let mut vital = Vital::new(
+        Component::tcp_port(name, number),
+        Observer::on(host),
+        source,
+    );
     vital.record_hop(
         Condition::Settings,
         subject.clone(),

@@ -1,10 +1,11 @@
 //! Whether each service runs the tasks that it wants. Each gets a [`Vital`], which is a health with its evidence.
 
-use super::{Health, Part, Vital};
+use super::{Component, Health, Vital};
 use crate::CheckContext;
 use crate::conditions::observe::Observer;
 use crate::phrase::{counted, join_names};
 use crate::settling::Settling;
+use crate::tasks::pending::{awaits_room, has_found_no_node};
 use crate::tasks::state::{Failure, Phase, ServiceState, Version, last_error};
 use crate::tasks::task_slots::{nodes_of, wanted_slots};
 use crate::tasks::{Purpose, purpose};
@@ -23,7 +24,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
 
     let mut vitals = Vec::with_capacity(services.len());
     for service in &services.value {
-        let part = Part::Service(service.name.clone());
+        let part = Component::Service(service.name.clone());
         vitals.push(match &tasks {
             Ok(tasks) => {
                 let state = ctx.state_of(service);
@@ -31,6 +32,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
                 // A service that only scales up does not keep the run from passing.
                 let must_wait = match state.phase {
                     Phase::AfterCrash => true,
+                    _ if health == Health::Starting && waits_for_room(service, ctx) => true,
                     Phase::Starting if purpose(service, ctx) == Purpose::Run => {
                         state.running.is_empty() || waits_for_node(service, &settling, ctx)
                     }
@@ -78,6 +80,9 @@ fn judge_service(
             )
         }
         (Phase::AfterCrash, _) => starting(format!("{name} has only just restarted after a crash")),
+        _ if waits_for_room(service, ctx) => starting(format!(
+            "{name} waits for other tasks to release a host port or resources"
+        )),
         (Phase::Starting, _) if service.job => {
             starting(format!("the job {name} has not completed yet"))
         }
@@ -127,4 +132,12 @@ fn waits_for_node(service: &Service, settling: &Settling, ctx: &CheckContext<'_>
         .returns
         .iter()
         .any(|returned| nodes.contains(&returned.node))
+}
+
+/// Whether a task has waited a while for room. Another task may take that room first, so the wait may not end well.
+fn waits_for_room(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    wanted_slots(service, ctx)
+        .iter()
+        .filter_map(|slot| slot.current())
+        .any(|task| has_found_no_node(task, ctx) && awaits_room(task, ctx))
 }

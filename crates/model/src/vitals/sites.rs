@@ -1,13 +1,15 @@
 //! Whether each URL that was requested answers.
 //!
-//! A [`Visit`] holds the doctor's requests for one URL. Its [`Vital`] is the verdict, with one *hop* for each thing that was seen:
+//! A [`UrlProbes`] holds the doctor's requests for one URL. Its [`Vital`] is the verdict, with one *hop* for each thing that was seen:
 //! the certificate, the answer, the public addresses and the backend.
 
-use super::{Health, Part, Site, Vital};
+use super::{Component, Health, Site, Vital};
 use crate::conditions::State;
 use crate::conditions::observe::Observer;
-use crate::paths::ClientService;
-use crate::requests::{FailedBackend, PublicOutcome, Visit, describe_exchange, state_of, visits};
+use crate::paths::RunningWorkload;
+use crate::requests::{
+    FailedBackend, PublicOutcome, UrlProbes, describe_exchange, state_of, visits,
+};
 use crate::{CheckContext, Condition};
 use std::net::IpAddr;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
@@ -19,13 +21,13 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
         .collect()
 }
 
-fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
+fn site_vital<'a>(visit: &UrlProbes<'a>, ctx: &CheckContext<'a>) -> Vital {
     let request = visit.sent.request;
     let answer = visit.answer(ctx);
     let fails_at_proxy = answer.state == State::Broken && visit.has_arrived();
     let failing_proxy = visit
         .workload
-        .and_then(|name| ClientService::called(name, ctx))
+        .and_then(|name| RunningWorkload::called(name, ctx))
         .filter(|_| fails_at_proxy);
     let failed_backend = failing_proxy
         .as_ref()
@@ -38,7 +40,7 @@ fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
         unreached: failed_backend.as_ref().and_then(unreached_address),
     };
     let mut vital = Vital::new(
-        Part::Site(site),
+        Component::Site(site),
         Observer::on(visit.sent.from),
         visit.sent.source,
     );
@@ -93,7 +95,7 @@ fn conclude_from_hops(vital: Vital) -> Vital {
     vital.with_health(health, hop.evidence)
 }
 
-fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
+fn note_public_addresses(vital: &mut Vital, visit: &UrlProbes<'_>) {
     for (exchange, outcome) in visit.public() {
         let remark = match outcome {
             PublicOutcome::FallsBack => ", so clients use IPv4",
@@ -134,7 +136,7 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
 }
 
 /// Notes what the tasks of a backend answered when they were asked from inside the proxy.
-fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visit<'_>) {
+fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &UrlProbes<'_>) {
     // Quote the slowest of the tasks whose answer has this state, or the slowest of all if none has.
     let Some(example) = backend
         .tasks
@@ -162,7 +164,7 @@ fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visi
 }
 
 /// A node's request to itself bypasses the firewall rules for clients, so it proves little if those rules were not read.
-fn note_unread_firewall(vital: &mut Vital, visit: &Visit<'_>) {
+fn note_unread_firewall(vital: &mut Vital, visit: &UrlProbes<'_>) {
     if visit.sent.request.front.succeeded()
         && !visit.has_crossed_firewall()
         && let Err(gap) = visit.sent.from.firewall.get()

@@ -1,18 +1,18 @@
 //! A vital is something that users rely on and that the doctor measures, such as a published port.
 //!
-//! It names the [`Part`] of the swarm that was measured, its [`Health`], and the *hops*: one observation for each stage on the way,
+//! It names the [`Component`] of the swarm that was measured, its [`Health`], and the *hops*: one observation for each stage on the way,
 //! such as "the name resolves" and "the program listens". A [`Gap`] is the reason why a question has no answer.
 
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
-use crate::{Condition, Evidence, Flow, Subject};
+use crate::{Condition, Evidence, Flow, Headline, Subject};
 use std::fmt;
 use swarm_facts::hidden::Withheld;
 use swarm_facts::{Gap, GapReason, NodeName, Source, Timestamp};
 
 /// What a vital is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum Component {
     /// A node's engine answers, and the node is Ready.
     Node(NodeName),
     /// A leader answers.
@@ -87,7 +87,7 @@ pub enum Health {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vital {
-    pub part: Part,
+    pub part: Component,
     pub health: Health,
     /// What was seen, or why nothing was.
     pub evidence: String,
@@ -115,7 +115,7 @@ pub struct Vital {
 
 impl Vital {
     /// Creates a vital that has not been tried yet.
-    pub(super) fn new(part: Part, observer: Observer, source: &Source) -> Self {
+    pub(super) fn new(part: Component, observer: Observer, source: &Source) -> Self {
         Self {
             part,
             health: Health::NotTried,
@@ -161,7 +161,7 @@ impl Vital {
     ) -> &mut Observation {
         self.add(
             self.observer()
-                .reads(condition, subject, Ok((state, evidence.into()))),
+                .observation(condition, subject, Ok((state, evidence.into()))),
         )
     }
 
@@ -191,7 +191,7 @@ impl Vital {
     pub fn observation(&self) -> Observation {
         let reading = Ok((self.state(), self.evidence.clone()));
         self.observer()
-            .reads(self.part.condition(), self.part.subject(), reading)
+            .observation(self.part.condition(), self.part.subject(), reading)
     }
 
     /// The observations along the path. Unless the vital is broken, a failed hop is only unknown, as it may be starting or unused.
@@ -227,7 +227,7 @@ impl Vital {
 
     /// Whether it is a published port that does not answer on a node that was not examined.
     pub fn fails_on_unexamined_node(&self) -> bool {
-        matches!(self.part, Part::Port { .. })
+        matches!(self.part, Component::Port { .. })
             && !self.is_unused
             && !self.elsewhere.is_empty()
             && self.has_failed_hop()
@@ -241,8 +241,8 @@ impl Vital {
     /// Whether it is about a service, about one of its ports or members, or about a connection from it or to it.
     pub fn belongs_to(&self, service: &str) -> bool {
         match &self.part {
-            Part::Route(to) => to.server == service,
-            Part::Dependency(to) => to.client == service || to.server == service,
+            Component::Route(to) => to.server == service,
+            Component::Dependency(to) => to.client == service || to.server == service,
             other => matches!(other.subject(), Subject::Service(name) if name == service),
         }
     }
@@ -288,7 +288,7 @@ impl Vital {
     }
 }
 
-impl Part {
+impl Component {
     pub fn tcp_port(workload: &str, number: u16) -> Self {
         Self::Port {
             workload: workload.to_owned(),
@@ -352,43 +352,60 @@ impl Part {
 
     /// The sentence to show if this part works.
     pub fn success(&self) -> String {
+        self.success_headline().text()
+    }
+
+    #[doc(hidden)]
+    pub fn success_headline(&self) -> Headline {
         match self {
-            Self::Node(node) => format!("{node} takes part in the swarm"),
-            Self::Control => "a leader answers".to_owned(),
-            Self::Link { from, to, channel } => format!("{channel} passes from {from} to {to}"),
-            Self::Service(name) => format!("{name} runs"),
-            Self::Port { workload, port } => format!("port {} of {workload} works", port.port),
-            Self::Route(to) | Self::Dependency(to) => {
-                format!("{} reaches {}", to.client, to.target)
+            Self::Node(node) => headline!("{} takes part in the swarm", node),
+            Self::Control => "a leader answers".into(),
+            Self::Link { from, to, channel } => {
+                headline!("{channel} passes from {} to {}", from, to)
             }
-            Self::Site(site) => format!("the request for {} succeeds", site.host),
-            Self::Member { name, program, .. } => format!("{program} in {name} is in service"),
+            Self::Service(name) => headline!("{name} runs"),
+            Self::Port { workload, port } => headline!("port {} of {workload} works", port.port),
+            Self::Route(to) | Self::Dependency(to) => {
+                headline!("{} reaches {}", to.client, to.target)
+            }
+            Self::Site(site) => headline!("the request for {} succeeds", site.host),
+            Self::Member { name, program, .. } => {
+                headline!("{program} in {} is in service", Headline::with_ids(name))
+            }
         }
     }
 
     /// The sentence to show if this part is broken.
     pub fn failure(&self) -> String {
+        self.failure_headline().text()
+    }
+
+    #[doc(hidden)]
+    pub fn failure_headline(&self) -> Headline {
         match self {
-            Self::Node(node) => format!("{node} does not take part in the swarm"),
-            Self::Control => "no leader answers".to_owned(),
+            Self::Node(node) => headline!("{} does not take part in the swarm", node),
+            Self::Control => "no leader answers".into(),
             Self::Link { from, to, channel } => {
-                format!("{channel} does not pass from {from} to {to}")
+                headline!("{channel} does not pass from {} to {}", from, to)
             }
-            Self::Service(name) => format!("{name} does not run all its tasks"),
+            Self::Service(name) => headline!("{name} does not run all its tasks"),
             Self::Port { workload, port } => {
-                format!("port {} of {workload} does not work", port.port)
+                headline!("port {} of {workload} does not work", port.port)
             }
             Self::Route(to) | Self::Dependency(to) => {
-                format!("{} cannot reach {}", to.client, to.target)
+                headline!("{} cannot reach {}", to.client, to.target)
             }
-            Self::Site(site) => format!("the request for {} fails", site.host),
-            Self::Member { name, program, .. } => format!("{program} in {name} is not in service"),
+            Self::Site(site) => headline!("the request for {} fails", site.host),
+            Self::Member { name, program, .. } => headline!(
+                "{program} in {} is not in service",
+                Headline::with_ids(name)
+            ),
         }
     }
 }
 
 /// Its name, such as `80/tcp of shop_web`.
-impl fmt::Display for Part {
+impl fmt::Display for Component {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(node) => write!(f, "{node}"),

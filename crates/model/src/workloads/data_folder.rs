@@ -4,7 +4,7 @@ use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
 use crate::remedy::shell_quote;
-use swarm_catalogue::programs::PROGRAMS;
+use swarm_catalogue::programs::{DataFolder, PROGRAMS};
 use swarm_facts::app::version;
 
 /// Variables and options that name another folder.
@@ -25,11 +25,13 @@ pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
 }
 
 fn find_misplaced_volume(service: &Workload<'_>) -> Option<Flaw> {
-    let folder = data_folder_of(service)?;
+    let known = data_folder_of(service)?;
+    let folder = known.folder.as_str();
     let mut mounts = service.mounts.iter();
     let is_data_folder_mounted = mounts
         .clone()
-        .any(|mount| target_of(&mount.value) == folder);
+        .map(|mount| target_of(&mount.value))
+        .any(|target| target == folder || Some(target) == known.inner.as_deref());
     if is_data_folder_mounted {
         return None;
     }
@@ -110,7 +112,7 @@ fn is_below(path: &str, folder: &str) -> bool {
 }
 
 /// Where the image of a service stores its data. Returns `None` if that is unknown, or if a setting names another folder.
-fn data_folder_of(service: &Workload<'_>) -> Option<&'static str> {
+fn data_folder_of(service: &Workload<'_>) -> Option<&'static DataFolder> {
     let image = service.image;
     let is_override = |text: &str| FOLDER_OVERRIDES.iter().any(|words| text.starts_with(words));
     if service.env.keys().copied().any(is_override)
@@ -130,9 +132,8 @@ fn data_folder_of(service: &Workload<'_>) -> Option<&'static str> {
 
     // A tag without a version, such as `latest`, counts as the newest.
     let major = version(image).map_or(u32::MAX, |(major, _)| major);
-    let known = PROGRAMS
+    PROGRAMS
         .data_folders
         .iter()
-        .rfind(|entry| entry.image == name && major >= entry.since)?;
-    Some(&known.folder)
+        .rfind(|entry| entry.image == name && major >= entry.since)
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::io::{self, Write};
-use swarm_diagnosis::show::{Row, Section, Sheet};
+use swarm_diagnosis::show::{FactSheet, Row, Section};
 use swarm_terminal::text::{columns, utc};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 use swarm_terminal::{Printable, Terminal};
@@ -15,7 +15,7 @@ const MAX_KEY_COLUMNS: usize = 24;
 /// The columns between the keys and the values.
 const GAP: usize = 2;
 
-fn title(sheet: &Sheet) -> String {
+fn title(sheet: &FactSheet) -> String {
     format!(
         "{}, {}",
         format!("{} {}", sheet.kind, sheet.name).trim(),
@@ -50,7 +50,7 @@ fn align_rows(section: &Section) -> Vec<(String, String)> {
 }
 
 /// Writes the sheet for a terminal.
-pub fn text(sheet: &Sheet, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
+pub fn text(sheet: &FactSheet, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
     let mut writer = ReportWriter::new(out, terminal);
     writer.line(0, Style::Bold, &title(sheet))?;
     for section in &sheet.sections {
@@ -68,7 +68,7 @@ pub fn text(sheet: &Sheet, terminal: Terminal, out: &mut dyn Write) -> io::Resul
 }
 
 /// Writes the sheet as one code block, so that nothing in it becomes markup or a mention.
-pub fn markdown(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
+pub fn markdown(sheet: &FactSheet, out: &mut dyn Write) -> io::Result<()> {
     // Chat programs also end a block at a fence in the middle of a line, so every fence is replaced.
     let escape = |text: &str| Printable::line(&text.replace("```", "'''")).to_string();
     writeln!(out, "```text\n{}", escape(&title(sheet)))?;
@@ -91,12 +91,12 @@ pub fn markdown(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// Writes the sheet for programs.
-pub fn json(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
+pub fn json(sheet: &FactSheet, out: &mut dyn Write) -> io::Result<()> {
     #[derive(Serialize)]
     struct Document<'a> {
         schema: &'static str,
         #[serde(flatten)]
-        sheet: &'a Sheet,
+        sheet: &'a FactSheet,
     }
     crate::machine::json::write_pretty(
         &Document {

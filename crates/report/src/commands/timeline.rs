@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use std::io::{self, Write};
-use swarm_diagnosis::timeline::{Episode, Hole, Timeline};
+use swarm_diagnosis::timeline::{Episode, Timeline, TimelineGap};
 use swarm_facts::Timestamp;
 use swarm_terminal::Terminal;
 use swarm_terminal::text::{count, cut, duration};
@@ -163,7 +163,7 @@ fn write_holes(
         writer.line(0, Style::Bold, "Limits of this timeline:")?;
     }
 
-    let mut holes: Vec<&Hole> = timeline.holes.iter().collect();
+    let mut holes: Vec<&TimelineGap> = timeline.holes.iter().collect();
     holes.sort_by_key(|hole| &hole.what);
     for alike in holes.chunk_by(|one, other| one.what == other.what) {
         // The nodes share a line but may have different times. The latest time is true for all of them.

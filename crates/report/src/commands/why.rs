@@ -34,6 +34,7 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
 }
 
 /// Like [`text`], with a choice of what is shown.
+#[doc(hidden)]
 pub fn text_in_detail(
     answer: &Explanation,
     detail: Detail,
@@ -77,7 +78,7 @@ fn write_hops(writer: &mut ReportWriter<'_>, answer: &Explanation) -> io::Result
             Span::plain(format!(" {}", hop.text())),
         ];
 
-        let repeats_cause = first_cause.is_some_and(|finding| finding.summary == hop.detail);
+        let repeats_cause = first_cause.is_some_and(|finding| hop.is_broken_by(finding));
         let detail = if repeats_cause {
             "see the cause below"
         } else {

@@ -4,13 +4,13 @@ use super::{ASCII_ONLY, render_prose};
 use crate::parts::finding::confidence;
 use crate::parts::verdicts::{describe_passed, describe_skipped, with_status};
 use crate::parts::{evidence, grouping};
+use crate::risk_line;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored, Map, Status, Verdict};
 use swarm_diagnosis::matrix::{Layer, Path, State};
 use swarm_facts::Timestamp;
 use swarm_model::{Evidence, Finding, Remedy, Step};
-use swarm_terminal::risk_line;
 use swarm_terminal::text::{clean, count, cut, cut_end, escape_markup};
 
 /// How many consequences of one cause are listed.
@@ -220,7 +220,8 @@ pub(super) fn write_next_steps(diagnosis: &Diagnosis, out: &mut dyn Write) -> io
     if diagnosis.next.is_empty() {
         return Ok(());
     }
-    writeln!(out, "<section>\n<h2>No obstacle found. Next:</h2>")?;
+    let lead = crate::parts::headline::before_next_steps(diagnosis);
+    writeln!(out, "<section>\n<h2>{lead}</h2>")?;
     write_steps(&diagnosis.next, out)?;
     writeln!(out, "</section>")
 }

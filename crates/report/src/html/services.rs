@@ -5,7 +5,7 @@
 use super::picture::Health;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
-use swarm_diagnosis::judge::{Branch, Diagnosis, Mapped, ServiceMap};
+use swarm_diagnosis::judge::{Branch, Diagnosis, MappedService, ServiceMap};
 use swarm_model::conditions::State;
 use swarm_model::{Severity, Subject};
 use swarm_terminal::text::escape_markup;
@@ -162,7 +162,7 @@ fn render_branch(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
     )
 }
 
-fn render_service(service: &Mapped, troubles: &Troubles<'_>) -> String {
+fn render_service(service: &MappedService, troubles: &Troubles<'_>) -> String {
     let ports: String = service
         .ports
         .iter()
@@ -176,7 +176,7 @@ fn render_service(service: &Mapped, troubles: &Troubles<'_>) -> String {
     )
 }
 
-fn render_chip(service: &Mapped, suffix: &str, troubles: &Troubles<'_>) -> String {
+fn render_chip(service: &MappedService, suffix: &str, troubles: &Troubles<'_>) -> String {
     // A service that is scaled to zero lacks no task, but was not seen to run either.
     let is_running = service.state() == State::Holds && !service.tasks.is_empty();
     let health = match troubles.get(service.name.as_str()) {

@@ -10,7 +10,7 @@ use crate::{Detail, Page, Terminal};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Outcome;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_model::vitals::Part;
+use swarm_model::vitals::Component;
 use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Severity, Step, Subject};
 use swarm_terminal::text::{columns, count};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
@@ -187,7 +187,7 @@ impl Screen<'_> {
         let pieces: Vec<Evidence> = finding
             .evidence()
             .iter()
-            .filter(|piece| !repeats_summary(piece, finding))
+            .filter(|piece| !finding.quotes(piece))
             .take(max_pieces)
             .cloned()
             .collect();
@@ -238,10 +238,7 @@ pub(super) fn write_cause_list(
         );
         writer.flow(
             Indent(0, 2),
-            &[
-                symbol,
-                Span::new(Style::Bold, evidence::without_ids(&group.sentence())),
-            ],
+            &[symbol, Span::new(Style::Bold, group.sentence())],
         )?;
     }
     match groups.len().saturating_sub(max_causes) {
@@ -266,25 +263,12 @@ fn write_spacing(writer: &mut ReportWriter<'_>, level: DetailLevel) -> io::Resul
     Ok(())
 }
 
-/// Whether evidence of the form `label: value` adds nothing, because the summary already quotes the value.
-fn repeats_summary(evidence: &Evidence, finding: &Finding) -> bool {
-    // A value up to this length could be in the summary by chance.
-    const SHORT_VALUE_BYTES: usize = 20;
-
-    let Evidence::Value { shown, .. } = evidence else {
-        return false;
-    };
-    shown.split_once(": ").is_some_and(|(_, value)| {
-        value.len() > SHORT_VALUE_BYTES && finding.summary.contains(value)
-    })
-}
-
 /// The effect that takes a published port or a site down, if its own reason is known. It may be quicker to mend than the cause.
 fn find_effect_on_visitors<'a>(cause: &'a Cause, diagnosis: &Diagnosis) -> Option<&'a Finding> {
     let serves_visitors = |name: &str| {
         diagnosis.vitals.iter().any(|vital| match &vital.part {
-            Part::Port { workload, .. } => workload == name,
-            Part::Route(route) => route.server == name,
+            Component::Port { workload, .. } => workload == name,
+            Component::Route(route) => route.server == name,
             _ => false,
         })
     };
@@ -323,6 +307,9 @@ fn write_effect_and_remedy(
                 Span::plain(crate::parts::finding::sentence(worst) + &more),
             ],
         )?;
+    }
+    if let Some(effect) = on_visitors {
+        crate::parts::finding::write_workaround(writer, 2, effect)?;
     }
     crate::parts::leads::write(writer, 0, finding)?;
 

@@ -85,7 +85,7 @@ fn describe_first_step(finding: &Finding) -> Option<(String, String)> {
         .map(|number| format!("{number}, "))
         .unwrap_or_default();
     let loss = remedy
-        .losses_of_main_way()
+        .losses_of_main_steps()
         .next()
         .map(|loss| format!(" | {loss}"))
         .unwrap_or_default();

@@ -2,10 +2,10 @@
 
 use crate::Page;
 use crate::parts::tally::Tally;
+use crate::steps;
 use std::io;
 use swarm_diagnosis::judge::{Diagnosis, Status};
 use swarm_model::{Remedy, Risk, Severity};
-use swarm_terminal::steps;
 use swarm_terminal::text::{count, duration};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
@@ -81,12 +81,7 @@ pub(super) fn write_remaining_steps(
         return Ok(());
     }
     writer.blank()?;
-    let is_complete = diagnosis.open().next().is_none();
-    let lead = if is_complete {
-        "No obstacle found. Next:"
-    } else {
-        "No obstacle found by the complete checks. Next:"
-    };
+    let lead = crate::parts::headline::before_next_steps(diagnosis);
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
     steps(writer, 0, &diagnosis.next)
 }
@@ -139,7 +134,12 @@ pub(super) fn suggest_all_nodes(
     } else {
         count(nodes.len(), "other node")
     };
-    let text = format!("Tasks on {nodes} were not examined: run with --all-nodes.");
+    let how = match diagnosis.change {
+        // `preflight` has no such option.
+        Some(_) => "save them with `collect --all-nodes`, and pass that file with --bundle",
+        None => "run with --all-nodes",
+    };
+    let text = format!("Tasks on {nodes} were not examined: {how}.");
     writer.flow(Indent(0, 2), &[Span::plain(text)])
 }
 
@@ -189,8 +189,8 @@ pub(super) fn write_first_step(
         return writer.line(2, Style::Cyan, &fix_command(diagnosis));
     }
 
-    for loss in remedy.losses_of_main_way() {
-        swarm_terminal::loss(writer, 0, &loss.to_string(), &loss.commands)?;
+    for loss in remedy.losses_of_main_steps() {
+        crate::loss(writer, 0, &loss.to_string(), &loss.commands)?;
     }
 
     let mut notes = Vec::from_iter(crate::parts::remedy::first_step_label(remedy));

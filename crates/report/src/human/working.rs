@@ -1,13 +1,13 @@
 //! The body of a healthy report: what was seen to work, and what could not be tried.
 //!
-//! The lines come from the vitals. A vital is the measured health of one `Part` of the swarm that users rely on, such as a
+//! The lines come from the vitals. A vital is the measured health of one `Component` of the swarm that users rely on, such as a
 //! node, a link or a published port. Each `describe_` function returns the items of one line, or none to omit the line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use swarm_diagnosis::judge::{Diagnosis, Status};
 use swarm_model::phrase::join_names;
-use swarm_model::vitals::{Channel, Health, Part};
+use swarm_model::vitals::{Channel, Component, Health};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The settings that break swarms most often, by their checks.
@@ -68,7 +68,7 @@ fn write_line(
     )
 }
 
-fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
+fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Component> {
     diagnosis
         .asked_vitals()
         .into_iter()
@@ -77,7 +77,7 @@ fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
 }
 
 /// Says how many of the matching parts work, such as "2 of 3". Returns `None` if none works.
-fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Part) -> bool) -> Option<String> {
+fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Component) -> bool) -> Option<String> {
     let total = diagnosis
         .asked_vitals()
         .into_iter()
@@ -90,11 +90,11 @@ fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Part) -> bool) -> Opt
 }
 
 fn describe_nodes(diagnosis: &Diagnosis) -> Vec<String> {
-    let ready = working_share(diagnosis, |part| matches!(part, Part::Node(_)))
+    let ready = working_share(diagnosis, |part| matches!(part, Component::Node(_)))
         .map(|share| format!("{share} up"));
     let leader = working_parts(diagnosis)
-        .find(|part| **part == Part::Control)
-        .map(Part::success);
+        .find(|part| **part == Component::Control)
+        .map(Component::success);
     ready.into_iter().chain(leader).collect()
 }
 
@@ -113,9 +113,9 @@ fn describe_links(diagnosis: &Diagnosis) -> Vec<String> {
     items
 }
 
-fn channel_of(part: &Part) -> Option<Channel> {
+fn channel_of(part: &Component) -> Option<Channel> {
     match part {
-        Part::Link { channel, .. } => Some(*channel),
+        Component::Link { channel, .. } => Some(*channel),
         _ => None,
     }
 }
@@ -142,14 +142,14 @@ fn describe_settings(diagnosis: &Diagnosis) -> Vec<String> {
 }
 
 fn describe_services(diagnosis: &Diagnosis) -> Vec<String> {
-    let share = working_share(diagnosis, |part| matches!(part, Part::Service(_)));
+    let share = working_share(diagnosis, |part| matches!(part, Component::Service(_)));
     Vec::from_iter(share.map(|share| format!("{share} with all tasks")))
 }
 
 fn describe_connections(diagnosis: &Diagnosis) -> Vec<String> {
     let reached = working_parts(diagnosis).filter_map(|part| match part {
-        Part::Route(to) | Part::Dependency(to) => Some(to.target.as_str()),
-        Part::Site(site) => Some(site.host.as_str()),
+        Component::Route(to) | Component::Dependency(to) => Some(to.target.as_str()),
+        Component::Site(site) => Some(site.host.as_str()),
         _ => None,
     });
     list_names(reached, "clients reach ")
@@ -157,14 +157,14 @@ fn describe_connections(diagnosis: &Diagnosis) -> Vec<String> {
 
 fn describe_ports(diagnosis: &Diagnosis) -> Vec<String> {
     list_names(
-        working_parts(diagnosis).filter(|part| matches!(part, Part::Port { .. })),
+        working_parts(diagnosis).filter(|part| matches!(part, Component::Port { .. })),
         "",
     )
 }
 
 fn describe_clusters(diagnosis: &Diagnosis) -> Vec<String> {
-    let program_of = |part: &Part| match part {
-        Part::Member { program, .. } => Some(*program),
+    let program_of = |part: &Component| match part {
+        Component::Member { program, .. } => Some(*program),
         _ => None,
     };
     let programs: BTreeSet<&str> = working_parts(diagnosis).filter_map(program_of).collect();
@@ -188,11 +188,11 @@ fn describe_untried(diagnosis: &Diagnosis) -> Vec<String> {
     let mut others = Vec::new();
     for vital in untried {
         match &vital.part {
-            Part::Link { to, channel, .. } => {
+            Component::Link { to, channel, .. } => {
                 peers_by_channel.entry(*channel).or_default().push(to)
             }
-            Part::Node(node) => others.push(format!("whether {node} is Ready")),
-            Part::Route(to) | Part::Dependency(to) => {
+            Component::Node(node) => others.push(format!("whether {node} is Ready")),
+            Component::Route(to) | Component::Dependency(to) => {
                 others.push(format!("{} from {}", to.target, to.client))
             }
             other => others.push(other.to_string()),
@@ -220,7 +220,7 @@ fn has_links_between_others(diagnosis: &Diagnosis) -> bool {
         .asked_vitals()
         .into_iter()
         .filter_map(|vital| match &vital.part {
-            Part::Link { to, .. } => Some(to),
+            Component::Link { to, .. } => Some(to),
             _ => None,
         })
         .collect();

@@ -41,7 +41,7 @@ fn write_cause(cause: &Cause, diagnosis: &Diagnosis, out: &mut dyn Write) -> io:
         .skip(1);
     let text: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
 
-    let place = evidence::stack_location(finding)
+    let place = evidence::file_location(finding, diagnosis)
         .map(|(file, line)| format!("file={},line={line},", escape_property(file)))
         .unwrap_or_default();
     // For example: `::error file=stack.yml,line=7,title=TITLE::MESSAGE`.

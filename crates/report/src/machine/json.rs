@@ -282,7 +282,7 @@ mod tests {
         );
         assert_eq!(
             listed(crate::SHOW_SCHEMA, "/properties/kind/enum"),
-            Some(swarm_diagnosis::show::Sheet::KINDS.into())
+            Some(swarm_diagnosis::show::FactSheet::KINDS.into())
         );
     }
 

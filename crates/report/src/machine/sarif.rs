@@ -5,7 +5,7 @@ use crate::parts::{evidence, finding};
 use crate::{Format, MANUAL, TOOL_VERSION, manual_page};
 use serde_json::{Value, json};
 use std::io::{self, Write};
-use swarm_diagnosis::judge::{Cause, Diagnosis, Header, Verdict};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Verdict};
 use swarm_facts::FactGroup;
 use swarm_model::{BuiltIn, Evidence, Finding, Severity, Subject};
 
@@ -61,17 +61,16 @@ impl Format for Sarif {
 }
 
 fn build_results(diagnosis: &Diagnosis, rule_ids: &[&str]) -> Vec<Value> {
-    let header = &diagnosis.header;
     let mut results = Vec::new();
     for cause in &diagnosis.findings {
-        results.push(build_result(&cause.finding, None, rule_ids, header));
+        results.push(build_result(&cause.finding, None, rule_ids, diagnosis));
         for consequence in &cause.consequences {
-            results.push(build_result(consequence, Some(cause), rule_ids, header));
+            results.push(build_result(consequence, Some(cause), rule_ids, diagnosis));
         }
     }
 
     for ignored in &diagnosis.ignored {
-        let mut result = build_result(&ignored.finding, None, rule_ids, header);
+        let mut result = build_result(&ignored.finding, None, rule_ids, diagnosis);
         result["suppressions"] =
             json!([{ "kind": "external", "justification": ignored.excuse.reason }]);
         results.push(result);
@@ -129,10 +128,9 @@ fn build_result(
     finding: &Finding,
     cause: Option<&Cause>,
     rule_ids: &[&str],
-    header: &Header,
+    diagnosis: &Diagnosis,
 ) -> Value {
-    let host = header.host.as_str();
-    let taken = header.taken;
+    let taken = diagnosis.header.taken;
     let mut text = format!("{}: {}", finding.subject, finding.summary);
     if let Some(cause) = cause {
         text.push_str(&format!("\n\nConsequence, {}.", finding::caused_by(cause)));
@@ -156,7 +154,7 @@ fn build_result(
         "ruleId": finding.check,
         "level": level(finding.severity),
         "message": plain_message(&text),
-        "locations": [build_location(finding, host)],
+        "locations": [build_location(finding, diagnosis)],
         "partialFingerprints": { "checkAndSubject/v1": fingerprint(finding) },
         "properties": {
             "confidence": finding.confidence.as_str(),
@@ -188,7 +186,8 @@ fn find_file_on_node(finding: &Finding) -> Option<(&str, u32)> {
     })
 }
 
-fn build_location(finding: &Finding, host: &str) -> Value {
+fn build_location(finding: &Finding, diagnosis: &Diagnosis) -> Value {
+    let host = diagnosis.header.host.as_str();
     let kind = finding.subject.kind();
     let name = finding.subject.to_string();
     let node = match &finding.subject {
@@ -196,7 +195,7 @@ fn build_location(finding: &Finding, host: &str) -> Value {
         _ => host,
     };
 
-    let (uri, line) = if let Some((path, line)) = evidence::stack_location(finding) {
+    let (uri, line) = if let Some((path, line)) = evidence::file_location(finding, diagnosis) {
         // Code scanning matches a relative path, or one below the checkout, with a file of the repository.
         let scheme = if path.starts_with('/') { "file://" } else { "" };
         (format!("{scheme}{}", percent_encode(path, "/")), line)

@@ -1,12 +1,11 @@
 //! Evidence for people: where it was read, when it was logged, and what it is.
 
 use crate::Detail;
-use regex::Regex;
 use std::io;
-use std::sync::LazyLock;
+use swarm_diagnosis::judge::{Diagnosis, Extent};
 use swarm_facts::stack::STANDARD_INPUT;
 use swarm_facts::{FactGroup, Source, Timestamp};
-use swarm_model::{Evidence, Finding};
+use swarm_model::{Evidence, Finding, Headline};
 use swarm_terminal::text::{columns, count, cut, duration, utc};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
@@ -75,18 +74,31 @@ pub(crate) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
     }
 }
 
-/// The file and line of a stack that a finding is about, with the path as it was given.
+/// The user's file and the line that a finding is about, with the path as it was given.
 ///
-/// A stack that was piped in has no file to point to.
-pub(crate) fn stack_location(finding: &Finding) -> Option<(&str, u32)> {
-    finding.evidence().iter().find_map(|piece| match piece {
+/// A text that was piped in has no file to point to.
+pub(crate) fn file_location<'a>(
+    finding: &'a Finding,
+    diagnosis: &'a Diagnosis,
+) -> Option<(&'a str, u32)> {
+    let named: &[String] = match &diagnosis.extent {
+        Extent::Files(paths) => paths,
+        _ => &[],
+    };
+    let quoted = finding.evidence().iter().find_map(|piece| match piece {
         Evidence::Line { source, line, .. }
-            if source.need == FactGroup::Stack && source.origin != STANDARD_INPUT =>
+            if source.need == FactGroup::Stack || named.contains(&source.origin) =>
         {
-            Some((source.origin.trim_start_matches("./"), *line))
+            Some((source.origin.as_str(), *line))
         }
         _ => None,
-    })
+    });
+    let only_file = match named {
+        [path] => Some((path.as_str(), 1)),
+        _ => None,
+    };
+    let (path, line) = quoted.or(only_file)?;
+    (path != STANDARD_INPUT && path != "-").then(|| (path.trim_start_matches("./"), line))
 }
 
 /// The content of the evidence. Something absent is described in words: `no process dockerd`, `permission denied`.
@@ -198,30 +210,13 @@ fn plain_name(source: &Source) -> String {
     }
 }
 
-/// Removes task IDs and the handles of firewall rules: `task ID` becomes `task`, `web.1.ID` becomes `web.1`, and
-/// `drop # handle 49` becomes `drop`. A task's ID has 25 characters.
-pub(crate) fn without_ids(text: &str) -> String {
-    static IDS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
-        Regex::new(r"(?-u)(task) [a-z0-9]{25}\b|(\.\d+)\.[a-z0-9]{25}\b| # handle \d+")
-    });
-    IDS.as_ref().map_or_else(
-        |_| text.to_owned(),
-        |ids| ids.replace_all(text, "$1$2").into_owned(),
-    )
+fn without_ids(text: &str) -> String {
+    Headline::with_ids(text).text_without_ids()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn ids_and_handles_are_left_out() {
-        let id = "9dlsyb8ukm07yzcyl4h1c9o2w";
-        assert_eq!(
-            without_ids(&format!("task {id} in web.1.{id}: drop # handle 49")),
-            "task in web.1: drop"
-        );
-    }
 
     #[test]
     fn a_line_of_a_log_comes_with_its_time_and_age() {

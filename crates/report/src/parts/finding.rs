@@ -5,7 +5,7 @@ use crate::{Detail, Terminal};
 use std::io;
 use swarm_diagnosis::judge::Cause;
 use swarm_facts::Timestamp;
-use swarm_model::{Confidence, Finding, Subject};
+use swarm_model::{Confidence, Finding};
 use swarm_terminal::text::count;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
@@ -162,6 +162,7 @@ fn write_consequence(
         Span::plain(text),
     ];
     writer.flow(Indent(4, 6), &line)?;
+    write_workaround(writer, 6, finding)?;
 
     if detail.verbose {
         evidence::write(writer, 8, finding.evidence(), detail)?;
@@ -169,25 +170,25 @@ fn write_consequence(
     Ok(())
 }
 
-/// The summary of a finding, prefixed with its subject unless the summary already names it.
-pub(crate) fn sentence(finding: &Finding) -> String {
-    let subject = finding.subject.to_string();
-    let mentions = |name: &str| {
-        finding
-            .summary
-            .split([' ', ',', ':', ';', '\''])
-            .any(|word| word == name)
+/// Says how a consequence can be avoided until its cause is repaired, if that is known.
+pub(crate) fn write_workaround(
+    writer: &mut ReportWriter<'_>,
+    indent: usize,
+    consequence: &Finding,
+) -> io::Result<()> {
+    let Some(advice) = consequence.workaround() else {
+        return Ok(());
     };
-    let needs_no_prefix = match &finding.subject {
-        Subject::Cluster => true,
-        Subject::Link { from, to } => mentions(&from.to_string()) && mentions(&to.to_string()),
-        Subject::Service(name) => mentions(name),
-        _ => mentions(&subject),
-    };
+    let lead = Span::new(Style::Bold, "Meanwhile: ");
+    writer.flow(Indent(indent, indent + 2), &[lead, Span::plain(advice)])
+}
 
-    if needs_no_prefix {
-        finding.summary.clone()
+/// A finding as one short sentence: without IDs, and after its subject unless it names that itself.
+pub(crate) fn sentence(finding: &Finding) -> String {
+    let text = finding.wording().text_without_ids();
+    if finding.names_subject() {
+        text
     } else {
-        format!("{subject}: {}", finding.summary)
+        format!("{}: {text}", finding.subject)
     }
 }

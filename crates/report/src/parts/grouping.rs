@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use swarm_diagnosis::judge::Cause;
-use swarm_model::{Effect, Finding, Remedy, Repair, Severity, Subject};
+use swarm_facts::NodeName;
+use swarm_model::{Confidence, Effect, Finding, Headline, Remedy, Repair, Severity, Subject};
 use swarm_terminal::text::count;
 
 /// How many subjects of a group are named.
@@ -15,9 +16,9 @@ pub(crate) struct Group<'a> {
 
 /// What the causes of a group have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum GroupKey {
+enum GroupKey<'a> {
     /// All findings, without the name of their node.
-    Findings(Vec<String>),
+    Findings(Vec<WithoutNode<'a>>),
     /// Each step of the remedy: its node, its text and its commands.
     Remedy(Vec<(String, String, Vec<String>)>),
 }
@@ -46,28 +47,43 @@ pub(crate) fn group_causes(causes: &[Cause]) -> Vec<Group<'_>> {
 }
 
 /// Returns `None` for a cause that is never grouped with others.
-fn group_key(cause: &Cause) -> Option<GroupKey> {
+fn group_key(cause: &Cause) -> Option<GroupKey<'_>> {
     let Subject::Node(node) = &cause.finding.subject else {
         return key_from_remedy(cause.finding.remedy.as_ref()?);
     };
     let findings = cause
         .findings()
-        .map(|finding| describe_without_node(finding, node.as_str()));
+        .map(|finding| WithoutNode::of(finding, node));
     Some(GroupKey::Findings(findings.collect()))
 }
 
-/// Describes a finding with a NUL in place of the node's name, so that the same finding on two nodes gives the same text.
-fn describe_without_node(finding: &Finding, node: &str) -> String {
-    let text = format!("{} {}", finding.subject, finding.summary).replace(node, "\0");
-    format!(
-        "{} {} {} {text}",
-        finding.check,
-        finding.severity.as_str(),
-        finding.confidence.as_str()
-    )
+/// A finding with a blank in place of one node, so that the same finding on two nodes is equal.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WithoutNode<'a> {
+    check: &'a str,
+    severity: Severity,
+    confidence: Confidence,
+    subject: Subject,
+    wording: Headline,
 }
 
-fn key_from_remedy(remedy: &Remedy) -> Option<GroupKey> {
+impl<'a> WithoutNode<'a> {
+    fn of(finding: &'a Finding, node: &NodeName) -> Self {
+        let mut subject = finding.subject.clone();
+        for name in subject.nodes_mut().filter(|name| *name == node) {
+            *name = NodeName::default();
+        }
+        Self {
+            check: &finding.check,
+            severity: finding.severity,
+            confidence: finding.confidence,
+            subject,
+            wording: finding.wording().without_name(node.as_str()),
+        }
+    }
+}
+
+fn key_from_remedy(remedy: &Remedy) -> Option<GroupKey<'_>> {
     // The same advice to inspect something, or to edit it by hand, may lead to different repairs.
     if matches!(remedy.effect(), Effect::Reads | Effect::Varies) {
         return None;
@@ -158,7 +174,7 @@ mod tests {
     use swarm_facts::{FactGroup, Source};
     use swarm_model::{Evidence, Findings, Meta, Remedy, Step, Target};
 
-    /// A warning of each of these nodes, in these words.
+    /// A warning of each of these nodes, with these words after its name.
     fn causes(given: &[(&str, &str)]) -> Vec<Cause> {
         let meta = Meta {
             id: "host/problem".into(),
@@ -168,7 +184,7 @@ mod tests {
             explain: "".into(),
             needs: vec![].into(),
             caused_by: (&[]).into(),
-            role: swarm_model::Role::NONE,
+            role: swarm_model::CausalLinks::NONE,
             remaining: false,
         };
         let mut found = Findings::new(&meta);
@@ -182,7 +198,9 @@ mod tests {
                 source,
                 shown: "x".into(),
             };
-            found.report(Subject::Node((*node).into()), *says, proof);
+            let node = NodeName::from(*node);
+            let headline = swarm_model::headline!("{} {says}", node);
+            found.report(Subject::Node(node), headline, proof);
         }
         let alone = |finding| Cause {
             finding,
@@ -194,10 +212,10 @@ mod tests {
     #[test]
     fn the_same_of_many_nodes_is_one_thing_and_another_value_is_another() {
         let given = [
-            ("a", "a is ill"),
-            ("b", "b is ill"),
-            ("c", "c is ill"),
-            ("d", "d is dead"),
+            ("a", "is ill"),
+            ("b", "is ill"),
+            ("c", "is ill"),
+            ("d", "is dead"),
         ];
         let causes = causes(&given);
         let sentences: Vec<String> = group_causes(&causes).iter().map(Group::sentence).collect();
@@ -209,11 +227,7 @@ mod tests {
 
     #[test]
     fn services_that_need_the_same_label_are_one_cause_wherever_they_stand() {
-        let mut causes = causes(&[
-            ("web", "web waits"),
-            ("db", "db waits"),
-            ("api", "api waits"),
-        ]);
+        let mut causes = causes(&[("web", "waits"), ("db", "waits"), ("api", "waits")]);
         for (Cause { finding, .. }, zone) in causes.iter_mut().zip(["b", "c", "b"]) {
             finding.subject = Subject::Service(finding.subject.to_string());
             let step = Step::manual(
@@ -227,7 +241,11 @@ mod tests {
                 label: "zone".into(),
                 value: zone.into(),
             };
-            finding.remedy = Some(Remedy::new("Label", "", vec![step.offering([repair])]));
+            finding.remedy = Some(Remedy::new(
+                "Label",
+                "",
+                vec![step.with_offered_repairs([repair])],
+            ));
         }
         let sentences: Vec<String> = group_causes(&causes).iter().map(Group::sentence).collect();
         assert_eq!(

@@ -185,6 +185,17 @@ fn advice_on_change(change: &str, outcome: Outcome, tally: &Tally) -> (&'static 
     }
 }
 
+/// Introduces the next steps of a preflight without errors.
+pub(crate) fn before_next_steps(diagnosis: &Diagnosis) -> &'static str {
+    if Tally::new(diagnosis).warnings > 0 {
+        "If you accept the warnings above, go on like this:"
+    } else if diagnosis.open().next().is_some() {
+        "No obstacle found by the complete checks. Next:"
+    } else {
+        "No obstacle found. Next:"
+    }
+}
+
 fn describe_incomplete(tally: &Tally) -> String {
     match tally.incomplete {
         0 => String::new(),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::NodeName;
-use swarm_model::{Finding, Instruction, Step, Subject, Target};
+use swarm_model::{Finding, Instruction, Step, Target};
 
 /// Node names by address.
 type Names<'a> = BTreeMap<&'a str, &'a str>;
@@ -39,7 +39,7 @@ pub(crate) fn with_node_names(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
     Cow::Owned(named)
 }
 
-/// Names the nodes in the finding's subject and manual steps, and then adds those names to its summary.
+/// Names the nodes in the finding's subject and manual steps, and then in its headline.
 fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
     let mut replaced = Names::new();
     let mut name_of = |addr: &str| {
@@ -48,12 +48,7 @@ fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
         Some(NodeName::from(*name))
     };
 
-    let nodes = match &mut finding.subject {
-        Subject::Node(node) => vec![node],
-        Subject::Link { from, to } => vec![from, to],
-        Subject::Cluster | Subject::Service(_) | Subject::Network(_) => Vec::new(),
-    };
-    for node in nodes {
+    for node in finding.subject.nodes_mut() {
         if let Some(name) = name_of(node.as_str()) {
             *node = name;
         }
@@ -72,27 +67,7 @@ fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
         }
     }
 
-    // The address stays in the sentence, which may be about the address itself.
     for (addr, name) in replaced {
-        if let Some(start) = find_bare_address(&finding.summary, addr) {
-            finding
-                .summary
-                .replace_range(start..start + addr.len(), &format!("{name} ({addr})"));
-        }
+        finding.name_address(addr, name);
     }
-}
-
-/// Finds the first place where the address is a word of its own, without a port and outside of brackets.
-///
-/// For `10.0.0.1`, that is so in `on 10.0.0.1: down`, but not in `10.0.0.1:2377`, `(10.0.0.1)` or `10.0.0.12`.
-fn find_bare_address(text: &str, addr: &str) -> Option<usize> {
-    for (start, _) in text.match_indices(addr) {
-        let after = text[start + addr.len()..].trim_start_matches([',', ';', ':']);
-        let starts_word = start == 0 || text[..start].ends_with(' ');
-        let ends_word = after.is_empty() || after.starts_with(' ');
-        if starts_word && ends_word {
-            return Some(start);
-        }
-    }
-    None
 }

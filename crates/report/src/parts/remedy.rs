@@ -1,10 +1,10 @@
 //! A remedy for people: what to do, its risk, and which commands to run on which node.
 
+use crate::{risk_label, steps};
 use std::io;
 use swarm_model::{Remedy, Risk};
 use swarm_terminal::text::sentence;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
-use swarm_terminal::{risk_label, steps};
 
 pub(crate) fn write(
     writer: &mut ReportWriter<'_>,
@@ -29,7 +29,7 @@ pub(crate) fn write(
     ];
     writer.flow(Indent(indent + 2, indent + 2), &risk)?;
 
-    swarm_terminal::losses(writer, indent + 2, remedy)?;
+    crate::losses(writer, indent + 2, remedy)?;
     steps(writer, indent, &remedy.steps)
 }
 

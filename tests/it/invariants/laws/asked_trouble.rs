@@ -2,7 +2,7 @@
 
 use super::{Case, assert_holds, judge};
 use swarm_doctor::exit::ExitCode;
-use swarm_doctor::judge::{Diagnosis, Member};
+use swarm_doctor::judge::{Diagnosis, ExaminedHost};
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_model::Severity;
 use swarm_rules::Catalogue;
@@ -99,7 +99,7 @@ fn a_trouble_that_has_broken_something_fails_the_plain_run_and_its_topic() {
     assert_holds(judged, &violations);
 }
 
-fn ask(topic: &str, members: &[Member]) -> Diagnosis {
+fn ask(topic: &str, members: &[ExaminedHost]) -> Diagnosis {
     let selection = Selection::of(&[topic.to_owned()], "a test", &Catalogue::default());
     judge(members.to_vec(), &Policy::from(selection.unwrap()))
 }

@@ -1,15 +1,16 @@
-//! The laws of `docs/design/model.md`. Each changes the facts or the question of every fixture, and compares the two answers.
+//! The laws of `docs/dev/design/model.md`. Each changes the facts or the question of every fixture, and compares the two answers.
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 mod asked_trouble;
 mod narrow_view;
 mod newer_engine;
+mod same_text;
 mod unrelated_finding;
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use swarm_doctor::judge::{Diagnosis, Member};
+use swarm_doctor::judge::{Diagnosis, ExaminedHost};
 use swarm_doctor::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Bundle;
@@ -23,13 +24,13 @@ struct Case {
     name: String,
     /// The nodes that were examined.
     bundles: Vec<Bundle>,
-    members: Vec<Member>,
+    members: Vec<ExaminedHost>,
     policy: Policy,
     diagnosis: Diagnosis,
 }
 
 impl Case {
-    /// All scenarios and recordings, or the part of them that this sweep takes, and each of [`Self::with_all_nodes`].
+    /// All scenarios, recordings and [`Self::with_all_nodes`], or the part of them that this sweep takes.
     fn swept() -> impl Iterator<Item = &'static Self> {
         static ALL: LazyLock<Vec<Case>> = LazyLock::new(|| {
             let of_scenarios = sweep::select(scenarios())
@@ -40,7 +41,7 @@ impl Case {
                 of_recordings.map(|path| Case::of_files(&path, std::slice::from_ref(&path)));
             of_scenarios.chain(of_recordings).collect()
         });
-        ALL.iter().chain(Self::with_all_nodes())
+        ALL.iter().chain(sweep::select(Self::with_all_nodes()))
     }
 
     /// The moments at which a story has saved each node of its swarm. They are named `all-nodes/TROUBLE/STORY`.
@@ -58,7 +59,7 @@ impl Case {
     }
 
     fn of_scenario(scenario: &Scenario) -> Self {
-        let member = Member {
+        let member = ExaminedHost {
             snapshot: scenario.snapshot().clone(),
             manifest: scenario.bundle.manifest.clone(),
         };
@@ -76,7 +77,7 @@ impl Case {
         for path in paths {
             swarm_bundle::each(path, &mut |bundle| bundles.push(bundle)).unwrap();
         }
-        let members = Vec::from_iter(bundles.iter().cloned().map(Member::of));
+        let members = Vec::from_iter(bundles.iter().cloned().map(ExaminedHost::of));
         let policy = Policy::default();
         Self {
             name: name.strip_prefix(fixtures()).unwrap().display().to_string(),
@@ -103,8 +104,8 @@ impl Case {
     }
 }
 
-fn judge(members: Vec<Member>, policy: &Policy) -> Diagnosis {
-    let (_, diagnosis) = swarm_diagnosis::together(members, policy).unwrap();
+fn judge(members: Vec<ExaminedHost>, policy: &Policy) -> Diagnosis {
+    let (_, diagnosis) = swarm_diagnosis::diagnose_hosts(members, policy).unwrap();
     diagnosis
 }
 

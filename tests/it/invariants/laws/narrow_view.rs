@@ -3,7 +3,7 @@
 use super::{Case, assert_holds, judge};
 use std::collections::BTreeSet;
 use swarm_doctor::exit::ExitCode;
-use swarm_doctor::judge::{Diagnosis, Member};
+use swarm_doctor::judge::{Diagnosis, ExaminedHost};
 use swarm_doctor::report::{Format as _, Human, Page};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
 use swarm_facts::{FactGroup, GapReason, Host, Vantage};
@@ -158,7 +158,7 @@ fn narrow_views(case: &Case) -> Vec<View> {
             continue;
         }
         let node = &member.manifest.host;
-        let mut add = |name: String, member: Member| {
+        let mut add = |name: String, member: ExaminedHost| {
             if !EXEMPTIONS.iter().any(|(words, _)| name.contains(words)) {
                 let diagnosis = judge(vec![member], &case.policy);
                 views.push(View { name, diagnosis });
@@ -175,7 +175,7 @@ fn narrow_views(case: &Case) -> Vec<View> {
         {
             add(
                 format!("{} through the API of {node}", case.name),
-                Member::of(through_api(bundle)),
+                ExaminedHost::of(through_api(bundle)),
             );
         }
     }
@@ -183,7 +183,7 @@ fn narrow_views(case: &Case) -> Vec<View> {
 }
 
 /// A host that has left the swarm knows nothing of it, and rightly speaks of its own state or swarm.
-fn has_left_swarm(member: &Member, case: &Case) -> bool {
+fn has_left_swarm(member: &ExaminedHost, case: &Case) -> bool {
     let says_so = format!("{} left", member.manifest.host);
     let mut summaries = case
         .diagnosis

@@ -17,7 +17,7 @@ macro_rules! sample {
     ($name:ident, $id:literal, $severity:ident, $title:literal, $needs:expr, $causes:expr, $run:expr) => {
         #[doc = $title]
         pub static $name: BuiltIn = BuiltIn {
-            grounds: Some(swarm_model::Grounds::Measured),
+            grounds: Some(swarm_model::EvidenceKind::Measured),
             meta: Meta {
                 id: Cow::Borrowed($id),
                 title: Cow::Borrowed($title),
@@ -26,7 +26,7 @@ macro_rules! sample {
                 explain: Cow::Borrowed(EXPLAINED),
                 needs: Cow::Borrowed($needs),
                 caused_by: Cow::Borrowed($causes),
-                role: swarm_model::Role::NONE,
+                role: swarm_model::CausalLinks::NONE,
                 remaining: false,
             },
             run: Run::Cluster($run),

@@ -71,7 +71,7 @@ fn correct_config(config: &str, line: Option<u32>, service: &Service) -> Remedy 
     };
 
     let step = step!("service/correct-config-source", Target::AnyManager, place);
-    remedy_with_step(&file, service, step.running([command]))
+    remedy_with_step(&file, service, step.with_commands([command]))
 }
 
 fn correct_mounted_file(
@@ -88,7 +88,7 @@ fn correct_mounted_file(
 
     let place = format!("line {line} of {file}");
     let step = step!("service/correct-mounted-file", node.clone(), place)
-        .running([command])
+        .with_commands([command])
         .using([path.path]);
     Some(remedy_with_step(&file, service, step))
 }

@@ -172,5 +172,5 @@ fn set_variable(text: &str, value: NewValue<'_>, cause: &Explained<'_>, service:
     let text = format!("{text}, and update the stack file too");
     Step::update_by_hand(&service.name, text, option)
         .using(confirmed.map(|(variable, _)| variable))
-        .offering(question)
+        .with_offered_repairs(question)
 }

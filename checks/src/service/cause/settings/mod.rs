@@ -22,10 +22,10 @@ pub(super) use needed_service::find_needed_service;
 
 use super::failure::Manner;
 use super::{Cause, Failure};
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_catalogue::claim::Writer;
 use swarm_facts::service::Service;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::RunningWorkload;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Clause, Remedy};
 
@@ -41,7 +41,7 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
 
     let mut cause = Cause::reason(failure.observed(), reason.remedy);
     // This reason names the variable itself.
-    if known.error.is(Kind::MissingVariable) {
+    if known.error.is(ErrorClass::MissingVariable) {
         cause
             .clauses
             .retain(|clause| !matches!(clause, Clause::Because(_)));
@@ -73,29 +73,29 @@ fn find_reason<'a>(
     let kind = cause.error.row.kind?;
     let claim = cause.claim();
     let mut reason = match kind {
-        Kind::RefusedLogin => refused_login::explain(cause, service, ctx),
-        Kind::MissingFile => last_update::explain_removal(claim.unconfirmed(), service)
+        ErrorClass::RefusedLogin => refused_login::explain(cause, service, ctx),
+        ErrorClass::MissingFile => last_update::explain_removal(claim.unconfirmed(), service)
             .or_else(|| missing_file::explain(claim, cause.writer, service)),
         // The program was denied access to a path.
-        Kind::OwnMount => denied_path::explain_private_config(cause.line, service)
+        ErrorClass::OwnMount => denied_path::explain_private_config(cause.line, service)
             .or_else(|| last_update::explain_changed_user(service, ctx))
             .or_else(|| denied_path::explain_image_path(claim, service)),
-        Kind::DamagedData => shared_folder::explain(cause, service, ctx),
-        Kind::ForeignAddress => own_vip::explain_failed_bind(service),
-        Kind::Unresolved if service.is_called(claim.unconfirmed()) => {
+        ErrorClass::DamagedData => shared_folder::explain(cause, service, ctx),
+        ErrorClass::ForeignAddress => own_vip::explain_failed_bind(service),
+        ErrorClass::Unresolved if service.is_called(claim.unconfirmed()) => {
             own_vip::explain_failed_lookup(service)
         }
-        Kind::UnresolvedWithoutHost => own_vip::explain_failed_lookup(service),
-        Kind::LowPort => Some(low_port::explain(service, ctx)),
-        Kind::MissingVariable => missing_variable::explain(cause, service, ctx),
-        Kind::AsksWorker => socket_proxy::explain(service, ctx),
-        Kind::Underscore => underscore::explain(service, ctx),
+        ErrorClass::UnresolvedWithoutHost => own_vip::explain_failed_lookup(service),
+        ErrorClass::LowPort => Some(low_port::explain(service, ctx)),
+        ErrorClass::MissingVariable => missing_variable::explain(cause, service, ctx),
+        ErrorClass::AsksWorker => socket_proxy::explain(service, ctx),
+        ErrorClass::Underscore => underscore::explain(service, ctx),
         _ => None,
     }?;
 
     // While the program runs, only its own output claims that something is wrong. A refused login or host name is different,
     // because the specifications of both ends confirm it.
-    let is_confirmed = matches!(kind, Kind::RefusedLogin | Kind::Underscore);
+    let is_confirmed = matches!(kind, ErrorClass::RefusedLogin | ErrorClass::Underscore);
     if cause.writer == Writer::Running && !is_confirmed {
         reason.remedy = reason.remedy.on_claim();
     }
@@ -108,8 +108,8 @@ pub(super) fn find_refusing_server<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a str> {
-    let client_service = ClientService::of_service(service, ctx)?;
-    if !cause.error.is(Kind::RefusedLogin) {
+    let client_service = RunningWorkload::of_service(service, ctx)?;
+    if !cause.error.is(ErrorClass::RefusedLogin) {
         return None;
     }
     Some(refused_login::find_database(cause, &client_service, ctx)?.name)

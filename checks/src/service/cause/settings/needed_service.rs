@@ -1,7 +1,7 @@
 //! The service behind a host that a program reports as unreachable.
 
 use std::net::IpAddr;
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Sourced, TaskState, Timestamp};
 use swarm_model::apps::configured_hosts::configured_hosts;
@@ -27,7 +27,7 @@ pub(in crate::service) fn find_needed_service<'a>(
 ) -> Option<Needed<'a>> {
     let error_lacks_host = matches!(
         cause.error.row.kind,
-        Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)
+        Some(ErrorClass::WithoutHost | ErrorClass::UnresolvedWithoutHost)
     );
     if !error_lacks_host {
         return resolve_host(cause.claim().unconfirmed(), client, ctx);

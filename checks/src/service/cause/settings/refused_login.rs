@@ -11,7 +11,7 @@ use swarm_facts::only;
 use swarm_facts::service::Service;
 use swarm_model::UpdateOption;
 use swarm_model::apps::workload::{base_name, is_stateful};
-use swarm_model::paths::{ClientService, Server};
+use swarm_model::paths::{RunningWorkload, Server};
 use swarm_model::remedies::spec_value;
 use swarm_model::remedy::shell_quote;
 use swarm_model::service_change::update_command;
@@ -22,7 +22,7 @@ use swarm_model::{CheckContext, Target};
 /// Finds the database that refuses the login. A host name that leads to several services is ignored.
 pub(super) fn find_database<'a>(
     cause: &Explained<'_>,
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
     // Other causes produce the same message, so the error need not come from a database.
@@ -52,7 +52,7 @@ pub(super) fn find_database<'a>(
 
 fn leads_to_several_services(
     host: &str,
-    client: &ClientService<'_>,
+    client: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> bool {
     let networks = client.networks();
@@ -64,7 +64,7 @@ fn leads_to_several_services(
 
 /// The address may be built into the client's image. Then the only database that shares a secret with it is the best guess.
 fn database_sharing_a_secret<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
     let client = client_service.service?;
@@ -130,7 +130,7 @@ pub(super) fn explain<'a>(
     client: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
-    let client_service = ClientService::of_service(client, ctx)?;
+    let client_service = RunningWorkload::of_service(client, ctx)?;
     let server = find_database(cause, &client_service, ctx);
     let database = server.as_ref().and_then(|server| server.service);
 
@@ -179,7 +179,7 @@ fn share_a_password(client: &Service, database: &Service) -> bool {
 }
 
 /// The official images remove the line break when they read a secret, and most programs do not.
-fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
+fn explain_line_break(client: &RunningWorkload<'_>, secret: &str, file: &str) -> Reason {
     let new = format!("{secret}.2");
     let container = client
         .container
@@ -217,14 +217,14 @@ fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> R
             client.node(),
             client = client.name
         )
-        .running(commands)
+        .with_commands(commands)
         .then(in_stack_file),
     }
 }
 
 /// Whether PostgreSQL logs `Role "NAME" does not exist`.
 fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
-    let log = ClientService::of_service(database, ctx).and_then(|server| server.log_source);
+    let log = RunningWorkload::of_service(database, ctx).and_then(|server| server.log_source);
     log.is_some_and(|(log, _)| {
         log.present_errors()
             .any(|line| line.contains("Role \"") && line.contains("does not exist"))
@@ -264,7 +264,7 @@ fn explain_old_password_in_data(server: &Server<'_>, database: &Service) -> Opti
     };
     Some(Reason {
         clause,
-        remedy: remedy!("service/change-database-password", node, name).running(command),
+        remedy: remedy!("service/change-database-password", node, name).with_commands(command),
     })
 }
 
@@ -299,7 +299,7 @@ fn explain_different_passwords(client: &Service, database: &Service) -> Option<R
         database = database.name,
         own = client_variable
     )
-    .running(command);
+    .with_commands(command);
 
     Some(Reason {
         clause: format!(

@@ -3,17 +3,17 @@
 use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::CheckContext;
-use swarm_model::paths::{ClientService, Trace, client_services, readdress};
+use swarm_model::paths::{RunningWorkload, Trace, readdress, running_workloads};
 
 pub(super) fn explain<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
     let ignore_unread_facts = |_, _| ();
-    client_services(ctx, ignore_unread_facts)
+    running_workloads(ctx, ignore_unread_facts)
         .iter()
         .find_map(|client_service| suggest_alias(client_service, server, ctx))
 }
 
 fn suggest_alias<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     server: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {

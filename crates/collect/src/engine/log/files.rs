@@ -1,12 +1,12 @@
 //! The files that syslog, or an engine without systemd, writes below `/var/log`.
 
+use super::packing::Packing;
 use super::root::{Root, is_absent};
 use super::tail::{self, Kept};
 use super::{
     Artifact, ArtifactLocation, Span, artifact_path, format_mebibytes, gap_artifact,
     list_directory, read_error_gap,
 };
-use flate2::read::MultiGzDecoder;
 use jiff::SignedDuration;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -28,8 +28,7 @@ pub(super) const NAMES: &str =
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Compression {
     Plain,
-    Gzip,
-    Zstd,
+    Packed(Packing),
     /// A rare format that the doctor cannot read.
     Other,
 }
@@ -100,12 +99,9 @@ fn last_time_in(log: Log, offset_seconds: i32, latest: Timestamp) -> Option<Time
     };
     match log.compression {
         Compression::Plain => tail::last_time(&log.file, &dates).ok()?,
-        Compression::Gzip => {
-            tail::read_from_start(MultiGzDecoder::new(log.file), &dates, tail::MAX_KEPT).end(&dates)
-        }
-        Compression::Zstd => {
-            tail::read_from_start(zstd::Decoder::new(log.file).ok()?, &dates, tail::MAX_KEPT)
-                .end(&dates)
+        Compression::Packed(packing) => {
+            let unpacked = packing.unpack(log.file).ok()?;
+            tail::read_from_start(unpacked, &dates, tail::MAX_KEPT).end(&dates)
         }
         Compression::Other => None,
     }
@@ -148,9 +144,10 @@ fn open_all(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Log> {
 /// Recognises log names such as `messages-20260802.gz`, `daemon.log.1` and `kern-20260802.log`, and returns their compression.
 fn parse_log_name(name: &str) -> Option<Compression> {
     let (name, compression) = match name.rsplit_once('.') {
-        Some((name, "gz")) => (name, Compression::Gzip),
-        Some((name, "zst")) => (name, Compression::Zstd),
-        Some((name, "xz" | "bz2" | "lz4" | "lzma")) => (name, Compression::Other),
+        Some((name, "gz")) => (name, Compression::Packed(Packing::Gzip)),
+        Some((name, "zst")) => (name, Compression::Packed(Packing::Zstd)),
+        Some((name, "xz")) => (name, Compression::Packed(Packing::Xz)),
+        Some((name, "bz2" | "lz4" | "lzma")) => (name, Compression::Other),
         _ => (name, Compression::Plain),
     };
 
@@ -241,14 +238,9 @@ fn read_log(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifac
     };
     let max_bytes = tail::MAX_KEPT.min(*room);
     let kept = match compression {
-        Compression::Gzip => Ok(tail::read_from_start(
-            MultiGzDecoder::new(file),
-            &dates,
-            max_bytes,
-        )),
-        Compression::Zstd => {
-            zstd::Decoder::new(file).map(|file| tail::read_from_start(file, &dates, max_bytes))
-        }
+        Compression::Packed(packing) => packing
+            .unpack(file)
+            .map(|unpacked| tail::read_from_start(unpacked, &dates, max_bytes)),
         // `reason_to_skip` has already ruled out `Other`.
         Compression::Plain | Compression::Other => {
             tail::read_from_end(&file, &dates, max_bytes, span.until)

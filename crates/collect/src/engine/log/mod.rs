@@ -7,6 +7,8 @@
 
 mod files;
 mod journal;
+pub(crate) mod named_file;
+mod packing;
 mod root;
 mod tail;
 
@@ -17,7 +19,7 @@ use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 use std::time::Instant;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
 use swarm_facts::log::Program;
 use swarm_facts::parse::log::{Reading, read};
@@ -142,10 +144,10 @@ fn ends_with_crash(artifacts: &[Artifact]) -> bool {
         .filter_map(|artifact| artifact.content.as_deref());
     for line in contents.flat_map(|content| content.rsplit(|b| *b == b'\n')) {
         let text = String::from_utf8_lossy(line);
-        if shows(Kind::UnitStarted, &text) {
+        if has_error(ErrorClass::UnitStarted, &text) {
             return false;
         }
-        if shows(Kind::CoreDumped, &text) {
+        if has_error(ErrorClass::CoreDumped, &text) {
             return true;
         }
     }

@@ -23,7 +23,7 @@ pub(super) const MAX_KEPT: usize = 8 << 20;
 const VERBATIM_BYTES: usize = 1 << 20;
 
 /// Maximum uncompressed size of one compressed file, which can only be read from its beginning.
-const MAX_UNPACKED: u64 = 256 << 20;
+pub(super) const MAX_UNPACKED: u64 = 256 << 20;
 
 /// How much is read at a time. It should fit in the cache of a core.
 const PIECE: usize = 1 << 20;

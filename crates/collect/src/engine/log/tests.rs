@@ -121,7 +121,7 @@ fn keeps_the_lines_of_use_of_every_file_the_newest_first() {
 fn says_what_it_could_not_read_beside_what_it_kept() {
     let machine = Machine::new();
     machine.file("var/log/messages", 1, NEW.as_bytes());
-    machine.file("var/log/messages-20260802.xz", 2, b"x");
+    machine.file("var/log/messages-20260802.bz2", 2, b"x");
     let torn = gzip(&[NEW; 9].concat());
     machine.file("var/log/syslog.2.gz", 3, &torn[..torn.len() - 4]);
     machine.file("var/log/syslog.3.gz", 4, b"no gzip at all");
@@ -139,8 +139,8 @@ fn says_what_it_could_not_read_beside_what_it_kept() {
         ),
         ("log/messages", NEW),
         (
-            "unseen/log/messages-20260802.xz",
-            "unreachable: /var/log/messages-20260802.xz is packed in a way that this program does not read",
+            "unseen/log/messages-20260802.bz2",
+            "unreachable: /var/log/messages-20260802.bz2 is packed in a way that this program does not read",
         ),
         ("log/syslog.2.gz", &[NEW; 9].concat()),
         (

@@ -57,7 +57,7 @@ async fn retry_until_answered(addr: SocketAddr, deadline: Duration) -> Option<Ou
     for _ in 1..SYNS {
         // A refusal counts too: the host may have just come up, so the silence before it was not a firewall's.
         let outcome = connect(addr, deadline / SYNS).await;
-        if matches!(outcome, Outcome::Open | Outcome::Refused { .. }) {
+        if outcome.is_answered() {
             return Some(outcome);
         }
     }

@@ -82,7 +82,9 @@ impl<'a> MeshProbe<'a> {
         let servers = sandbox.doubtful_servers(ingress).into_iter();
         let targets = servers.filter_map(|server| {
             let port = ingress.ports.iter().find(|port| {
-                port.service == server.service && is_tcp_port_of_service(port, sandbox, ingress)
+                port.service == server.service
+                    && is_tcp_port_of_service(port, sandbox, ingress)
+                    && sandbox.expects_tcp_at(port.published)
             })?;
             Some(Target {
                 service: &server.service,

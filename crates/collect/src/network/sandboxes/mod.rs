@@ -27,6 +27,7 @@ use swarm_facts::network::Network;
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 use swarm_os::proc_table;
 use tracing::debug;
+use vip_probe::VipTrials;
 
 /// The maximum number of namespaces that are entered.
 const MAX_NAMESPACES: usize = 64;
@@ -234,9 +235,14 @@ fn try_balancers<'s>(
         match networks.iter().find(|network| sandbox.serves(network)) {
             Some(network) if network.ingress => probe.run(sandbox, path)?,
             // With direct server return, the answer does not pass the load balancer.
-            Some(network) if has_table && !network.dsr => {
-                sandbox.connects_through = vip_probe::find_silent_vips(sandbox, path, network)
+            Some(network) if network.dsr => {
+                sandbox.untried_vips = VipTrials::default().untried(network);
+            }
+            Some(network) if has_table => {
+                let trials = vip_probe::try_vips(sandbox, path, network)
                     .map_err(|error| io_gap(&error, "probe the VIPs"))?;
+                sandbox.untried_vips = trials.untried(network);
+                sandbox.connects_through = trials.failed;
             }
             _ => {}
         }

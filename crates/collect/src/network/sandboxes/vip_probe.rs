@@ -11,7 +11,6 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use swarm_facts::balancer::{FollowedConnections, Sandbox};
 use swarm_facts::container::Connect;
-use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
 /// A VIP passes on all ports, and a task's kernel answers at a closed one. So no program takes part, and its port need not be known.
@@ -23,32 +22,58 @@ const MAX_CLIENTS: usize = 3;
 const MAX_CONNECTS: usize = 128;
 const MAX_CONTAINER_NAMESPACES: usize = 256;
 
-/// Connects to each VIP, and returns the connections that only the load balancer can have lost: the container reaches it, and it
-/// reaches every task of that service. Either of them may have a firewall. The calling thread stays in another namespace.
-pub(super) fn find_silent_vips(
-    sandbox: &Sandbox,
-    path: &Path,
-    network: &Network,
-) -> io::Result<Vec<Connect>> {
-    let mut failed = find_failed_vips(sandbox, path, network)?;
-    if failed.is_empty() || !try_enter(path).unwrap_or(false) {
-        return Ok(Vec::new());
+/// What connections to the VIPs of an overlay have shown.
+#[derive(Default)]
+pub(super) struct VipTrials {
+    pub(super) answered: Vec<IpAddr>,
+    /// One connection for each VIP that stayed silent.
+    pub(super) failed: Vec<Connect>,
+}
+
+impl VipTrials {
+    /// The VIPs with tasks that are neither seen to answer nor to fail.
+    pub(super) fn untried(&self, network: &Network) -> Vec<IpAddr> {
+        let has_failed = |vip: &IpAddr| self.failed.iter().any(|connect| connect.addr == *vip);
+        let servers = network.servers.iter();
+        servers
+            .filter(|server| !server.tasks.is_empty())
+            .map(|server| server.vip)
+            .filter(|vip| !self.answered.contains(vip) && !has_failed(vip))
+            .collect()
+    }
+}
+
+/// Connects to each VIP. A failure counts only if nothing but the load balancer can have lost the connection: the container reaches
+/// it, and it reaches every task of that service. Either of them may have a firewall. The calling thread stays in another namespace.
+pub(super) fn try_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<VipTrials> {
+    let mut trials = try_from_containers(sandbox, path, network)?;
+    if trials.failed.is_empty() {
+        return Ok(trials);
+    }
+    if !try_enter(path).unwrap_or(false) {
+        return Ok(VipTrials::default());
     }
 
     let tasks_behind = |connect: &Connect| {
         let server = network.servers.iter().find(|it| it.vip == connect.addr);
         server.map_or(&[][..], |server| &server.tasks)
     };
-    let to_tasks = failed.iter().flat_map(tasks_behind).take(MAX_CONNECTS);
+    let to_tasks = trials
+        .failed
+        .iter()
+        .flat_map(tasks_behind)
+        .take(MAX_CONNECTS);
     let mut answered = connect_all(to_tasks.copied().map(at_unused_port).collect())?;
     answered.retain(is_answered);
     let has_answered = |task: &IpAddr| answered.iter().any(|connect| connect.addr == *task);
-    failed.retain(|connect| tasks_behind(connect).iter().all(has_answered));
-    Ok(failed)
+    trials
+        .failed
+        .retain(|connect| tasks_behind(connect).iter().all(has_answered));
+    Ok(trials)
 }
 
-/// The VIPs that fail from each container that was tried. One counts only if it reaches the load balancer's own address.
-fn find_failed_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<Vec<Connect>> {
+/// A VIP has failed if it fails from each container that was tried. One counts only if it reaches the load balancer's own address.
+fn try_from_containers(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Result<VipTrials> {
     let servers = &network.servers;
     let interfaces = sandbox.interfaces.iter();
     let own_addr = interfaces
@@ -62,11 +87,11 @@ fn find_failed_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Re
         std::iter::repeat_n(server.vip, server.tasks.len().min(MAX_ATTEMPTS_PER_VIP))
     });
     let mut vips = Vec::from_iter(vips.take(MAX_CONNECTS));
+    let mut trials = VipTrials::default();
     let Some(own_addr) = own_addr.filter(|_| !vips.is_empty()) else {
-        return Ok(Vec::new());
+        return Ok(trials);
     };
 
-    let mut failed = Vec::new();
     for _entered in enter_containers_on(network, path).take(MAX_CLIENTS) {
         let targets = vips.iter().copied().chain([own_addr]);
         let mut connects = connect_all(targets.map(at_unused_port).collect())?;
@@ -74,15 +99,21 @@ fn find_failed_vips(sandbox: &Sandbox, path: &Path, network: &Network) -> io::Re
             continue;
         }
 
-        failed = connects;
-        failed.retain(|connect| !is_answered(connect) && !connect.outcome.is_untested());
+        connects.retain(|connect| !connect.outcome.is_untested());
+        let (answered, mut failed): (Vec<_>, Vec<_>) = connects.into_iter().partition(is_answered);
         failed.dedup_by_key(|connect| connect.addr);
-        vips.retain(|vip| failed.iter().any(|connect| connect.addr == *vip));
+        let has_failed = |vip: &IpAddr| failed.iter().any(|connect| connect.addr == *vip);
+        let answered = answered.iter().map(|connect| connect.addr);
+        trials
+            .answered
+            .extend(answered.filter(|vip| !has_failed(vip)));
+        vips.retain(has_failed);
+        trials.failed = failed;
         if vips.is_empty() {
             break;
         }
     }
-    Ok(failed)
+    Ok(trials)
 }
 
 fn at_unused_port(addr: IpAddr) -> SocketAddr {
@@ -90,7 +121,7 @@ fn at_unused_port(addr: IpAddr) -> SocketAddr {
 }
 
 fn is_answered(connect: &Connect) -> bool {
-    matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. })
+    connect.outcome.is_answered()
 }
 
 /// Follows connections to the services whose backends look wrong. The calling thread stays in the container's namespace.

@@ -133,7 +133,7 @@ async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
 
 /// A refusal is an answer too: the SYN has arrived, and the reset has come back.
 fn is_answer(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Open | Outcome::Refused { .. })
+    outcome.is_answered()
 }
 
 /// Whether this is the namespace that has an overlay's bridge and VXLAN device.

@@ -3,7 +3,7 @@
 use super::inspected::Inspected;
 use crate::Session;
 use std::collections::BTreeSet;
-use swarm_catalogue::{Kind, is_about_member, shows};
+use swarm_catalogue::{ErrorClass, has_error, is_about_member};
 use swarm_facts::GapReason;
 use swarm_facts::app::Program;
 
@@ -58,7 +58,7 @@ pub(super) async fn read_cluster_lines(
 }
 
 fn is_peer_error(line: &str) -> bool {
-    contains_ipv4_address(line) && shows(Kind::PeerUnreached, line)
+    contains_ipv4_address(line) && has_error(ErrorClass::PeerUnreached, line)
 }
 
 fn contains_ipv4_address(line: &str) -> bool {

@@ -25,7 +25,6 @@ use swarm_facts::connection::{
     find_announced_listeners, group_errors_since, loopback_line,
 };
 use swarm_facts::container::{Attachment, HostsFile};
-use swarm_facts::link::Outcome;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{GapReason, NodeId, SignedDuration, TaskState, Timestamp, artifact};
@@ -228,7 +227,7 @@ fn reached_server(probe: &Probe) -> bool {
         && probe
             .connects
             .iter()
-            .all(|connect| matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. }))
+            .all(|connect| connect.outcome.is_answered())
 }
 
 /// Looks for the setting that an error of the client names, in the configs of its servers.

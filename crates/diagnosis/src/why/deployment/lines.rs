@@ -8,7 +8,7 @@ use swarm_model::apps::workload::is_stateful;
 use swarm_model::conditions::Basis;
 use swarm_model::conditions::observe::workload::{rolled_back, unknown_condition};
 use swarm_model::requests::sent_requests;
-use swarm_model::vitals::{Connection, Health, Part, Vital};
+use swarm_model::vitals::{Component, Connection, Health, Vital};
 use swarm_model::{Condition, Finding, Severity};
 
 /// What is said about one service or site.
@@ -44,7 +44,11 @@ impl<'a> AnswerBuilder<'a, '_> {
         let (hop, is_final) = if let Some(rollback) = rolled_back(service, self.ctx) {
             (Hop::new(name, rollback), true)
         } else if matches!(tasks.health, Health::Starting | Health::Broken) {
-            let has_failed = tasks.health == Health::Broken && !patience.may_still_start(service);
+            let is_old = |error: &&Finding| patience.is_of_old_version(error, service);
+            let has_only_old_errors = !errors.is_empty() && errors.iter().all(is_old);
+            let has_failed = tasks.health == Health::Broken
+                && !has_only_old_errors
+                && !patience.may_still_start(service);
             (Hop::new(name, tasks.observation()), has_failed)
         } else if let Some(hop) = broken {
             let may_pass = errors.iter().all(|error| patience.may_pass(error, &vitals));
@@ -69,7 +73,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Whether this is a connection from the client to a database, which fails although no error confirms that it is needed.
     fn misses_database(&self, client: &str, vital: &Vital) -> bool {
-        let Part::Dependency(connection) = &vital.part else {
+        let Component::Dependency(connection) = &vital.part else {
             return false;
         };
         let ends = (connection.client.clone(), connection.target.clone());
@@ -93,7 +97,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let sent = sent_requests(self.ctx);
         let mut lines = Vec::new();
         for vital in self.vitals.iter() {
-            let Part::Site(site) = &vital.part else {
+            let Component::Site(site) = &vital.part else {
                 continue;
             };
             let is_discovered = sent
@@ -148,7 +152,7 @@ fn is_error(finding: &Finding) -> bool {
 
 /// Whether a setting names a server that does not answer, and something suggests that it is in use.
 pub(super) fn is_failed_dependency(vital: &Vital) -> bool {
-    matches!(vital.part, Part::Dependency(_))
+    matches!(vital.part, Component::Dependency(_))
         && !vital.is_unused
         && vital.failed_hops().next().is_some()
 }

@@ -7,17 +7,19 @@ use crate::judge::Diagnosis;
 use crate::why::State;
 use crate::why::connection::server_out_of_service;
 use swarm_facts::connection::request::Reply;
-use swarm_facts::service::{RestartCondition, Service};
-use swarm_facts::{SignedDuration, TaskState};
-use swarm_model::paths::ClientService;
+use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::{SignedDuration, TaskState, UpdateState};
+use swarm_model::paths::RunningWorkload;
 use swarm_model::requests::sent_requests;
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::{Purpose, purpose};
-use swarm_model::vitals::{Health, Part, Vital};
+use swarm_model::vitals::{Component, Health, Vital};
 use swarm_model::{CheckContext, Condition, Finding};
 
 /// How long clients may take to move to new tasks. Traefik reads them every 15 s.
 const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
+/// Replaces [`SWITCH_GRACE`] until the program itself has answered a request, because it may not have opened its port yet.
+const START_GRACE: SignedDuration = SignedDuration::from_secs(60);
 /// Replaces [`SWITCH_GRACE`] while a site answers with 503, by which a program says that it is not ready yet.
 const WARM_UP_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
@@ -28,7 +30,7 @@ pub(super) struct Patience<'a, 'd> {
     survival: SignedDuration,
     /// Whether a deployed service is still starting.
     is_unfinished: bool,
-    /// Whether a deployed service has a task that is younger than [`SWITCH_GRACE`].
+    /// Whether a deployed service has a task that is so young that requests may still fail.
     pub(super) is_switching: bool,
 }
 
@@ -39,13 +41,15 @@ impl<'a, 'd> Patience<'a, 'd> {
         diagnosis: &'d Diagnosis,
         ctx: &'d CheckContext<'a>,
     ) -> Self {
-        let mut replies = sent_requests(ctx).into_iter();
-        let is_warming_up = replies.any(|sent| sent.request.front.reply == Reply::Status(503));
-        let grace = if is_warming_up {
-            WARM_UP_GRACE
-        } else {
-            SWITCH_GRACE
-        };
+        let sent = sent_requests(ctx).into_iter();
+        let graces = sent.map(|sent| match sent.request.front.reply {
+            Reply::Status(503) => WARM_UP_GRACE,
+            // A proxy answers so for a backend that does not listen.
+            Reply::Status(502 | 504) => START_GRACE,
+            Reply::Status(_) => SWITCH_GRACE,
+            _ => START_GRACE,
+        });
+        let grace = graces.max().unwrap_or(START_GRACE);
 
         let mut deployed = deployed.iter();
         Self {
@@ -68,6 +72,21 @@ impl<'a, 'd> Patience<'a, 'd> {
             || self.is_only_slow(service)
     }
 
+    /// Whether an error is about crashes, and none of them is of the version that was deployed.
+    pub(super) fn is_of_old_version(&self, error: &Finding, service: &'a Service) -> bool {
+        let has_ended = |task: &&Task| {
+            matches!(
+                task.state,
+                TaskState::Failed | TaskState::Rejected | TaskState::Complete
+            )
+        };
+        let mut ended = self.ctx.tasks_of(service).filter(has_ended).peekable();
+        error.breaks_any(&[Condition::Running])
+            && ended.peek().is_some()
+            && ended.all(|task| task.template != service.template)
+            && service.update_state() != UpdateState::Paused
+    }
+
     /// Whether an error may pass by itself, although the tasks of the service run.
     pub(super) fn may_pass(&self, error: &Finding, vitals: &[&Vital]) -> bool {
         let may_open_port = vitals
@@ -77,9 +96,7 @@ impl<'a, 'd> Patience<'a, 'd> {
         if error.breaks_any(&[Condition::Running, Condition::Replicas])
             && let Some(failing) = services.find(|service| error.subject == (*service).into())
         {
-            let is_of_old_version = error.breaks_any(&[Condition::Running])
-                && !self.has_crashed_in_this_version(failing);
-            return is_of_old_version || self.may_still_start(failing);
+            return self.is_of_old_version(error, failing) || self.may_still_start(failing);
         }
 
         // A server may still be opening its port.
@@ -103,13 +120,13 @@ impl<'a, 'd> Patience<'a, 'd> {
     pub(super) fn reason_to_wait(
         &self,
         service: &'a Service,
-        workload: Option<&ClientService<'a>>,
+        workload: Option<&RunningWorkload<'a>>,
         vitals: &[&Vital],
     ) -> Option<String> {
         let Self { ctx, diagnosis, .. } = *self;
         let name = &service.name;
         let as_client = vitals.iter().filter(
-            |vital| matches!(&vital.part, Part::Dependency(dependency) if dependency.client == *name),
+            |vital| matches!(&vital.part, Component::Dependency(dependency) if dependency.client == *name),
         );
         if let Some(server) = as_client
             .filter_map(|vital| server_out_of_service(vital, &diagnosis.vitals, ctx))
@@ -226,7 +243,7 @@ impl<'a, 'd> Patience<'a, 'd> {
     fn servers(&self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
         let vitals = self.diagnosis.vitals.iter();
         let names = vitals.filter_map(|vital| match &vital.part {
-            Part::Dependency(to) if to.client == service.name && to.server != service.name => {
+            Component::Dependency(to) if to.client == service.name && to.server != service.name => {
                 Some(&to.server)
             }
             _ => None,

@@ -81,7 +81,7 @@ fn is_wildcard(host: &str) -> bool {
 }
 
 fn is_loopback(host: &str) -> bool {
-    host == "localhost" || host == "::1" || host.starts_with("127.")
+    crate::host_name::is_loopback(host)
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ mod stamp;
 mod syslog;
 
 pub use escape::without_colours;
-pub use fold::{Folder, fold};
+pub use fold::{Folder, first_and_last_of_each_kind, fold};
 pub use merge::merge;
 pub use reader::{Reading, read};
 pub use relevance::without_echoes;

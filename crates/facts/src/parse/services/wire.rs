@@ -78,7 +78,7 @@ pub(super) struct Spec {
     pub(super) networks: Vec<Attachment>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct UpdateConfigSpec {
     #[serde(default, deserialize_with = "or_default")]
@@ -87,6 +87,17 @@ pub(super) struct UpdateConfigSpec {
     pub(super) delay: i64,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) order: String,
+}
+
+/// Without update settings, swarm replaces the tasks one by one.
+impl Default for UpdateConfigSpec {
+    fn default() -> Self {
+        Self {
+            parallelism: 1,
+            delay: 0,
+            order: String::new(),
+        }
+    }
 }
 
 #[derive(Default, Deserialize)]

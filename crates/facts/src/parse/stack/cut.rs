@@ -3,7 +3,7 @@
 //! Without quotes, `: ` turns a list entry into a mapping, and ` #` begins a comment.
 //! For example, `- PASSWORD=ab: cd` has the key `PASSWORD=ab` and the value `cd`.
 
-use super::redact::MARK;
+use super::MARK;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::borrow::Cow;
 use std::ops::Range;

@@ -5,8 +5,8 @@
 //! For example, docker reads `$Def` in the password `abc$Def` as an unset variable. The password becomes the mark `***`, and
 //! [`restore_dollars`] appends a placeholder variable, which tells the checks about the fault without revealing `Def`.
 
+use super::MARK;
 use super::interpolate::{Piece, Reference, is_refused, name_length, split_pieces};
-use super::redact::MARK;
 use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 
 /// The prefixes of password hashes, after their first `$`.

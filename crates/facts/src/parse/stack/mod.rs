@@ -16,6 +16,7 @@ mod redact;
 mod refused;
 mod refused_resources;
 mod rewrite;
+mod scalar;
 mod schema;
 mod service;
 mod values;
@@ -33,6 +34,9 @@ use crate::node::engine::ParseError;
 use schema::Validation;
 use std::collections::BTreeMap;
 use yaml::{Notes, Style, Yaml, YamlValue, error_on_line, parse_with_notes};
+
+/// What stands in a secret's place.
+const MARK: &str = "***";
 
 /// The keys at the top whose values may hold variables.
 const SECTIONS_WITH_VARIABLES: [&str; 5] =

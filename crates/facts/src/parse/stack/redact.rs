@@ -6,6 +6,7 @@
 //! A value is masked as a whole if its key or the flag before it names a secret. Otherwise, secrets are looked for inside the value.
 //! Checks see only the redacted file, so faults such as a stray `$` or a syntax error are then put back.
 
+use super::MARK;
 use super::cut;
 use super::dollars::{IsSet, masked, restore_dollars};
 use super::rewrite::{Level, rewrite_values};
@@ -13,9 +14,6 @@ use super::yaml::{normalise_whitespace, parse as parse_yaml};
 use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 use std::borrow::Cow;
 use swarm_redaction::{is_secret, redact as redact_text};
-
-/// What stands in a secret's place.
-pub(super) const MARK: &str = "***";
 
 /// The compose file without the secrets in it. Keys, lists and line numbers stay as they are.
 ///

@@ -1,6 +1,6 @@
 //! A YAML tree with line numbers. Aliases and merge keys are resolved, within limits on size and depth.
 
-use super::schema::{is_bool, is_number};
+use super::scalar::{is_bool, is_number};
 use crate::compose::stack::{Refused, WithLine};
 use crate::node::engine::ParseError;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};

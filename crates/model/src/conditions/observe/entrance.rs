@@ -4,7 +4,7 @@ use super::Observer;
 use super::workload::{observe_workload, unknown_condition};
 use crate::conditions::{Observation, State};
 use crate::paths::listening::{listening_program, sockets};
-use crate::paths::{ClientService, place_of};
+use crate::paths::{RunningWorkload, place_of};
 use crate::{CheckContext, Condition, Subject};
 use swarm_facts::Host;
 use swarm_facts::connection::request::Url;
@@ -28,7 +28,11 @@ pub fn unpublished_port(number: u16, ctx: &CheckContext<'_>) -> Observation {
             (State::Broken, format!("no service publishes it{hint}"))
         }
     };
-    Observer::of_swarm(ctx.snapshot).reads(Condition::Published, Subject::Cluster, Ok(reading))
+    Observer::of_swarm(ctx.snapshot).observation(
+        Condition::Published,
+        Subject::Cluster,
+        Ok(reading),
+    )
 }
 
 fn describe_listener(host: &Host, number: u16) -> Option<String> {
@@ -76,7 +80,7 @@ type RouteLookup<'a> = Result<Vec<DeclaredRoute<'a>>, &'static str>;
 /// The routes of a proxy that match a URL. If none is known, returns one entry without backends that gives the reason.
 /// The list is empty only if there is no route table and the files of an examined container name no upstream server.
 pub fn declared_routes<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> Vec<DeclaredRoute<'a>> {
@@ -91,7 +95,7 @@ pub fn declared_routes<'a>(
 }
 
 fn find_routes<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {
@@ -111,7 +115,7 @@ fn find_routes<'a>(
 
 fn find_in_table<'a>(
     table: &RouteTable,
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {
@@ -155,7 +159,7 @@ fn find_in_table<'a>(
 }
 
 fn find_in_labels<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {
@@ -175,7 +179,7 @@ fn find_in_labels<'a>(
 
 /// Makes a route of each upstream server that the proxy's files name for the URL's site, or else of those for any site.
 fn find_in_files<'a>(
-    proxy: &ClientService<'a>,
+    proxy: &RunningWorkload<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> RouteLookup<'a> {

@@ -2,7 +2,7 @@
 
 use super::workload::observe_workload;
 use crate::conditions::{Observation, State};
-use crate::paths::ClientService;
+use crate::paths::RunningWorkload;
 use crate::{CheckContext, Condition};
 use swarm_facts::panel::Panel;
 use swarm_facts::service::Service;
@@ -35,7 +35,7 @@ pub fn socket_access(
 }
 
 fn assess_socket(service: &Service, socket_path: &str, ctx: &CheckContext<'_>) -> (State, String) {
-    let container = ClientService::called(&service.name, ctx).and_then(|panel| panel.container);
+    let container = RunningWorkload::called(&service.name, ctx).and_then(|panel| panel.container);
     let Some((container, node)) = container else {
         return (
             State::Unknown,

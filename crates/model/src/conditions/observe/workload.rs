@@ -3,7 +3,7 @@
 use super::Observer;
 use crate::conditions::{Observation, State};
 use crate::paths::listening::{describe_sockets, sockets};
-use crate::paths::{ClientService, stopped_container};
+use crate::paths::{RunningWorkload, stopped_container};
 use crate::phrase::counted;
 use crate::tasks::state::Version;
 use crate::tasks::state::last_error;
@@ -26,7 +26,7 @@ pub(super) fn observe_workload(
     evidence: String,
     ctx: &CheckContext<'_>,
 ) -> Observation {
-    let node = ClientService::called(name, ctx)
+    let node = RunningWorkload::called(name, ctx)
         .and_then(|client_service| client_service.container)
         .map(|(_, node)| node);
     let host = ctx
@@ -35,7 +35,7 @@ pub(super) fn observe_workload(
         .iter()
         .find(|host| Some(&host.name) == node);
     let observer = host.map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
-    observer.reads(condition, Subject::workload(name), Ok((state, evidence)))
+    observer.observation(condition, Subject::workload(name), Ok((state, evidence)))
 }
 
 /// Records that a condition of a workload is unknown, and why.
@@ -49,7 +49,7 @@ pub fn unknown_condition(
 }
 
 /// Observes whether a container runs, for a workload that is not in the service list.
-pub fn container_runs(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Observation {
+pub fn container_runs(client_service: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> Observation {
     match client_service.container {
         Some((_, node)) => observe_workload(
             Condition::Running,
@@ -168,7 +168,7 @@ fn is_unsteady(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
 
 /// Observes from the proxy's access log that some of the requests on the URL's route fail.
 pub fn intermittent_failures(
-    proxy: &ClientService<'_>,
+    proxy: &RunningWorkload<'_>,
     url: &Url,
     ctx: &CheckContext<'_>,
 ) -> Option<Observation> {

@@ -7,10 +7,10 @@ use super::gossip_members::parse_gossip_event;
 use crate::links::extent::{group_paths, subject_and_peers};
 use crate::links::open_port::{Direction, open_port};
 use crate::links::reachability::{Reach, probes_by_peer};
-use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy, Subject};
+use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Headline, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, match_signature};
+use swarm_catalogue::{ErrorClass, match_signature};
 use swarm_facts::gossip_capture::{Gossip, PeerCapture};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::link::Outcome;
@@ -96,8 +96,11 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
         let (subject, peers) = subject_and_peers(host, to, affects_all_peers);
         let (summary, remedy) = if affects_all_peers {
             (
-                format!(
-                    "{port} is blocked between {here} and {peers}, while {here} reaches their {GOSSIP_PORT}/tcp"
+                headline!(
+                    "{port} is blocked between {} and {}, while {} reaches their {GOSSIP_PORT}/tcp",
+                    here,
+                    peers,
+                    here
                 ),
                 open_port(here.clone(), port, Direction::In, host),
             )
@@ -190,25 +193,50 @@ fn is_ruled_out(addr: IpAddr, host: &Host, probed_peers: &[Reach<'_>]) -> bool {
         .is_some_and(|captured| capture.gossip(captured) == Gossip::Proven)
 }
 
-fn summarize_loss(here: &NodeName, to: &NodeName, loss: &UdpLoss<'_>, window_secs: i64) -> String {
+fn summarize_loss(
+    here: &NodeName,
+    to: &NodeName,
+    loss: &UdpLoss<'_>,
+    window_secs: i64,
+) -> Headline {
     let port = Flow::udp(GOSSIP_PORT);
     let while_tcp = format!("while {GOSSIP_PORT}/tcp is open");
-    let blocked = format!("{port} between {here} and {to} is blocked {while_tcp}");
-    let unanswered = format!("datagrams from {here} get no reply");
+    let blocked = headline!("{port} between {} and {} is blocked {while_tcp}", here, to);
+    let unanswered = headline!("datagrams from {} get no reply", here);
 
     match loss.captured.map(|(_, verdict)| verdict) {
-        None => format!(
-            "{blocked} (memberlist logged it {} times in the last {window_secs} s)",
+        None => headline!(
+            "{} (memberlist logged it {} times in the last {window_secs} s)",
+            blocked,
             loss.lines.len()
         ),
         Some(Gossip::Refused) => {
-            format!("{port} from {here} to {to} is rejected with an ICMP error {while_tcp}")
+            headline!(
+                "{port} from {} to {} is rejected with an ICMP error {while_tcp}",
+                here,
+                to
+            )
         }
         Some(Gossip::DeafHere) => {
-            format!("{blocked} (datagrams from {to} arrive, but {here} sends no reply)")
+            headline!(
+                "{} (datagrams from {} arrive, but {} sends no reply)",
+                blocked,
+                to,
+                here
+            )
         }
-        Some(Gossip::Deaf) => format!("{blocked} (datagrams from {to} arrive, but {unanswered})"),
-        Some(_) => format!("{blocked} (no datagram from {to} arrives, and {unanswered})"),
+        Some(Gossip::Deaf) => headline!(
+            "{} (datagrams from {} arrive, but {})",
+            blocked,
+            to,
+            unanswered
+        ),
+        Some(_) => headline!(
+            "{} (no datagram from {} arrives, and {})",
+            blocked,
+            to,
+            unanswered
+        ),
     }
 }
 
@@ -315,7 +343,7 @@ fn is_ongoing(times: &[i64], now: i64) -> bool {
 
 /// The member that is reachable by TCP and not by UDP, if the line says so.
 pub fn member_without_udp(message: &str) -> Option<String> {
-    match_signature(Kind::WithoutUdp, message)?
+    match_signature(ErrorClass::WithoutUdp, message)?
         .value("member")
         .map(str::to_owned)
 }

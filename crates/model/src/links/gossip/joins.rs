@@ -6,7 +6,7 @@ use super::gossip_datagrams::member_without_udp;
 use super::gossip_members;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorClass, has_error};
 use swarm_facts::log::Log;
 use swarm_facts::{Gap, SignedDuration, Sourced, Timestamp};
 
@@ -54,7 +54,7 @@ impl<'a> Joins<'a> {
                 failed_probe_ages.push(age);
             }
             if age <= rejoin_grace.as_secs()
-                && shows(Kind::Refutation, &line.message)
+                && has_error(ErrorClass::Refutation, &line.message)
                 && was_cut_off(&failed_probe_ages, age)
             {
                 joins.refutation_age = Some(age);

@@ -25,11 +25,29 @@ impl<'a> Trace<'a, '_> {
         server: &Server<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<PathFailure<'a>> {
-        let failure = self.failure()?;
         let service = server.service?;
-        let addr = failure
+        let addr = self
+            .failure()?
             .address()
             .filter(|addr| self.is_vacant(*addr, ctx))?;
+        self.still_fails(server, ctx)?
+            .then_some(PathFailure::Gone(service, addr))
+    }
+
+    /// An address that the client may hold on to, if no network was seen that could show whether it is vacant.
+    pub(crate) fn find_doubtful_address(&self, ctx: &CheckContext<'a>) -> Option<IpAddr> {
+        let server = self.server.as_ref()?;
+        let addr = self.failure()?.address()?;
+        let is_doubtful = self.still_fails(server, ctx)?
+            && known_networks(ctx).next().is_none()
+            && Server::behind(&addr.to_string(), self.client_service, ctx).is_none()
+            && self.still_uses_address(addr, server.service?, ctx);
+        is_doubtful.then_some(addr)
+    }
+
+    /// Whether the client still logs errors, although the server's tasks have been running for a while. `None` without a dated error.
+    fn still_fails(&self, server: &Server<'a>, ctx: &CheckContext<'a>) -> Option<bool> {
+        let failure = self.failure()?;
         let failure_age = seconds_since(Some(failure.at?), ctx);
 
         // During an update any client may meet a task that has just ended, so only a later failure counts.
@@ -48,7 +66,7 @@ impl<'a> Trace<'a, '_> {
         let is_repeated = failure.earlier > 0;
         let is_current = failure_age <= MAX_LINE_AGE.as_secs() || (is_nginx && is_repeated);
 
-        (is_after_update && is_current).then_some(PathFailure::Gone(service, addr))
+        Some(is_after_update && is_current)
     }
 
     /// Whether the client really holds on to the address. A failure alone does not show that, because any client may fail

@@ -205,7 +205,7 @@ impl Changes {
                     path: path.clone(),
                     properties: self.file_changes,
                 };
-                vec![edit.making([repair]), update]
+                vec![edit.with_repairs([repair]), update]
             }
             PropertiesSource::Config(config) => vec![self.into_new_config(config, member)],
             PropertiesSource::Variables | PropertiesSource::Unknown => vec![update],
@@ -251,8 +251,8 @@ impl Changes {
             changes: self.service_changes,
         };
         Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
-            .running([command])
-            .offering([repair])
+            .with_commands([command])
+            .with_offered_repairs([repair])
     }
 }
 

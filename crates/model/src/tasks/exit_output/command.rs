@@ -18,7 +18,7 @@ use crate::tasks::mounted_files::{
 };
 use crate::{CheckContext, Effect, Remedy, Step, Target, shell_quote};
 use std::path::Path;
-use swarm_catalogue::Kind;
+use swarm_catalogue::ErrorClass;
 use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::quote::csv_field;
 use swarm_facts::service::{Mount, Service, name_and_tag};
@@ -58,7 +58,7 @@ impl Explained<'_> {
             // The step runs on a particular node. That may be a worker, where `docker service logs` does not work.
             error.step(target)
         } else {
-            error.step(Target::AnyManager).running([logs])
+            error.step(Target::AnyManager).with_commands([logs])
         };
         remedy!("shared/follow-known-error", Target::AnyManager, title)
             .then([step])
@@ -118,7 +118,7 @@ impl Explained<'_> {
                 self.error.remedy(),
                 None,
             )
-            .running(commands);
+            .with_commands(commands);
             return Some(base_remedy.then([step]));
         }
 
@@ -128,12 +128,12 @@ impl Explained<'_> {
 
         // Remedies that change the image or grant access need `has_exited`, because a visitor can make a running program log a line.
         let steps = match self.error.row.kind? {
-            Kind::EarlierImage if has_exited => vec![self.return_to_earlier_image(service)?],
-            Kind::ReadableSecret if has_exited => vec![self.make_secret_readable(service)?],
-            Kind::OwnMount if has_exited => {
+            ErrorClass::EarlierImage if has_exited => vec![self.return_to_earlier_image(service)?],
+            ErrorClass::ReadableSecret if has_exited => vec![self.make_secret_readable(service)?],
+            ErrorClass::OwnMount if has_exited => {
                 return self.change_mount_owner(title, service, services, node, &data_roots);
             }
-            Kind::SocketDenied if has_exited && service.mounts_engine_socket() => {
+            ErrorClass::SocketDenied if has_exited && service.mounts_engine_socket() => {
                 vec![
                     self.error
                         .clone()
@@ -141,10 +141,16 @@ impl Explained<'_> {
                         .step(Target::AnyManager),
                 ]
             }
-            Kind::SwarmProvider => vec![self.update_step(service, with_swarm_provider(service)?)],
-            Kind::NoSpace => vec![self.update_step(service, [self.larger_tmpfs_option(service)?])],
-            Kind::PrivateFile => self.make_file_private(service, services, node, &data_roots)?,
-            Kind::ReadOnly => {
+            ErrorClass::SwarmProvider => {
+                vec![self.update_step(service, with_swarm_provider(service)?)]
+            }
+            ErrorClass::NoSpace => {
+                vec![self.update_step(service, [self.larger_tmpfs_option(service)?])]
+            }
+            ErrorClass::PrivateFile => {
+                self.make_file_private(service, services, node, &data_roots)?
+            }
+            ErrorClass::ReadOnly => {
                 return Some(
                     base_remedy
                         .then([self.advise_writable_mount(service)?])
@@ -253,7 +259,7 @@ impl Explained<'_> {
             node.clone(),
             file = file.under(&file.mount.source)
         )
-        .running([make_private(&file, service)]);
+        .with_commands([make_private(&file, service)]);
         let restart =
             Step::update_by_hand(&service.name, "restart the service", [ServiceChange::Force]);
         Some(vec![restrict.using([file.path]), restart])

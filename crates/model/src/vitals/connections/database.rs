@@ -3,19 +3,19 @@
 //! An idle application logs no failure, so a second fact has to show that the variable is in use. Redis needs more proof, because
 //! frameworks come with a setting for it that many applications never use.
 
-use super::weight::is_too_new;
+use super::new_task::is_too_new;
 use crate::CheckContext;
 use crate::Severity;
 use crate::apps::workload::is_stateful;
 use crate::paths::listening::ListenerMismatch;
 use crate::paths::startup::SET_UP_TIME;
-use crate::paths::{ClientService, PathFailure, Server, Trace, usual_port};
+use crate::paths::{PathFailure, RunningWorkload, Server, Trace, usual_port};
 use swarm_facts::connection::{DATABASE_PORTS, Dependency, Origin, REDIS_PORT};
 use swarm_facts::service::Service;
 
 pub(super) fn database_severity(
     trace: &Trace<'_, '_>,
-    client_services: &[ClientService<'_>],
+    client_services: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
     // `service/crash-loop` explains a client that has just exited with an error.
@@ -82,7 +82,7 @@ fn is_past_startup(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Servic
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.
 fn severity_if_misdirected(
     trace: &Trace<'_, '_>,
-    client_services: &[ClientService<'_>],
+    client_services: &[RunningWorkload<'_>],
 ) -> Option<Severity> {
     let Origin::Variable {
         variable,

@@ -6,7 +6,7 @@
 use crate::conditions::{Basis, State};
 use crate::networks::network_names::network_name;
 use crate::paths::listening::find_listener_mismatch;
-use crate::paths::{ClientService, PathFailure, Server, Trace, summarize_path_failure};
+use crate::paths::{PathFailure, RunningWorkload, Server, Trace, summarize_path_failure};
 use crate::phrase::{counted, format_millis, join_names};
 use crate::vitals::Vital;
 use crate::vitals::balancers::Balancer;
@@ -230,7 +230,7 @@ fn note_vip(
 
 /// Says why no probe was sent from a container of the client.
 pub(super) fn explain_unprobed<'a>(
-    client_service: &ClientService<'a>,
+    client_service: &RunningWorkload<'a>,
     vital: &mut Vital,
     ctx: &CheckContext<'a>,
 ) -> String {

@@ -5,15 +5,18 @@
 
 mod database;
 mod hops;
+mod new_task;
 mod routes;
 mod weight;
 
 pub(super) use hops::note_unexamined_node;
 
 use super::balancers::Balancer;
-use super::{Connection, Health, Part, Vital};
+use super::{Component, Connection, Health, Vital};
 use crate::conditions::observe::Observer;
-use crate::paths::{ClientService, PathFailure, Trace, client_services, summarize_path_failure};
+use crate::paths::{
+    PathFailure, RunningWorkload, Trace, running_workloads, summarize_path_failure,
+};
 use crate::requests::{self, SentRequest};
 use crate::{CheckContext, Severity};
 use swarm_facts::connection::request::Reply;
@@ -35,7 +38,7 @@ impl WeighedConnection {
     /// Traces the connection again, to get the details for a finding.
     pub fn trace<'a, 'c>(
         &self,
-        client_services: &'c [ClientService<'a>],
+        client_services: &'c [RunningWorkload<'a>],
         ctx: &CheckContext<'a>,
     ) -> Option<Trace<'a, 'c>> {
         let client = client_services.get(self.client_index)?;
@@ -46,7 +49,7 @@ impl WeighedConnection {
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let ignore_gap = |_, _| ();
-    let client_services = client_services(ctx, ignore_gap);
+    let client_services = running_workloads(ctx, ignore_gap);
     let mut failed_requests: Vec<SentRequest<'_>> = requests::sent_requests(ctx);
     failed_requests.retain(|sent| {
         matches!(
@@ -96,7 +99,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
 
 /// Whether a dependency gets a vital. Settings name many hosts outside the swarm, so those are skipped without a sign of use.
 fn is_of_interest(
-    client_service: &ClientService<'_>,
+    client_service: &RunningWorkload<'_>,
     dependency: &Dependency,
     ctx: &CheckContext<'_>,
 ) -> bool {
@@ -136,9 +139,9 @@ fn connection_vital<'a>(
         server: trace.target().to_owned(),
     };
     let part = if trace.is_forwarding() {
-        Part::Route(connection)
+        Component::Route(connection)
     } else {
-        Part::Dependency(connection)
+        Component::Dependency(connection)
     };
 
     let host = client_service
@@ -182,6 +185,9 @@ fn conclude_without_fault<'a>(
             Health::NotTried,
             format!("the tasks of {} were not seen", server.name),
         )
+    } else if let Some(addr) = trace.find_doubtful_address(ctx) {
+        let evidence = format!("it logs errors about {addr}, and the networks were not seen");
+        vital.with_health(Health::NotTried, evidence)
     } else if trace.has_connected() {
         vital.with_health(Health::Holds, "a probe connects")
     } else {

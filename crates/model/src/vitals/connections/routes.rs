@@ -4,7 +4,7 @@
 //! is excused while the backend starts or is updated. After that it is an error if it was observed directly and leaves a route
 //! without a working backend, and a warning otherwise.
 
-use super::weight::is_too_new;
+use super::new_task::is_too_new;
 use crate::paths::listening::ListenerMismatch;
 use crate::paths::startup::{SET_UP_TIME, start_time};
 use crate::paths::{PathFailure, Platform, StrayAddress, Trace, stopped_container};

@@ -7,10 +7,10 @@
 //! 3. A failure that still has no severity counts as starting if the server's task is new, and as unclear otherwise.
 
 use super::database::database_severity;
+use super::new_task::is_too_new;
 use super::routes::{RouteVerdict, route_verdict};
 use crate::paths::listening::ListenerMismatch;
-use crate::paths::startup::{SET_UP_TIME, time_to_open};
-use crate::paths::{ClientService, PathFailure, StrayAddress, Trace, is_internal};
+use crate::paths::{PathFailure, RunningWorkload, StrayAddress, Trace, is_internal};
 use crate::requests::SentRequest;
 use crate::tasks::usage::blocking_gauge;
 use crate::{CheckContext, Severity};
@@ -43,7 +43,7 @@ pub(super) fn weigh(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     is_in_question: bool,
-    client_services: &[ClientService<'_>],
+    client_services: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Weight {
     let verdict = route_verdict(trace, fault, ctx);
@@ -71,20 +71,6 @@ pub(super) fn weigh(
     }
 }
 
-/// Whether the task at which the connection fails has not had the time to accept it.
-pub(super) fn is_too_new(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let (task, grace_period) = match fault {
-        PathFailure::Refused(task, mismatch) => {
-            let image = trace.server_service().map_or("", |service| &service.image);
-            let port = trace.dependency.port.unwrap_or_default();
-            (task, time_to_open(image, port, mismatch.as_ref()))
-        }
-        PathFailure::Unanswered(task) => (task, SET_UP_TIME),
-        _ => return false,
-    };
-    task.age.is_some_and(|age| age < grace_period.as_secs())
-}
-
 /// Whether the fault ends by itself once the server opens its port, or once the client tries again.
 pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
     matches!(
@@ -94,7 +80,7 @@ pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
 }
 
 /// Whether this dependency is the best match for the connection that the user asks about.
-pub(super) fn is_asked(client_service: &ClientService<'_>, dependency: &Dependency) -> bool {
+pub(super) fn is_asked(client_service: &RunningWorkload<'_>, dependency: &Dependency) -> bool {
     let asked = client_service
         .dependencies
         .iter()

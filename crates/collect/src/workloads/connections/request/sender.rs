@@ -263,6 +263,7 @@ impl<'s> Sender<'s> {
             is_discovered: occasion == Occasion::Discovered,
             backends: Vec::new(),
             first_backends: Vec::new(),
+            ends_at_login: asked.is_diverted_to_login(&arrival.url),
             routing: None,
             is_held_back: false,
             is_default_site: false,

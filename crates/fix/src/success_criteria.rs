@@ -1,9 +1,9 @@
 //! Judges whether a fix has worked: its problem is gone, the vitals that the problem broke hold again, and no other vital has broken.
 //!
-//! A vital is something that has to work, such as a node, a link between two nodes, a service or a published port. Its [`Part`]
-//! identifies it from one examination to the next. A `Part::Member` is a member of an application's own cluster, such as NiFi.
+//! A vital is something that has to work, such as a node, a link between two nodes, a service or a published port. Its [`Component`]
+//! identifies it from one examination to the next. A `Component::Member` is a member of an application's own cluster, such as NiFi.
 
-use crate::comparison::Comparison;
+use crate::comparison::StateBeforeFix;
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
 use crate::problem::Problem;
@@ -13,7 +13,7 @@ use swarm_diagnosis::judge::{Cause, Diagnosis};
 use swarm_facts::{NodeName, Snapshot};
 use swarm_model::conditions::State;
 use swarm_model::tasks::task_slots::not_replaced;
-use swarm_model::vitals::{Health, Part, Vital};
+use swarm_model::vitals::{Component, Health, Vital};
 use swarm_model::{CheckContext, Severity, Subject};
 
 /// How much longer a fix waits for a swarm that is still starting.
@@ -106,26 +106,26 @@ impl Judgement {
 }
 
 /// The conditions under which a fix counts as successful.
-pub(crate) struct Goal {
+pub(crate) struct SuccessCriteria {
     pub(crate) problem: Problem,
     /// The broken vitals that the problem explains.
-    vitals_to_restore: BTreeSet<Part>,
+    vitals_to_restore: BTreeSet<Component>,
     /// The services that the fix is about or changes. All their vitals count, because a new task or address gives a vital
-    /// a new [`Part`], which `vitals_to_restore` would not have.
+    /// a new [`Component`], which `vitals_to_restore` would not have.
     services: BTreeSet<Subject>,
     /// The vitals that held before the fix.
-    working_before: BTreeSet<Part>,
+    working_before: BTreeSet<Component>,
     /// The other root causes. What they break is not held against this fix.
     other_causes: BTreeSet<Problem>,
     /// The problems of earlier fixes, which have to stay away.
     pub(crate) resolved: BTreeSet<Problem>,
     /// The swarm before the fix, and the parts of it that the fix can affect.
-    pub(crate) comparison: Comparison,
+    pub(crate) comparison: StateBeforeFix,
     /// A clause that names what the fix has unexpectedly lost.
     pub(crate) unexpected_loss: Option<String>,
 }
 
-impl Goal {
+impl SuccessCriteria {
     /// The goal of an interrupted fix, whose earlier examination is lost.
     pub(crate) fn without_vitals(problem: Problem) -> Self {
         Self {
@@ -135,7 +135,7 @@ impl Goal {
             working_before: BTreeSet::new(),
             other_causes: BTreeSet::new(),
             resolved: BTreeSet::new(),
-            comparison: Comparison::default(),
+            comparison: StateBeforeFix::default(),
             unexpected_loss: None,
         }
     }
@@ -183,8 +183,8 @@ impl Goal {
     pub(crate) fn give_up(&mut self, managers: &[String]) {
         let is_lost = |node: &NodeName| managers.iter().any(|lost| lost == node.as_str());
         self.vitals_to_restore.retain(|part| match part {
-            Part::Link { from, to, .. } => !is_lost(from) && !is_lost(to),
-            Part::Node(node) => !is_lost(node),
+            Component::Link { from, to, .. } => !is_lost(from) && !is_lost(to),
+            Component::Node(node) => !is_lost(node),
             _ => true,
         });
     }
@@ -339,21 +339,21 @@ impl Goal {
 
     /// Whether the vital is a cluster member that runs the same program as one that the fix is about.
     fn is_peer_of_target(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Part::Member {
+        let Component::Member {
             program: wanted, ..
         } = vital.part
         else {
             return false;
         };
         after.vitals.iter().any(|other| {
-            matches!(other.part, Part::Member { program, .. } if program == wanted)
+            matches!(other.part, Component::Member { program, .. } if program == wanted)
                 && self.is_target(other)
         })
     }
 
     /// Whether the vital is a port of an unrelated service that a firewall closes on purpose. No probe can show that it works.
     fn is_closed_on_purpose(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Part::Port { port, .. } = vital.part else {
+        let Component::Port { port, .. } = vital.part else {
             return false;
         };
         // A warning about the traffic to this port, rather than an error, is taken as the sign of such a firewall.
@@ -367,7 +367,7 @@ impl Goal {
     pub(crate) fn needs_requests(&self) -> bool {
         self.vitals_to_restore
             .iter()
-            .any(|part| matches!(part, Part::Site(_)))
+            .any(|part| matches!(part, Component::Site(_)))
             || self.problem.check == swarm_checks::service::REQUEST_FAILED.id
     }
 
@@ -402,10 +402,10 @@ impl Goal {
     fn is_unproven(&self, vital: &Vital) -> bool {
         let is_essential = self.vitals_to_restore.contains(&vital.part)
             || (self.is_target(vital)
-                && matches!(vital.part, Part::Service(_) | Part::Member { .. }));
+                && matches!(vital.part, Component::Service(_) | Component::Member { .. }));
         // A worker cannot read the node list to see that it is Ready. So a node needs no proof as long as none of its hops fails.
         let is_node_without_failure =
-            matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
+            matches!(vital.part, Component::Node(_)) && vital.failed_hops().next().is_none();
         is_essential && vital.state() == State::Unknown && !is_node_without_failure
     }
 }
@@ -416,10 +416,10 @@ fn not_enough(vital: &Vital) -> Verification {
 
 /// Whether the vital is a link to a node that is down for another reason.
 fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) -> bool {
-    let Part::Link { to, .. } = &vital.part else {
+    let Component::Link { to, .. } = &vital.part else {
         return false;
     };
-    let Some(node) = before.vitals.get(&Part::Node(to.clone())) else {
+    let Some(node) = before.vitals.get(&Component::Node(to.clone())) else {
         return false;
     };
 
@@ -440,7 +440,7 @@ fn explains(cause: &Cause, vital: &Vital) -> bool {
 
 fn grace_for(vital: &Vital) -> Duration {
     match (vital.health, &vital.part) {
-        (Health::Starting, Part::Member { .. }) => JOINING_GRACE,
+        (Health::Starting, Component::Member { .. }) => JOINING_GRACE,
         (Health::Starting, _) => STARTING_GRACE,
         _ => Duration::ZERO,
     }
@@ -462,7 +462,7 @@ mod tests {
     #[test]
     fn a_finding_that_goes_away_is_no_fix_while_its_vital_is_broken() {
         let mut diagnosis = broken_nifi();
-        let goal = Goal::new(&diagnosis.findings[0], [], &diagnosis);
+        let goal = SuccessCriteria::new(&diagnosis.findings[0], [], &diagnosis);
         assert!(matches!(
             goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
                 .verification,
@@ -506,7 +506,7 @@ mod tests {
     #[test]
     fn a_finding_about_another_object_of_the_same_name_is_another_problem() {
         let mut diagnosis = broken_nifi();
-        let goal = Goal::without_vitals(Problem::of(
+        let goal = SuccessCriteria::without_vitals(Problem::of(
             diagnosis.findings[0].finding.of_object("first"),
         ));
         diagnosis.findings[0].finding.of_object("second");

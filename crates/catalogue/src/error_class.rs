@@ -5,7 +5,7 @@ use serde::Deserialize;
 /// A class of errors that checks treat specially. Words in backticks are placeholders that the matching rows fill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+pub enum ErrorClass {
     /// The host `name` does not resolve.
     Unresolved,
     /// A host does not resolve, and the program does not say which.

@@ -10,7 +10,7 @@ use swarm_model::CheckContext;
 use swarm_model::placement::{has_to_run, satisfies_constraints};
 
 /// A plan, with the facts before it and after it.
-pub struct Outlook<'a> {
+pub struct SimulatedState<'a> {
     /// The facts before the plan.
     pub(crate) ctx: &'a CheckContext<'a>,
     /// Each effect of the plan, with the machine that causes it.
@@ -32,7 +32,7 @@ pub(crate) enum StopReason {
     EngineRestart,
 }
 
-impl<'a> Outlook<'a> {
+impl<'a> SimulatedState<'a> {
     pub fn new(plan: &'a [(Site<'a>, Impact)], ctx: &'a CheckContext<'a>) -> Self {
         let mut outlook = Self {
             ctx,

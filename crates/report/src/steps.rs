@@ -1,9 +1,9 @@
 //! Prints the steps, the losses and the risk of a remedy.
 
-use super::text::sentence;
-use super::writer::{Indent, ReportWriter, Span, Style};
 use std::io;
 use swarm_model::{Remedy, Risk, Step};
+use swarm_terminal::text::sentence;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Writes steps, grouped by the node to run them on.
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {

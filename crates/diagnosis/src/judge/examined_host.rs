@@ -5,12 +5,12 @@ use swarm_facts::bundle::{Bundle, Manifest};
 
 /// One of the hosts that are judged together.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct ExaminedHost {
     pub snapshot: Snapshot,
     pub manifest: Manifest,
 }
 
-impl Member {
+impl ExaminedHost {
     /// Parses a host's bundle, and drops its bytes.
     pub fn of(bundle: Bundle) -> Self {
         let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
@@ -29,7 +29,7 @@ impl Member {
     }
 }
 
-impl From<Bundle> for Member {
+impl From<Bundle> for ExaminedHost {
     fn from(bundle: Bundle) -> Self {
         Self::of(bundle)
     }

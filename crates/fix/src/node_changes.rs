@@ -1,12 +1,12 @@
 //! Describes one node's part in a fix, and plans and applies it on this host.
 
-use crate::comeback;
+use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::Cleared;
+use crate::decision::Approved;
 use crate::error::{FixError, Result};
 use crate::journal::{self, Outcome, failures};
-use crate::ops::{Operation, Planned};
-use crate::sequence::{Heading, Sequence};
+use crate::ops::{Operation, PlannedOperations};
+use crate::sequence::{FixDescription, FixRunner};
 use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
@@ -18,7 +18,7 @@ use swarm_terminal::Console;
 /// The changes that are asked of one node. They can be sent to it over ssh.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Work {
+pub(crate) struct NodeChanges {
     /// Whether this work only prevents the losses of the work that follows.
     pub(crate) is_safeguard: bool,
     /// The receipts of earlier work for the same fix on this node. They stay open until the whole fix is verified.
@@ -65,14 +65,14 @@ pub(crate) struct LocalExecutor<'a> {
 
 impl LocalExecutor<'_> {
     /// Turns work into operations and checks their preconditions, without changing anything.
-    pub(crate) async fn plan(&self, work: &Work) -> Result<Planned> {
+    pub(crate) async fn plan(&self, work: &NodeChanges) -> Result<PlannedOperations> {
         let context = self.context;
         self.ensure_no_interrupted_fix(&work.earlier_receipts)?;
         if let Some(key) = &work.unlock_key {
-            comeback::keep_unlock_key(key, context).await?;
+            after_restart::keep_unlock_key(key, context).await?;
         }
 
-        let mut planned = Planned::with_pins(work.pins.clone());
+        let mut planned = PlannedOperations::with_pins(work.pins.clone());
         planned.further_impacts.clone_from(&work.further_impacts);
         for step in work.host.iter().flat_map(|host| &host.steps) {
             planned.add_step(step, context).await?;
@@ -140,8 +140,8 @@ impl LocalExecutor<'_> {
     /// Applies a plan, and returns the ID of its receipt, which stays open for the verification.
     pub(crate) async fn apply(
         &self,
-        planned: &Cleared<Planned>,
-        heading: Heading,
+        planned: &Approved<PlannedOperations>,
+        heading: FixDescription,
     ) -> Result<String> {
         match self.sequence().begin(heading, planned).await? {
             ControlFlow::Continue(id) => Ok(id),
@@ -153,8 +153,8 @@ impl LocalExecutor<'_> {
         }
     }
 
-    pub(crate) fn sequence(&self) -> Sequence<'_> {
-        Sequence::new(self.context, self.receipts, self.console)
+    pub(crate) fn sequence(&self) -> FixRunner<'_> {
+        FixRunner::new(self.context, self.receipts, self.console)
     }
 }
 

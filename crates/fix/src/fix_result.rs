@@ -5,7 +5,7 @@ use swarm_terminal::exit::ExitCode;
 
 /// How a fix or an undo ended.
 #[derive(Default)]
-pub struct Ended {
+pub struct FixResult {
     /// The diagnosis after the fix. An undo has none.
     pub diagnosis: Option<Diagnosis>,
     /// The closing lines.
@@ -16,7 +16,7 @@ pub struct Ended {
     pub has_verdict: bool,
 }
 
-impl Ended {
+impl FixResult {
     pub(crate) fn without_changes(diagnosis: Diagnosis) -> Self {
         Self {
             diagnosis: Some(diagnosis),

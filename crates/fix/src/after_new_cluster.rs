@@ -46,7 +46,7 @@ impl From<String> for Advice {
 }
 
 /// Prints how the other nodes come back, if this receipt made a new cluster.
-pub(crate) async fn show_aftermath(
+pub(crate) async fn show_way_back(
     record: &Record,
     receipts: &Path,
     context: &FixContext<'_>,

@@ -3,14 +3,14 @@
 //! A [`Vital`] is a measurement, such as the probe of a port. For example, a firewall rule may seem to block 4789/udp, while a ping
 //! over the overlay shows that packets pass.
 
-use super::{Channel, Health, Part, Vital, Vitals};
+use super::{Channel, Component, Health, Vital, Vitals};
 use crate::{CheckContext, Finding};
 use crate::{Condition, Flow, Subject};
 use swarm_facts::NodeName;
 
 /// The failure that a finding infers from a table, a file or a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outage {
+pub enum InferredFailure {
     /// Clients do not get through the routing mesh of a node. `None` means all ports.
     Mesh { node: NodeName, port: Option<Flow> },
     /// Connections to this port of a node end outside the routing mesh. A successful probe does not disprove that, because the socket
@@ -28,7 +28,7 @@ pub enum Outage {
     Service(String),
 }
 
-impl Outage {
+impl InferredFailure {
     /// No port of the routing mesh works on this node.
     pub fn of_mesh(node: &NodeName) -> Self {
         Self::Mesh {
@@ -110,7 +110,7 @@ impl Vitals {
     /// The links for gossip and overlay traffic between the nodes of a client and those of its server.
     /// None of them matters if a probe has got through.
     pub fn links_under(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Vec<&Vital> {
-        let (Part::Dependency(ends) | Part::Route(ends)) = &connection.part else {
+        let (Component::Dependency(ends) | Component::Route(ends)) = &connection.part else {
             return Vec::new();
         };
         if connection.health == Health::Holds || connection.is_unused {
@@ -122,7 +122,7 @@ impl Vitals {
         let connects = |from, to| client_nodes.contains(from) && server_nodes.contains(to);
         self.iter()
             .filter(|link| match &link.part {
-                Part::Link { from, to, channel } => {
+                Component::Link { from, to, channel } => {
                     *channel != Channel::Manager && (connects(from, to) || connects(to, from))
                 }
                 _ => false,
@@ -131,22 +131,22 @@ impl Vitals {
     }
 
     /// The vitals that tested the path of an outage, each with its result on that path.
-    pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
+    pub fn tried_for(&self, outage: &InferredFailure) -> Vec<(&Vital, Health)> {
         match outage {
-            Outage::Mesh { node, port } => self.trials_through_mesh(node, *port),
-            Outage::MeshBypassed { node, port } => {
+            InferredFailure::Mesh { node, port } => self.trials_through_mesh(node, *port),
+            InferredFailure::MeshBypassed { node, port } => {
                 // dockerd's own socket accepts a connection that bypasses the mesh, so only a failed probe says anything.
                 let mut trials = self.trials_through_mesh(node, Some(*port));
                 trials.retain(|(_, health)| *health == Health::Broken);
                 trials
             }
-            Outage::Link {
+            InferredFailure::Link {
                 node,
                 peers,
                 channel,
             } => self.trials_over_link(node, peers, *channel),
-            Outage::Vip { node, service } => self.trials_through_vip(node, service),
-            Outage::Service(name) => {
+            InferredFailure::Vip { node, service } => self.trials_through_vip(node, service),
+            InferredFailure::Service(name) => {
                 Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health)))
             }
         }
@@ -192,7 +192,7 @@ impl Vitals {
         let mut trials = Vec::new();
         let mut has_inbound = false;
         for vital in self.iter() {
-            if let Part::Link { from, to, channel } = &vital.part
+            if let Component::Link { from, to, channel } = &vital.part
                 && *channel == wanted
             {
                 let is_outbound = from == node && is_affected_peer(to);
@@ -222,7 +222,7 @@ impl Vitals {
 fn is_overlay(link: &Vital) -> bool {
     matches!(
         link.part,
-        Part::Link {
+        Component::Link {
             channel: Channel::Overlay,
             ..
         }

@@ -1,0 +1,150 @@
+//! Makes the diagnosis of a file, with the same policy and root causes as that of a node.
+
+use crate::judge::{Diagnosis, ExaminedHost, Extent, run_checks};
+use crate::policy::Policy;
+use swarm_facts::artifact::Artifact;
+use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
+use swarm_facts::{FactGroup, GapReason, Timestamp, Vantage};
+use swarm_model::{Check, CheckContext, Findings, Meta, Step, Target};
+
+/// Adds the diagnosis of one more file.
+pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
+    if let (Extent::Files(paths), Extent::Files(more)) = (&mut combined.extent, next.extent) {
+        paths.extend(more);
+    }
+
+    for verdict in next.verdicts {
+        match combined
+            .verdicts
+            .iter_mut()
+            .find(|earlier| earlier.check == verdict.check)
+        {
+            Some(earlier) => {
+                earlier.status = earlier.status.max(verdict.status);
+                earlier.unknown.extend(verdict.unknown);
+            }
+            None => combined.verdicts.push(verdict),
+        }
+    }
+    for note in next.notes {
+        if !combined.notes.contains(&note) {
+            combined.notes.push(note);
+        }
+    }
+
+    combined.findings.extend(next.findings);
+    combined
+        .findings
+        .sort_by_key(|cause| std::cmp::Reverse(cause.severity()));
+    combined.ignored.extend(next.ignored);
+    combined.collected.extend(next.collected);
+    combined
+}
+
+/// A bundle without facts.
+pub(crate) fn blank(host: &str, taken: Timestamp) -> Bundle {
+    let entry = |need, artifact: &str, status| bundle::Entry {
+        need,
+        artifact: artifact.to_owned(),
+        origin: String::new(),
+        status,
+        written: None,
+        took_us: 0,
+    };
+    let unseen = ArtifactStatus::Failed {
+        why: GapReason::NotApplicable {
+            reason: "only a text is known".into(),
+        },
+    };
+    let manifest = Manifest {
+        schema: bundle::SCHEMA.into(),
+        tool: String::new(),
+        host: host.into(),
+        taken,
+        took_ms: 0,
+        utc_offset_seconds: 0,
+        unprivileged: false,
+        root: Some("the text".into()),
+        entries: FactGroup::ALL
+            .iter()
+            .map(|need| entry(*need, need.name(), unseen.clone()))
+            .collect(),
+    };
+    Bundle {
+        manifest,
+        artifacts: Default::default(),
+    }
+}
+
+/// A bundle whose only fact is this file. Its path stands for the host.
+pub(crate) fn bundle_with<A: Artifact>(path: &str, content: Vec<u8>, taken: Timestamp) -> Bundle {
+    let mut bundle = blank(path, taken);
+    bundle
+        .manifest
+        .entries
+        .retain(|entry| entry.need != A::NEED);
+    bundle.put_answer::<A>(path, swarm_facts::redact::redacted(A::PATH, content));
+    bundle
+}
+
+/// Runs checks on the bundle of a file. `scope` says what they look for, and what they cannot see.
+pub(crate) fn judge_file<'c>(
+    path: &str,
+    mut bundle: Bundle,
+    checks: impl Iterator<Item = &'c dyn Check>,
+    scope: &str,
+    policy: &Policy,
+) -> Diagnosis {
+    bundle.set_vantage(Vantage::File);
+    let ExaminedHost { snapshot, manifest } = ExaminedHost::collected(bundle);
+
+    let mut diagnosis = run_checks(checks, &snapshot, &manifest, policy);
+    diagnosis.extent = Extent::Files(vec![path.to_owned()]);
+    diagnosis
+        .notes
+        .push(format!("{path} was checked for {scope}"));
+    address_edits_to_this_host(&mut diagnosis, path);
+    diagnosis
+}
+
+/// The file stands for a host in its bundle, but a step cannot be carried out "on" a file.
+fn address_edits_to_this_host(diagnosis: &mut Diagnosis, path: &str) {
+    let causes = diagnosis.findings.iter_mut();
+    let remedies = causes.filter_map(|cause| cause.finding.remedy.as_mut());
+    for step in remedies.flat_map(|remedy| &mut remedy.steps) {
+        let node = match step {
+            Step::EditJson { node, .. } | Step::RepairJson { node, .. } => node,
+            Step::Manual(instruction) | Step::Alternative(instruction) => &mut instruction.node,
+            _ => continue,
+        };
+        if *node == Target::Node(path.into()) {
+            *node = Target::Described("this host");
+        }
+    }
+}
+
+/// Applies the user's policy to findings that needed no bundle.
+pub(crate) fn judge_results(
+    path: &str,
+    results: Vec<Findings<'static>>,
+    scope: &str,
+    policy: &Policy,
+) -> Diagnosis {
+    let finished: Vec<Finished> = results.into_iter().map(Finished).collect();
+    let checks = finished.iter().map(|check| check as &dyn Check);
+    judge_file(path, blank(path, Timestamp::now()), checks, scope, policy)
+}
+
+/// A check that has run already.
+struct Finished(Findings<'static>);
+
+impl Check for Finished {
+    fn meta(&self) -> &Meta {
+        self.0.meta
+    }
+
+    fn judge(&self, _: &CheckContext<'_>, out: &mut Findings<'_>) {
+        out.found.clone_from(&self.0.found);
+        out.unknown.clone_from(&self.0.unknown);
+    }
+}

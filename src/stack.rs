@@ -1,0 +1,84 @@
+//! Judges the files of a stack apart from a swarm.
+
+use crate::cli;
+use std::collections::BTreeSet;
+use std::path::Path;
+use swarm_collect::StackFile;
+use swarm_diagnosis::diagnose_snapshot;
+use swarm_diagnosis::judge::{Diagnosis, ExaminedHost, Extent};
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::{self, ExtraFacts};
+use swarm_facts::bundle::Manifest;
+use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
+use swarm_terminal::error::ExpectedError;
+
+/// Runs only the checks of stack files. `selected_by` tells the reader of the report why the others are skipped.
+pub(crate) fn judge_stack(
+    snapshot: &Snapshot,
+    manifest: &Manifest,
+    policy: &Policy,
+    selected_by: &str,
+) -> Result<Diagnosis, ExpectedError> {
+    let only_stack = policy.clone().asking_only("stack", selected_by)?;
+    let mut diagnosis = diagnose_snapshot(snapshot, manifest, &only_stack);
+
+    let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
+    if !rules.is_empty() {
+        diagnosis.notes.push(format!(
+            "rules judge a running swarm, so these did not run: {}",
+            rules.join(", ")
+        ));
+    }
+    Ok(diagnosis)
+}
+
+/// Examines the files of a stack without an engine.
+pub(crate) async fn examine_offline(
+    stack: StackFile,
+    save: Option<&Path>,
+    policy: &Policy,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    let paths = stack
+        .all()
+        .map(|(path, _)| path.display().to_string())
+        .collect();
+    let asked = ExtraFacts {
+        stack: Some(stack),
+        ..ExtraFacts::default()
+    };
+    let bundle = request::collect(&cli::Source::default(), policy, asked).await?;
+    if let Some(path) = save {
+        swarm_bundle::write(&bundle, path)?;
+    }
+
+    let ExaminedHost { snapshot, manifest } = ExaminedHost::collected(bundle);
+    let policy = policy.clone().covering(cli::Coverage::default());
+    let mut diagnosis = judge_stack(&snapshot, &manifest, &policy, "--offline")?;
+    diagnosis.extent = Extent::Files(paths);
+    diagnosis.header.vantage = Vantage::File;
+
+    // Replace the general note about the selected checks by one that says what `--offline` leaves out.
+    diagnosis
+        .notes
+        .retain(|note| Some(note) != diagnosis.selection.as_ref());
+    diagnosis
+        .notes
+        .push("nodes, ports in use and external resources are not checked offline".into());
+    note_unread(&mut diagnosis);
+    Ok((snapshot, diagnosis))
+}
+
+/// Notes what a stack needs and this host cannot see, such as a folder on another node.
+pub(crate) fn note_unread(diagnosis: &mut Diagnosis) {
+    let mut unread = BTreeSet::new();
+    for verdict in &diagnosis.verdicts {
+        for (_, gap) in &verdict.unknown {
+            if gap.source.need == FactGroup::Stack
+                && let GapReason::NotAsked { reason } = &gap.why
+            {
+                unread.insert(reason.clone());
+            }
+        }
+    }
+    diagnosis.notes.extend(unread);
+}
