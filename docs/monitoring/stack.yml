@@ -1,6 +1,6 @@
 # `swarm-doctor serve` on port 9787 of every node:
 #
-#   IMAGE=registry.example/swarm-doctor:1.2.0 docker stack deploy -c stack.yml doctor
+#   IMAGE=registry.example/swarm-doctor:1.3.0 docker stack deploy -c stack.yml doctor
 #
 # A service cannot see the processes of its host (moby#24862), so each task starts a container that can, and passes signals on to it.
 # That container is root on its node. The report describes the swarm in detail: allow the port for your monitoring only.
@@ -13,7 +13,7 @@ services:
       - |
         docker rm --force swarm-doctor-serve 2>/dev/null
         exec docker run --rm --name swarm-doctor-serve --privileged --pid host --network host \
-          ${IMAGE:-swarm-doctor:1.2.0} serve --address 0.0.0.0:9787
+          ${IMAGE:-swarm-doctor:1.3.0} serve --address 0.0.0.0:9787
     volumes:
       - /var/run/docker.sock:/var/run/docker.sock
     networks: [host]
