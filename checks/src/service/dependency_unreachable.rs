@@ -1,5 +1,6 @@
 mod routes;
 
+use super::cause::lost_packet::{Reason, find_reason};
 use super::cause::port_setting;
 use std::collections::BTreeMap;
 use swarm_facts::Host;
@@ -139,7 +140,16 @@ fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (
 
 /// Adds what is known beyond the broken hop: where packets end, the setting with the port, and the route.
 fn add_details(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
-    super::lost_packet::add_reason(finding, trace, ctx);
+    match find_reason(trace, ctx) {
+        Some(Reason::AtServer { symptom, cause }) => cause.complete(finding.restate(symptom)),
+        Some(Reason::OnTheWay { cause, path }) => {
+            finding.add_clauses(cause.clauses).with_all(path);
+            if cause.is_reason {
+                finding.remedy(cause.remedy);
+            }
+        }
+        None => {}
+    }
     if let Some(PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports)))) = &trace.fault
         && let Some(server) = trace.server.as_ref().and_then(|server| server.service)
     {

@@ -16,8 +16,8 @@ use swarm_model::firewall::rule_owner::{removal_command, render_rule};
 use swarm_model::links::detour::Detour;
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Trace};
-use swarm_model::{CheckContext, Evidence, Finding, Target, shell_quote};
+use swarm_model::paths::{Instance, PathFailure, Trace};
+use swarm_model::{CheckContext, Evidence, Target, shell_quote};
 
 /// An obstacle that one command removes.
 struct Removable {
@@ -35,74 +35,67 @@ pub fn all_losses<'a>(
         .flat_map(|host| host.losses.items().iter().map(move |loss| (host, loss)))
 }
 
-/// Adds to the finding for a failed connection where its packets end, or what keeps the server from accepting it.
-pub(in crate::service) fn add_reason(
-    finding: &mut Finding,
+/// Why a connection fails, beyond the hop at which it breaks.
+pub(in crate::service) enum Reason {
+    /// The server does not take it. The broken hop is only an effect, so `symptom` says no more than what the client sees.
+    AtServer { symptom: String, cause: Cause },
+    /// Its packets are lost. `path` shows how far a probe got.
+    OnTheWay {
+        cause: Cause,
+        path: Option<Evidence>,
+    },
+}
+
+/// Finds where the packets of a failed connection end, or what keeps the server from accepting it.
+pub(in crate::service) fn find_reason(
     trace: &Trace<'_, '_>,
     ctx: &CheckContext<'_>,
-) {
-    // A server that listens on no port may be held up by one of its limits.
-    if let (Some(PathFailure::Refused(_, Some(ListenerMismatch::Silent))), Some(server)) =
-        (&trace.fault, &trace.server)
-        && let Some(lead) = blocking_limit(server.name, ctx)
-    {
-        finding.restate(format!(
-            "{} cannot connect to {}",
-            trace.client_service.name, trace.dependency
-        ));
-        return lead.complete(finding);
+) -> Option<Reason> {
+    let (client, target) = (trace.client_service.name, trace.dependency);
+    match trace.fault.as_ref()? {
+        // A server that listens on no port may be held up by one of its limits.
+        PathFailure::Refused(_, Some(ListenerMismatch::Silent)) => Some(Reason::AtServer {
+            cause: blocking_limit(trace.server.as_ref()?.name, ctx)?,
+            symptom: format!("{client} cannot connect to {target}"),
+        }),
+        PathFailure::Unanswered(task) => match find_cause_at_server(trace, task, ctx) {
+            Some(cause) => Some(Reason::AtServer {
+                symptom: format!("{client} gets no answer from {target}"),
+                cause,
+            }),
+            None => find_place_of_loss(trace, ctx),
+        },
+        PathFailure::Vip => find_place_of_loss(trace, ctx),
+        PathFailure::Outside(Some(_)) => {
+            find_detour(trace, ctx).or_else(|| find_place_of_loss(trace, ctx))
+        }
+        _ => None,
     }
+}
 
-    let got_no_answer = matches!(
-        trace.fault,
-        Some(PathFailure::Unanswered(_) | PathFailure::Vip | PathFailure::Outside(Some(_)))
-    );
-    if !got_no_answer {
-        return;
-    }
-
-    if let Some(lead) = find_reason_at_server(trace, ctx) {
-        finding.restate(format!(
-            "{} gets no answer from {}",
-            trace.client_service.name, trace.dependency
-        ));
-        return lead.complete(finding);
-    }
-
-    // A route of the client's node may lead away from a host outside the swarm.
-    if let Some(PathFailure::Outside(_)) = trace.fault
-        && let Some(host) = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .find(|host| trace.client_service.node().is(&host.name))
-        && let Some(detour) = trace
-            .connects()
-            .find_map(|probe| Detour::to(probe.addr, host))
-    {
-        finding.also_say(detour.cause);
-        finding.remedy(detour.remedy);
-        return;
-    }
-
-    add_place_of_loss(finding, trace, ctx);
+/// A route of the client's node may lead away from a host outside the swarm.
+fn find_detour(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Reason> {
+    let mut hosts = ctx.snapshot.hosts.iter();
+    let host = hosts.find(|host| trace.client_service.node().is(&host.name))?;
+    let detour = trace
+        .connects()
+        .find_map(|probe| Detour::to(probe.addr, host))?;
+    Some(Reason::OnTheWay {
+        cause: Cause::reason([Clause::Also(detour.cause)], detour.remedy),
+        path: None,
+    })
 }
 
 /// Prefers a loss whose obstacle is known.
-fn add_place_of_loss(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
-    let best = all_losses(ctx)
+fn find_place_of_loss(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Reason> {
+    let (cause, host, loss) = all_losses(ctx)
         .filter(|(_, loss)| is_on_connection(loss, trace))
         .map(|(host, loss)| (explain_loss(host, loss, ctx), host, loss))
-        .max_by_key(|(lead, ..)| lead.is_reason);
-    let Some((lead, host, loss)) = best else {
-        return;
-    };
-
-    finding.add_clauses(lead.clauses);
-    finding.with_all(path_evidence(host, loss));
-    if lead.is_reason {
-        finding.remedy(lead.remedy);
-    }
+        .max_by_key(|(cause, ..)| cause.is_reason)?;
+    Some(Reason::OnTheWay {
+        cause,
+        path: path_evidence(host, loss),
+    })
 }
 
 /// Whether the lost probe went to an address of this connection, and did not start in a task of another service.
@@ -117,13 +110,13 @@ fn is_on_connection(loss: &Loss, trace: &Trace<'_, '_>) -> bool {
         .any(|connect| connect.addr == loss.target.ip())
 }
 
-/// A reason that lies with the server, and not with the network on the way.
-fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Cause> {
+/// Why a task of the server does not answer, if that is not the network's fault.
+fn find_cause_at_server(
+    trace: &Trace<'_, '_>,
+    task: &Instance<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<Cause> {
     let server = trace.server.as_ref()?.name;
-    let Some(PathFailure::Unanswered(task)) = &trace.fault else {
-        return None;
-    };
-
     let client = trace
         .client_service
         .service

@@ -9,7 +9,7 @@ use super::remedy::{
 };
 use super::{Instance, PathFailure, Trace};
 use crate::remedies::app_naming::name_like_sibling;
-use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
+use crate::{CheckContext, Clause, Condition, Confidence, Evidence, Finding, Findings, Subject};
 use swarm_facts::TaskState;
 use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
@@ -26,11 +26,12 @@ pub fn report_path_failure<'f>(
     let client = trace.client_service;
     let finding = out.report(
         choose_subject(trace, fault),
-        summary_with_hints(trace, fault, ctx),
+        summarize_path_failure(trace, fault, ctx),
         client.evidence(describe_origin(trace)),
     );
     finding.hops = hops_until_failure(trace, fault);
     finding
+        .add_clauses(hints_at_settings(trace, fault))
         .also_affects(Subject::workload(client.name))
         .on_nodes(client.log_source.map(|(_, node)| node.clone()))
         .with_all(client_evidence(trace));
@@ -64,22 +65,20 @@ fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
     }
 }
 
-fn summary_with_hints(
-    trace: &Trace<'_, '_>,
-    fault: &PathFailure<'_>,
-    ctx: &CheckContext<'_>,
-) -> String {
-    let mut text = summarize_path_failure(trace, fault, ctx);
+fn hints_at_settings(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Clause> {
+    let mut hints = Vec::new();
     if let Some(setting) = doubted_setting(trace, fault) {
-        text += &format!(" (see {setting})");
+        hints.push(Clause::Aside(format!("see {setting}")));
     }
     if let Origin::Variable { variable, .. } = &trace.dependency.origin
         && let Some(service) = trace.client_service.service
         && service.duplicate_variables.contains(variable)
     {
-        text += &format!("; {variable} is set more than once, and the last value wins");
+        hints.push(Clause::Also(format!(
+            "{variable} is set more than once, and the last value wins"
+        )));
     }
-    text
+    hints
 }
 
 /// Quotes the client's own error, and the results of the lookup and the probes from inside it.
