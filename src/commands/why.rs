@@ -59,7 +59,7 @@ async fn answer_question(
         for finding in &interrupted.found {
             notice(&format!(
                 "{}; `swarm-doctor run --fix` completes it or rolls it back",
-                finding.summary
+                finding.draft()
             ));
         }
     }

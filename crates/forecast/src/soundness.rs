@@ -103,7 +103,7 @@ fn add_start_errors(
         let mut loss = Loss::new(
             kind,
             name,
-            format!("{lead} ({}): {}", finding.check, finding.summary),
+            format!("{lead} ({}): {}", finding.check, finding.draft()),
         );
         loss.finding = Some(Box::new(finding));
         forecast.add(loss);

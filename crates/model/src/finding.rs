@@ -67,7 +67,7 @@ pub struct Finding {
     pub subject: Subject,
     /// One sentence that names the object and its values. Advice belongs in the remedy.
     ///
-    /// It is written from a headline and clauses, and is only for showing.
+    /// It is only for showing. The diagnosis writes it last; until then it has the words that [`Findings::report`] was given.
     pub summary: String,
     /// Never empty, because [`Findings::report`] demands the first piece.
     pub evidence: Vec<Evidence>,
@@ -86,6 +86,8 @@ pub struct Finding {
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
     pub(crate) sentence: sentence::Sentence,
+    /// What the library has put into `summary`, which tells whether a program has changed that.
+    own_summary: String,
     /// Whether the cause of the subject's failure was searched for.
     #[doc(hidden)]
     pub is_searched: bool,
@@ -303,8 +305,8 @@ impl Finding {
         self
     }
 
-    /// Moves the guess at the cause into the summary.
-    pub fn reveal_suspicion(&mut self) {
+    /// Makes the guess at the cause a clause.
+    pub(crate) fn state_suspicion(&mut self) {
         if let Some(guess) = self.suspicion.take() {
             self.also_say(guess);
         }

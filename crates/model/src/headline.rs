@@ -49,10 +49,14 @@ impl Headline {
 
     /// `a, b, c`.
     pub fn names(names: impl IntoIterator<Item: fmt::Display>) -> Self {
-        let names = names.into_iter().map(Self::name);
-        names
-            .reduce(|list, next| headline!("{}, {}", list, next))
-            .unwrap_or_default()
+        let mut list = Self::default();
+        for name in names {
+            if !list.0.is_empty() {
+                list.push_words(", ");
+            }
+            list.push(Self::name(name));
+        }
+        list
     }
 
     /// Takes a container's name, a firewall rule or other text of the system, and marks its IDs.

@@ -41,6 +41,22 @@ impl crate::Finding {
     pub fn rests_on(&mut self, condition: Condition) -> &mut Self {
         self.may_be_caused_by(condition)
     }
+
+    #[doc(hidden)]
+    pub fn reveal_suspicion(&mut self) {
+        self.state_suspicion();
+        self.write_summary();
+    }
+
+    #[doc(hidden)]
+    pub fn withhold(
+        &mut self,
+        withheld: &swarm_facts::hidden::Withheld,
+        snapshot: &swarm_facts::Snapshot,
+    ) {
+        self.mask_secrets(withheld, snapshot);
+        self.write_summary();
+    }
 }
 
 #[doc(hidden)]

@@ -9,7 +9,8 @@ use swarm_facts::{GapReason, Snapshot};
 
 impl Finding {
     /// Masks the withheld words in all texts. The values that `--fix` writes stay intact.
-    pub fn withhold(&mut self, withheld: &Withheld, snapshot: &Snapshot) {
+    #[doc(hidden)]
+    pub fn mask_secrets(&mut self, withheld: &Withheld, snapshot: &Snapshot) {
         let mask = |text: &mut String| *text = withheld.mask(text);
 
         self.mask_sentence(mask);

@@ -253,7 +253,7 @@ fn a_refused_unit_stands_in_the_way_of_a_reboot() {
     let mut out = Findings::new(check.meta());
     check.judge(&CheckContext::new(&snapshot), &mut out);
     assert!(
-        out.found[0].summary.contains("two ExecStart="),
+        out.found[0].draft().contains("two ExecStart="),
         "{:?}",
         out.found
     );

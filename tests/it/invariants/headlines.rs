@@ -55,11 +55,28 @@ fn the_ids_of_tasks_and_the_handles_of_rules_are_marked() {
 }
 
 #[test]
+fn nothing_is_added_to_a_finding_after_its_summary_is_written() {
+    assert_all_findings(|finding| finding.draft() == finding.summary);
+}
+
+#[test]
+fn clauses_reach_the_summary_only_when_it_is_written() {
+    let diagnosis = swarm_support::sample::rich();
+    let mut finding = diagnosis.findings[0].finding.clone();
+    let written = finding.summary.clone();
+    finding.restate("web fails").also_say("db is down");
+    assert_eq!(finding.summary, written);
+    finding.write_summary();
+    assert_eq!(finding.summary, "web fails; db is down");
+}
+
+#[test]
 fn a_summary_that_a_program_has_set_is_the_one_that_counts() {
     let diagnosis = swarm_support::sample::rich();
     let mut finding = diagnosis.findings[0].finding.clone();
     finding.summary = "other words".to_owned();
-    finding.also_say("and more");
+    assert_eq!(finding.wording().text(), "other words");
+    finding.suspect("and more".to_owned()).reveal_suspicion();
     assert_eq!(finding.summary, "other words; and more");
     assert_eq!(finding.wording().text(), finding.summary);
 }

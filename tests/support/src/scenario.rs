@@ -83,6 +83,10 @@ impl Scenario {
             let mut findings = Findings::new(&check.meta);
             check.judge(&CheckContext::new(self.snapshot()), &mut findings);
             findings
+                .found
+                .iter_mut()
+                .for_each(swarm_model::Finding::write_summary);
+            findings
         })
     }
 }

@@ -240,7 +240,7 @@ fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
 
 /// Turns a finding into an answer. The remedy ends before the first step that is too risky to base on a text alone.
 pub(super) fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
-    answer_with_summary(finding, finding.summary.clone(), entry)
+    answer_with_summary(finding, finding.draft(), entry)
 }
 
 fn answer_with_summary(finding: &Finding, summary: String, entry: &Entry) -> ExplainedError {

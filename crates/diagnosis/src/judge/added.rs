@@ -24,7 +24,8 @@ impl Diagnosis {
         ));
 
         // Each finding is inserted at the front of its severity, so going backwards keeps their order.
-        for (finding, excuse) in out.found.into_iter().zip(excuses).rev() {
+        for (mut finding, excuse) in out.found.into_iter().zip(excuses).rev() {
+            finding.write_summary();
             match excuse {
                 Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
                 None => {

@@ -103,7 +103,7 @@ pub(super) fn conclude(
     // Adapt the findings to this swarm, and take its secrets out of them.
     adapt_to_swarm(&mut found, &vitals, ctx);
     for finding in &mut found {
-        finding.withhold(&secret_words, snapshot);
+        finding.mask_secrets(&secret_words, snapshot);
     }
 
     // Decide which findings count.
@@ -142,6 +142,14 @@ pub(super) fn conclude(
         .first_mut()
         .and_then(|first| super::upgrades::mention(first, snapshot));
 
+    // Nothing more is added to a finding, so its sentence can be written.
+    for cause in &mut causes {
+        cause.finding.write_summary();
+        cause
+            .consequences
+            .iter_mut()
+            .for_each(Finding::write_summary);
+    }
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
 
     // Each selected check gets a verdict. If the user has named a topic, so does any other check with a reported finding.
@@ -342,8 +350,9 @@ pub(super) fn verdict<'f>(
 
 fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<IgnoreReason>>) -> Vec<Ignored> {
     let mut ignored = Vec::new();
-    for (finding, reason) in found.into_iter().zip(reasons) {
+    for (mut finding, reason) in found.into_iter().zip(reasons) {
         if let Some(excuse) = reason {
+            finding.write_summary();
             ignored.push(Ignored { finding, excuse });
         }
     }

@@ -161,7 +161,8 @@ pub(super) fn find_outage_elsewhere(
         })?;
         let reason = format!(
             "{}; `swarm-doctor run {}` on {node} shows whether that is the reason",
-            finding.summary, topic.name
+            finding.draft(),
+            topic.name
         );
         (is_unexplained && !ctx.is_examined(node)).then(|| open_question(FactGroup::Probes, reason))
     })

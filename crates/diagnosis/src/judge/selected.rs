@@ -31,7 +31,7 @@ pub(super) fn keep_selected(
 
         let is_kept = cause.findings().any(is_asked);
         if !is_kept && cause.severity() == Severity::Error {
-            omitted_outage.get_or_insert_with(|| cause.finding.summary.clone());
+            omitted_outage.get_or_insert_with(|| cause.finding.draft());
         }
         cause.consequences.retain(is_asked);
         is_kept

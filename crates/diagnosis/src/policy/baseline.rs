@@ -118,7 +118,7 @@ impl Baseline {
         let mut matches = Vec::new();
         for finding in found {
             matches.push(take_first(&mut unmatched, |entry| {
-                entry.is_same_problem(finding) && entry.summary == finding.summary
+                entry.is_same_problem(finding) && entry.summary == finding.draft()
             }));
         }
         for (finding, matched) in found.iter().zip(&mut matches) {

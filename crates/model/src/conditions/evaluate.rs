@@ -106,7 +106,7 @@ impl<'m> ConditionModel<'m> {
             object: None,
             state: State::Broken,
             basis: Basis::Finding,
-            evidence: finding.summary.clone(),
+            evidence: finding.draft(),
             vantage: finding.vantage.clone().unwrap_or(vantage),
             at: finding.last_logged().unwrap_or(at),
         }

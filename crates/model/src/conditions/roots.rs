@@ -102,7 +102,7 @@ impl<'a> CheckOrder<'a> {
             Reverse((finding.severity, finding.confidence)),
             self.position_of(finding),
             finding.subject.clone(),
-            finding.summary.clone(),
+            finding.sentence.clone(),
         )
     }
 }
@@ -135,7 +135,7 @@ impl ConditionModel<'_> {
 
             let root = &mut cause.finding;
             // No other finding explains a root cause, so its own guess is shown. A possible hidden cause lowers its confidence.
-            root.reveal_suspicion();
+            root.state_suspicion();
             root.unsettled = self.hint_at_hidden_cause(root);
             if root.unsettled.is_some() {
                 root.confidence = root.confidence.min(Confidence::Medium);

@@ -29,14 +29,15 @@ impl<'a> Findings<'a> {
         summary: impl Into<Headline>,
         first: Evidence,
     ) -> &mut Finding {
-        let sentence = Sentence::new(summary.into());
+        let headline: Headline = summary.into();
         let index = self.found.len();
         self.found.push(Finding {
             check: self.meta.id.clone(),
             severity: self.meta.severity,
             confidence: Confidence::High,
             subject: subject.into(),
-            summary: sentence.write().text(),
+            summary: headline.text(),
+            own_summary: headline.text(),
             known_error: None,
             evidence: vec![first],
             also_affected: Vec::new(),
@@ -65,7 +66,7 @@ impl<'a> Findings<'a> {
             leads: Vec::new(),
             working: Vec::new(),
             suspicion: None,
-            sentence,
+            sentence: Sentence::new(headline),
             is_searched: false,
             hops: Vec::new(),
         });

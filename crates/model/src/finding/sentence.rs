@@ -1,4 +1,6 @@
-//! Writes the summary of a finding from its headline and its clauses. Nothing else puts a summary together.
+//! The headline and the clauses of a finding, and the summary that is written from them.
+//!
+//! Checks, explainers and the ranking only collect these parts. The diagnosis then calls [`Finding::write_summary`] once.
 
 use super::{Finding, Subject};
 use crate::phrase::because;
@@ -6,7 +8,7 @@ use crate::{Evidence, Headline};
 use std::borrow::Cow;
 
 /// Something that is known about a failure, beyond the headline.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
 pub enum Clause {
     /// A cause of the headline, or of the cause before it.
@@ -28,12 +30,12 @@ impl Clause {
     pub fn sentence(headline: &str, clauses: Vec<Self>) -> String {
         let mut sentence = Sentence::new(headline.into());
         sentence.clauses = clauses;
-        sentence.write().text()
+        sentence.text()
     }
 }
 
 /// The parts of a summary.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sentence {
     headline: Headline,
     clauses: Vec<Clause>,
@@ -49,8 +51,12 @@ impl Sentence {
         }
     }
 
-    /// The causes come first, then the tally, and then the rest in its order.
-    pub(super) fn write(&self) -> Headline {
+    fn text(&self) -> String {
+        self.compose(|line| line.into()).text()
+    }
+
+    /// The causes come first, then the tally, and then the rest in its order. `quote` converts a line of output.
+    fn compose(&self, quote: fn(&str) -> Headline) -> Headline {
         let mut causes = Vec::new();
         let mut tally = String::new();
         let mut rest = Headline::default();
@@ -59,7 +65,7 @@ impl Sentence {
                 Clause::Because(cause) => causes.push(cause.as_str()),
                 Clause::Tally(text) => tally = format!(" ({text})"),
                 Clause::Quote { source, line } => {
-                    rest.push(headline!("; {source}: {}", Headline::with_ids(line)))
+                    rest.push(headline!("; {source}: {}", quote(line)))
                 }
                 Clause::Change { text, .. } | Clause::Also(text) => {
                     rest.push(headline!("; {text}"))
@@ -95,7 +101,8 @@ impl Sentence {
 impl Finding {
     /// Adds what is known beyond the headline.
     pub fn add_clauses(&mut self, clauses: impl IntoIterator<Item = Clause>) -> &mut Self {
-        self.change_sentence(|sentence| sentence.clauses.extend(clauses))
+        self.sentence_mut().clauses.extend(clauses);
+        self
     }
 
     /// Adds a statement after a semicolon.
@@ -105,26 +112,39 @@ impl Finding {
 
     /// Gives it another headline, and drops the clauses of the old one.
     pub fn restate(&mut self, headline: impl Into<Headline>) -> &mut Self {
-        self.change_sentence(|sentence| *sentence = Sentence::new(headline.into()))
+        *self.sentence_mut() = Sentence::new(headline.into());
+        self
     }
 
     /// Says that the words may not name the service or network that is the subject, as those of a user's rule may not.
     pub fn may_omit_subject(&mut self) -> &mut Self {
-        self.change_sentence(|sentence| sentence.may_omit_subject = true)
+        self.sentence_mut().may_omit_subject = true;
+        self
     }
 
     /// Names a node that the headline knows only by its address.
-    pub fn name_address(&mut self, address: &str, name: &str) -> &mut Self {
-        self.change_sentence(|sentence| sentence.headline.name_address(address, name))
+    pub fn name_address(&mut self, address: &str, name: &str) {
+        self.sentence_mut().headline.name_address(address, name);
     }
 
     pub(crate) fn mask_sentence(&mut self, mask: impl Fn(&mut String)) {
-        self.change_sentence(|sentence| sentence.mask(mask));
+        self.sentence_mut().mask(mask);
+    }
+
+    /// Writes [`Self::summary`], once nothing more will be added.
+    pub fn write_summary(&mut self) {
+        self.summary = self.sentence_mut().text();
+        self.own_summary.clone_from(&self.summary);
+    }
+
+    /// What is known so far, for quoting a finding whose summary may not be written yet.
+    pub fn draft(&self) -> String {
+        self.current_sentence().text()
     }
 
     /// The summary, with its names and IDs.
     pub fn wording(&self) -> Headline {
-        self.current_sentence().write()
+        self.current_sentence().compose(Headline::with_ids)
     }
 
     /// Whether the summary says what the subject is. It names a service or network unless its check says otherwise, but
@@ -137,24 +157,23 @@ impl Finding {
         is_always_named || names.all(|name| sentence.headline.has_name(name))
     }
 
-    /// Changes the parts, and writes the summary from them.
-    fn change_sentence(&mut self, change: impl FnOnce(&mut Sentence)) -> &mut Self {
-        let mut sentence = self.current_sentence().into_owned();
-        change(&mut sentence);
-        self.summary = sentence.write().text();
-        self.sentence = sentence;
-        self
-    }
-
     /// A program that uses the library may have set the public `summary` itself, and then that counts.
     fn current_sentence(&self) -> Cow<'_, Sentence> {
-        if self.sentence.write().text() == self.summary {
+        if self.summary == self.own_summary {
             return Cow::Borrowed(&self.sentence);
         }
         Cow::Owned(Sentence {
             may_omit_subject: true,
             ..Sentence::new(self.summary.as_str().into())
         })
+    }
+
+    fn sentence_mut(&mut self) -> &mut Sentence {
+        if let Cow::Owned(sentence) = self.current_sentence() {
+            self.sentence = sentence;
+            self.own_summary.clone_from(&self.summary);
+        }
+        &mut self.sentence
     }
 
     /// Whether a clause already quotes the value of this evidence, which has the form `label: value`.

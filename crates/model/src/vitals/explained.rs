@@ -295,7 +295,7 @@ impl Vitals {
             let error_summary = errors
                 .explaining(vital)
                 .next()
-                .map(|(_, finding)| finding.summary.clone());
+                .map(|(_, finding)| finding.draft());
             match (vital.health, error_summary) {
                 // No error is left for a broken vital, so its finding was either postponed after a restart, or ignored.
                 (Health::Broken, None) if has_postponed => vital.health = Health::Starting,

@@ -70,4 +70,5 @@ fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
     for (addr, name) in replaced {
         finding.name_address(addr, name);
     }
+    finding.write_summary();
 }

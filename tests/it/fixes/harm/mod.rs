@@ -47,6 +47,7 @@ fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
         found.extend(out.found);
     }
     swarm_model::fit_remedies(&mut found, snapshot);
+    found.iter_mut().for_each(Finding::write_summary);
     found
 }
 
