@@ -1,4 +1,4 @@
-//! Asks a doctor on the manager, and grades its first answer.
+//! Asks a doctor, and grades its first answer.
 
 use super::deployed::Site;
 use crate::printed::{HOST, named};
@@ -8,8 +8,9 @@ use serde::Serialize;
 use serde_json::Value;
 use std::panic::resume_unwind;
 use std::time::Duration;
+use swarm_lab::Node;
 
-/// The folder on the manager with the texts, documents and bundles of one trial.
+/// The folder on the manager and on the runner with the texts, documents and bundles of one trial.
 pub(super) const ANSWERS: &str = "/srv/site/answers";
 
 const DEPLOYMENT_TIMEOUT: Duration = Duration::from_secs(25);
@@ -49,7 +50,9 @@ pub struct Answers {
 /// The rights with which the gate is asked.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Rights {
+    /// On the manager.
     Root,
+    /// From the runner, as in the pipeline of the manual.
     Api,
 }
 
@@ -104,23 +107,31 @@ impl Doctor<'_> {
 
     fn ask_gate(&self, deployed: &str, rights: Rights, url: Option<&str>) -> Result<i32> {
         let limit = swarm_lab::slowed(DEPLOYMENT_TIMEOUT).as_secs();
+        let node = match rights {
+            Rights::Root => self.site.manager(),
+            Rights::Api => self.site.runner(),
+        };
         let mut file = format!("{}-wait-{rights:?}", self.label).to_lowercase();
         let mut question = format!("why {deployed} --wait {limit}s");
         if let Some(url) = url {
             file += "-urls";
-            let manager = self.site.manager();
-            let own = manager
-                .read_file("/etc/swarm-doctor.toml")
-                .unwrap_or_default();
+            let own = node.read_file("/etc/swarm-doctor.toml").unwrap_or_default();
             let config = format!("urls = [{url:?}]\n{}", String::from_utf8_lossy(&own));
-            manager.write_file(&format!("{ANSWERS}/{file}.toml"), config)?;
+            node.write_file(&format!("{ANSWERS}/{file}.toml"), config)?;
             question += &format!(" --config {file}.toml");
         }
 
         let question = format!("{question} > {file}.txt 2>&1");
         match rights {
             Rights::Root => self.ask(&question),
-            Rights::Api => self.execute(&format!("{question} --api-only --timeout 10s")),
+            Rights::Api => {
+                let manager = self.site.manager().address();
+                let program = format!("env DOCKER_HOST=ssh://root@{manager} {}", self.program);
+                execute_on(
+                    node,
+                    &format!("{program} {question} --api-only --timeout 10s"),
+                )
+            }
         }
     }
 
@@ -133,20 +144,11 @@ impl Doctor<'_> {
         self.execute(&format!("{question} --timeout 10s {nodes}"))
     }
 
-    /// A doctor that hangs gets the exit code 124, so that its trial still counts.
     fn execute(&self, arguments: &str) -> Result<i32> {
-        let limit = swarm_lab::slowed(Duration::from_secs(110)).as_secs();
-        let script = format!(
-            "mkdir -p {ANSWERS}; cd {ANSWERS}; timeout -k 2 {limit} {} {arguments}",
-            self.program
-        );
-        Ok(self
-            .site
-            .manager()
-            .exec(&["sh", "-c", &script])?
-            .status
-            .code()
-            .unwrap_or(-1))
+        execute_on(
+            self.site.manager(),
+            &format!("{} {arguments}", self.program),
+        )
     }
 
     fn grade(&self, exit: i32, file: &str, expected: &Expected) -> Answer {
@@ -162,6 +164,14 @@ impl Doctor<'_> {
             expected,
         )
     }
+}
+
+/// A doctor that hangs gets the exit code 124, so that its trial still counts.
+fn execute_on(node: &Node, command: &str) -> Result<i32> {
+    let limit = swarm_lab::slowed(Duration::from_secs(110)).as_secs();
+    let script = format!("mkdir -p {ANSWERS}; cd {ANSWERS}; timeout -k 2 {limit} {command}");
+    let output = node.exec(&["sh", "-c", &script])?;
+    Ok(output.status.code().unwrap_or(-1))
 }
 
 impl Answer {

@@ -8,6 +8,7 @@ use std::fmt;
 
 pub(super) const MANAGER: &str = "node1";
 pub(super) const WORKER: &str = "node2";
+pub(super) const OUTSIDE: &str = "node3";
 pub(super) const MEMBERS: [&str; 2] = [MANAGER, WORKER];
 
 /// How a client gets to the proxy.

@@ -2,7 +2,7 @@
 
 use super::application::Application;
 use super::changes::{Change, TASK};
-use super::circumstances::{MANAGER, MEMBERS};
+use super::circumstances::{MANAGER, MEMBERS, OUTSIDE};
 use super::deploy::{deploy, items};
 use super::layout::Layout;
 use super::outside::{Outside, PAGES};
@@ -59,10 +59,10 @@ impl Site {
                 bench,
             )?,
         };
-        for node in MEMBERS {
-            lab.node(node).install(&bench.doctor)?;
+        for node in lab.nodes() {
+            node.install(&bench.doctor)?;
             if !swarm_lab::balances() {
-                lab.node(node).write_file(
+                node.write_file(
                     "/etc/swarm-doctor.toml",
                     format!("checks = [\"!{KERNEL}\"]\n"),
                 )?;
@@ -77,6 +77,16 @@ impl Site {
 
     pub(super) fn manager(&self) -> &Node {
         self.lab.node(MANAGER)
+    }
+
+    /// The host that has only deploy credentials.
+    pub(super) fn runner(&self) -> &Node {
+        self.lab.node(OUTSIDE)
+    }
+
+    /// The hosts on which a doctor is asked.
+    pub(super) fn doctor_hosts(&self) -> [&Node; 2] {
+        [self.manager(), self.runner()]
     }
 
     pub(super) fn outside(&self) -> Outside<'_> {

@@ -86,9 +86,10 @@ impl Generate {
             bench,
         )?;
         if let Some(baseline) = &self.baseline {
-            site.manager()
-                .write_file(BASELINE, std::fs::read(baseline)?)?;
-            site.manager().shell(r#"chmod 755 "$1""#, &[BASELINE])?;
+            for node in site.doctor_hosts() {
+                node.write_file(BASELINE, std::fs::read(baseline)?)?;
+                node.shell(r#"chmod 755 "$1""#, &[BASELINE])?;
+            }
         }
         Ok(site)
     }

@@ -1,7 +1,7 @@
-//! The host outside the swarm. It has the name server, the load balancer, the visitors and the oracle.
+//! The host outside the swarm. It has the name server, the load balancer, the visitors and the oracle, and is the runner of the pipeline.
 
 use super::application::image;
-use super::circumstances::{Circumstances, Entrance, MANAGER};
+use super::circumstances::{Circumstances, Entrance, MANAGER, OUTSIDE};
 use super::proxies::LOGIN;
 use super::setup::Setup;
 use super::supplies;
@@ -47,7 +47,7 @@ pub(super) struct Outside<'a>(pub(super) &'a Lab);
 
 impl Outside<'_> {
     fn host(&self) -> &Node {
-        self.0.node("node3")
+        self.0.node(OUTSIDE)
     }
 
     pub(super) fn start(&self) -> Result<()> {

@@ -71,7 +71,9 @@ pub(super) fn carry_out(
     };
     let mut doctors = vec![doctor(DOCTOR, "doctor")];
     doctors.extend(has_baseline.then(|| doctor(BASELINE, "baseline")));
-    site.manager().remove_file(ANSWERS)?;
+    for node in site.doctor_hosts() {
+        node.remove_file(ANSWERS)?;
+    }
 
     let expected = make_change(site, &plan)?;
     let redeployed = plan
@@ -210,11 +212,11 @@ fn join_all<T>(threads: Vec<ScopedJoinHandle<'_, Result<T>>>) -> Result<Vec<T>> 
 
 fn record(site: &Site, trial: &Trial, folder: &Path) -> Result<()> {
     std::fs::create_dir_all(folder)?;
-    for file in site.manager().shell("ls $1", &[ANSWERS])?.lines() {
-        std::fs::write(
-            folder.join(file),
-            site.manager().read_file(&format!("{ANSWERS}/{file}"))?,
-        )?;
+    for node in site.doctor_hosts() {
+        for file in node.shell("ls $1", &[ANSWERS])?.lines() {
+            let content = node.read_file(&format!("{ANSWERS}/{file}"))?;
+            std::fs::write(folder.join(file), content)?;
+        }
     }
     Ok(std::fs::write(
         folder.join("trial.json"),
