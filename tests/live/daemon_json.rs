@@ -52,6 +52,11 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     let (said, file) = fix(node, r#"{"log-level": "warn", "nosuch-option": 1}"#);
     assert!(said.contains("Fixed: "), "{said}");
     assert_eq!(file, r#"{"log-level": "warn"}"#);
+
+    // Setting the options that were meant is not safe, but the file is valid without them.
+    let two_typos = r#"{"log-level": "warn", "log-drivr": "local", "mtuu": 1400}"#;
+    let (said, file) = fix(node, two_typos);
+    assert_eq!(file, r#"{"log-level": "warn"}"#, "{said}");
 }
 
 /// Options with values that are right, and with values that people get wrong.

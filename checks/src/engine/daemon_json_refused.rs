@@ -220,10 +220,12 @@ fn correct_all(refusals: &[Refusal], file: &DaemonJson, host: &Host, state: Engi
         return correct_by_hand(host, file, &advice.join("; "), state);
     }
 
-    let mut steps: Vec<Step> = refusals
+    // `--fix` may stop before it sets a renamed option, and the file must be valid by then. So those steps come last.
+    let (mut steps, renamed): (Vec<Step>, Vec<Step>) = refusals
         .iter()
         .flat_map(|refusal| refusal.steps(host, file))
-        .collect();
+        .partition(|step| refusals.iter().any(|refusal| refusal.is_edited_by(step)));
+    steps.extend(renamed);
     if state == EngineState::Down {
         steps.push(Step::start_engine(&host.name));
     }

@@ -73,6 +73,15 @@ impl Refusal {
         is_top_level && !self.edits.is_empty()
     }
 
+    /// Whether the step removes or corrects the refused key itself.
+    pub(super) fn is_edited_by(&self, step: &Step) -> bool {
+        let Step::EditJson { pointer, .. } = step else {
+            return false;
+        };
+        let below = pointer.strip_prefix(&json_pointer(&self.key));
+        below.is_some_and(|below| below.is_empty() || below.starts_with('/'))
+    }
+
     pub(super) fn steps(&self, host: &Host, file: &DaemonJson) -> Vec<Step> {
         self.edits
             .iter()
