@@ -352,3 +352,17 @@ fn a_firewall_that_drops_the_clients_of_a_port_fails_the_deployment() {
     assert_eq!(progress.answer.state(), State::Broken);
     assert_eq!(progress.answer.causes[0].finding.check, "host/forward-drop");
 }
+
+#[test]
+fn no_rollback_leads_to_a_release_that_never_got_a_container() {
+    let recording = crate::diagnoses::stories::path("two-bad-releases");
+    let (_, diagnosis) = swarm_doctor::examine::offline(&[recording], &Default::default()).unwrap();
+    let finding = &diagnosis.findings[0].finding;
+    assert_eq!(finding.check, "service/update-paused");
+    let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
+    let commands: Vec<String> = steps.flat_map(|step| step.commands()).collect();
+    assert!(
+        !commands.iter().any(|command| command.contains("rollback")),
+        "{commands:?}"
+    );
+}

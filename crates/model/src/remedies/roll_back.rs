@@ -70,7 +70,8 @@ pub fn has_way_back(service: &Service, ctx: &CheckContext<'_>) -> bool {
     differs && !previous_failed_too(service, ctx)
 }
 
-/// Whether the previous specification has no task that runs, and one that failed shortly before the update or after it.
+/// Whether the previous specification has no task that runs, and either none got a container, or one failed shortly before the
+/// update or after it.
 fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
     // After a change of ports or of a redacted value, old and new tasks look the same.
     if service.previous_template == service.template {
@@ -89,6 +90,12 @@ fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .any(|task| task.state == TaskState::Running)
     {
         return false;
+    }
+
+    // A task whose image cannot be pulled may stay `preparing` until the next update shuts it down.
+    let has_tasks = old_tasks.clone().next().is_some();
+    if has_tasks && old_tasks.clone().all(|task| task.container.is_none()) {
+        return true;
     }
 
     old_tasks
