@@ -168,6 +168,7 @@ fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &
         Evidence::log(log, last),
     );
     finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
+    finding.logged_task = last.fields.get("task.id").map(|id| id.as_str().into());
     finding.known_error(&known).remedy(
         remedy!("service/let-start", host, service)
             .then([step])

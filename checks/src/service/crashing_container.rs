@@ -25,6 +25,7 @@ check! {
     ///
     /// ## When it is wrong
     /// The program is meant to end with an error code. The check needs three exits in ten minutes, the last within two minutes.
+    /// It cannot tell yet while a new container has run for longer than those before it, as after a repair.
     /// If a manager was examined, `service/crash-loop` uses its list of tasks instead.
     ///
     /// Source: swarmkit `agent/task.go`; moby `daemon/cluster/executor/container/controller.go`.
@@ -47,10 +48,27 @@ const MAX_RESTART_DELAY: SignedDuration = SignedDuration::from_secs(15);
 /// Within this time after a restart, the engine logs a failure for each task that ended when the engine stopped.
 const LOST_TASK_REPORT_WINDOW: SignedDuration = SignedDuration::from_secs(15);
 
+/// The exits of one service since it last ran steadily.
 struct Exits<'a> {
     count: u32,
-    first: &'a Line,
+    /// The oldest first.
+    times: Vec<Timestamp>,
     last: &'a Line,
+}
+
+impl Exits<'_> {
+    /// For how long a new container has to run before these exits count as over.
+    fn recovery_time(&self) -> SignedDuration {
+        let ends = self.times.first().zip(self.times.last());
+        let span = ends.map(|(first, last)| last.duration_since(*first));
+        span.unwrap_or_default().max(MIN_RECOVERY)
+    }
+
+    /// Whether these were a crash loop, and it was over before `at`.
+    fn were_over_at(&self, at: Timestamp) -> bool {
+        let quiet = self.times.last().map(|last| at.duration_since(*last));
+        self.count >= MIN_EXITS && quiet > Some(self.recovery_time())
+    }
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -76,10 +94,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether a container that followed the last exit has run for much longer than those before it, or the service is gone.
 fn has_recovered(service_id: &str, exits: &Exits<'_>, host: &Host) -> bool {
-    let (Some(first), Some(last)) = (exits.first.at, exits.last.at) else {
+    let Some(last) = exits.last.at else {
         return false;
     };
-    let earlier_lives = last.duration_since(first).max(MIN_RECOVERY);
+    let earlier_lives = exits.recovery_time();
     let mut containers = host.containers.items().iter();
 
     // Swarm removes the containers of a removed service, whereas it keeps the last ones of a service that crashes.
@@ -104,6 +122,26 @@ fn has_recovered(service_id: &str, exits: &Exits<'_>, host: &Host) -> bool {
     })
 }
 
+/// The age of the service's youngest container, if that has run for longer than any of the last ones that exited.
+fn outliving_container_age(
+    service_id: &str,
+    exits: &Exits<'_>,
+    host: &Host,
+) -> Option<SignedDuration> {
+    let containers = host.containers.items().iter();
+    let running: Vec<Timestamp> = containers
+        .filter(|container| container.service.as_str() == service_id && container.pid != 0)
+        .filter_map(|container| container.created)
+        .collect();
+    let youngest = *running.iter().max()?;
+
+    // The time between two exits includes a whole life. Replicas may exit together, so each gets its last two.
+    let pauses = exits.times.windows(2).rev().take(2 * running.len());
+    let longest_life = pauses.map(|pair| pair[1].duration_since(pair[0])).max()?;
+    let age = host.taken.duration_since(youngest);
+    (youngest > exits.last.at? && age > longest_life).then_some(age)
+}
+
 fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>> {
     // Tasks that ended with the engine did not crash, so skip their reports. All lines count if the log has no start, or
     // if the engine was not yet in a swarm at its last start (`as_member`), and so had no tasks to lose.
@@ -114,21 +152,28 @@ fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>
 
     let mut by_service = BTreeMap::new();
     for line in log.lines.iter().filter(|line| is_exit(line)) {
-        let is_in_window = line
-            .at
-            .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
-        if is_in_window
-            && count_from.is_none_or(|from| line.at > Some(from))
-            && let Some(service_id) = line.fields.get("service.id")
-        {
-            let exits = by_service.entry(service_id.as_str()).or_insert(Exits {
-                count: 0,
-                first: line,
-                last: line,
-            });
-            exits.count += line.repeated;
-            exits.last = line;
+        let (Some(at), Some(service_id)) = (line.at, line.fields.get("service.id")) else {
+            continue;
+        };
+        let is_in_window = now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins();
+        if !is_in_window || count_from.is_some_and(|from| at <= from) {
+            continue;
         }
+
+        let no_exits = || Exits {
+            count: 0,
+            times: Vec::new(),
+            last: line,
+        };
+        let exits = by_service
+            .entry(service_id.as_str())
+            .or_insert_with(no_exits);
+        if exits.were_over_at(at) {
+            *exits = no_exits();
+        }
+        exits.count += line.repeated;
+        exits.times.push(at);
+        exits.last = line;
     }
     by_service
 }
@@ -172,6 +217,14 @@ fn report(
         .confidence(Confidence::Medium)
         .also_affects(Subject::Service(service.clone()));
     finding.logged_service = Some(id.into());
+    finding.logged_task = last.fields.get("task.id").map(|id| id.as_str().into());
+    finding.may_be_over = outliving_container_age(id, exits, host).map(|age| {
+        log.starting(format!(
+            "{service} crashed {count} times on {}, but its new container has run for {} s",
+            host.name,
+            age.as_secs()
+        ))
+    });
     finding.known_error(cause.as_ref().map(|cause| &cause.error));
     if let Some(server) = cause
         .as_ref()

@@ -101,6 +101,12 @@ pub struct Finding {
     pub needs: Option<Subject>,
     /// The service whose tasks fail, if only the log of a worker says so.
     pub logged_service: Option<swarm_facts::ServiceId>,
+    /// The last task of that service to fail.
+    #[doc(hidden)]
+    pub logged_task: Option<swarm_facts::TaskId>,
+    /// Why the problem may be over. The finding then becomes this gap, unless a manager shows that it is over.
+    #[doc(hidden)]
+    pub may_be_over: Option<swarm_facts::Gap>,
     /// Limits a finding about a proxy to its routes to these workloads.
     pub leads_to: Vec<Subject>,
     /// The affected connections, each as the client's name and the server's `HOST:PORT`.

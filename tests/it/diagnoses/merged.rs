@@ -20,7 +20,7 @@ fn notes(bundles: &[&Bundle]) -> Vec<String> {
         .notes
 }
 
-fn edited(bundle: &Bundle, artifact: &str, change: impl Fn(&mut Value)) -> Bundle {
+pub(super) fn edited(bundle: &Bundle, artifact: &str, change: impl Fn(&mut Value)) -> Bundle {
     let mut bundle = bundle.clone();
     let content = bundle.artifacts.get_mut(artifact).unwrap();
     let mut value = serde_json::from_slice(content).unwrap();

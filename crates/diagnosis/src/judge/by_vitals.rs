@@ -30,6 +30,7 @@ pub(super) fn follow_vitals(
         let meta = out.meta;
         out.found
             .retain_mut(|finding| reconcile_finding(finding, meta, vitals, ctx));
+        postpone_what_may_be_over(out);
         doubt_untested_layouts(out, vitals, ctx);
     }
 
@@ -109,6 +110,17 @@ fn reconcile_finding(
         return finding.last_logged().is_none();
     }
     true
+}
+
+/// A problem that may be over is neither an error nor a pass.
+fn postpone_what_may_be_over(out: &mut Findings<'_>) {
+    for finding in out
+        .found
+        .extract_if(.., |found| found.may_be_over.is_some())
+    {
+        out.unknown
+            .extend(finding.may_be_over.map(|gap| (finding.subject, gap)));
+    }
 }
 
 fn is_seen_working(measurements: &[(&Vital, Health)]) -> bool {
@@ -193,7 +205,7 @@ pub(super) fn confirm_failed_probes(
     }
 }
 
-/// A problem in a worker's log may be over. The worker cannot know that, but a manager's list of services shows it.
+/// A problem in a worker's log may be over. The worker cannot know that, but a manager shows that the service runs, or has changed since.
 fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
     let has_service_list = ctx.snapshot.services.peek().is_some();
     if !has_service_list {
@@ -204,9 +216,11 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
     };
     // A service that has been removed since has no problem either.
     ctx.service(id).is_none_or(|service| {
-        vitals
-            .of_service(&service.name)
-            .is_some_and(|vital| vital.health == Health::Holds)
+        let is_of_earlier_release = ctx.tasks_of(service).any(|task| {
+            Some(&task.id) == finding.logged_task.as_ref() && task.template != service.template
+        });
+        let vital = vitals.of_service(&service.name);
+        is_of_earlier_release || vital.is_some_and(|vital| vital.health == Health::Holds)
     })
 }
 

@@ -54,6 +54,8 @@ impl<'a> Findings<'a> {
             rests_on: Vec::new(),
             needs: None,
             logged_service: None,
+            logged_task: None,
+            may_be_over: None,
             leads_to: Vec::new(),
             connections: Vec::new(),
             urls: Vec::new(),
