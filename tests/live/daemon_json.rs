@@ -54,9 +54,19 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     assert_eq!(file, r#"{"log-level": "warn"}"#);
 
     // Setting the options that were meant is not safe, but the file is valid without them.
-    let two_typos = r#"{"log-level": "warn", "log-drivr": "local", "mtuu": 1400}"#;
+    let two_typos = r#"{"log-level": "warn", "insecure-registrys": ["a.example"], "mtuu": 1400}"#;
     let (said, file) = fix(node, two_typos);
     assert_eq!(file, r#"{"log-level": "warn"}"#, "{said}");
+
+    // Without these keys, the engine would refuse the log options, or start without its data.
+    for relied_on in [
+        r#"{"mtuu": 1400, "log-drivr": "syslog", "log-opts": {"syslog-facility": "daemon"}}"#,
+        r#"{"graph": "/srv/docker"}"#,
+    ] {
+        let (said, file) = fix(node, relied_on);
+        assert!(said.contains("--fix=disruptive"), "{said}");
+        assert_eq!(file, relied_on);
+    }
 }
 
 /// Options with values that are right, and with values that people get wrong.

@@ -4,7 +4,7 @@ mod refusal;
 use super::directives::{DIRECTIVES, directive, flattened};
 use super::exit_reason::{exit_message, is_outdated};
 use super::incompatible_option::option_change;
-use refusal::{Reason, Refusal, find_refusals};
+use refusal::{Reason, Refusal, find_refusals, steps_for};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::{ErrorClass, has_error, match_signature};
 use swarm_facts::engine::DaemonJson;
@@ -220,12 +220,7 @@ fn correct_all(refusals: &[Refusal], file: &DaemonJson, host: &Host, state: Engi
         return correct_by_hand(host, file, &advice.join("; "), state);
     }
 
-    // `--fix` may stop before it sets a renamed option, and the file must be valid by then. So those steps come last.
-    let (mut steps, renamed): (Vec<Step>, Vec<Step>) = refusals
-        .iter()
-        .flat_map(|refusal| refusal.steps(host, file))
-        .partition(|step| refusals.iter().any(|refusal| refusal.is_edited_by(step)));
-    steps.extend(renamed);
+    let mut steps = steps_for(refusals, host, file);
     if state == EngineState::Down {
         steps.push(Step::start_engine(&host.name));
     }

@@ -33,6 +33,9 @@ pub(super) struct Directive {
     pub(super) successor: Option<String>,
     #[serde(default)]
     pub(super) is_in_group: bool,
+    /// Whether stored data or other options depend on it.
+    #[serde(default)]
+    pub(super) is_relied_on: bool,
     pub(super) shape: Option<Shape>,
     /// The values that a text may have, besides none. Empty if it may have any.
     #[serde(default)]

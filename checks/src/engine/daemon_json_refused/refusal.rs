@@ -35,6 +35,18 @@ struct Edit {
     pointer: String,
     /// The new value as JSON, or `None` to remove the key.
     to: Option<String>,
+    turn: Turn,
+}
+
+/// When an edit is made. `--fix` may stop before it sets another option, and the file must be right by then.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    /// Sets an option without which the engine must not start.
+    First,
+    /// Removes or corrects a refused key.
+    Cure,
+    /// Sets any other option that was meant.
+    Last,
 }
 
 impl Edit {
@@ -42,6 +54,7 @@ impl Edit {
         Self {
             pointer: json_pointer(key),
             to: None,
+            turn: Turn::Cure,
         }
     }
 
@@ -49,7 +62,21 @@ impl Edit {
         Self {
             pointer,
             to: Some(value.to_string()),
+            turn: Turn::Cure,
         }
+    }
+
+    fn rename(key: &str, new_key: &str, value: &Value) -> Vec<Self> {
+        let is_relied_on = directive(new_key).is_some_and(|option| option.is_relied_on);
+        let set = Self {
+            turn: if is_relied_on {
+                Turn::First
+            } else {
+                Turn::Last
+            },
+            ..Self::set(json_pointer(new_key), value)
+        };
+        vec![Self::remove(key), set]
     }
 }
 
@@ -72,29 +99,26 @@ impl Refusal {
             .is_ok_and(|config| config.contains_key(&self.key));
         is_top_level && !self.edits.is_empty()
     }
+}
 
-    /// Whether the step removes or corrects the refused key itself.
-    pub(super) fn is_edited_by(&self, step: &Step) -> bool {
-        let Step::EditJson { pointer, .. } = step else {
-            return false;
-        };
-        let below = pointer.strip_prefix(&json_pointer(&self.key));
-        below.is_some_and(|below| below.is_empty() || below.starts_with('/'))
-    }
-
-    pub(super) fn steps(&self, host: &Host, file: &DaemonJson) -> Vec<Step> {
-        self.edits
-            .iter()
-            .map(|edit| Step::EditJson {
-                node: host.name.clone().into(),
-                file: file.path.clone(),
-                pointer: edit.pointer.clone(),
-                to: edit.to.clone(),
-                // For a rejected key, `--fix` first lets dockerd confirm the rejection. A key that is also a flag is valid in itself.
-                rejected: self.reason != Reason::AlsoFlag,
-            })
-            .collect()
-    }
+/// The steps that correct all of these keys.
+pub(super) fn steps_for(refusals: &[Refusal], host: &Host, file: &DaemonJson) -> Vec<Step> {
+    let mut edits: Vec<(&Edit, Reason)> = refusals
+        .iter()
+        .flat_map(|refusal| refusal.edits.iter().map(|edit| (edit, refusal.reason)))
+        .collect();
+    edits.sort_by_key(|(edit, _)| edit.turn);
+    edits
+        .into_iter()
+        .map(|(edit, reason)| Step::EditJson {
+            node: host.name.clone().into(),
+            file: file.path.clone(),
+            pointer: edit.pointer.clone(),
+            to: edit.to.clone(),
+            // For a rejected key, `--fix` first lets dockerd confirm the rejection. A key that is also a flag is valid in itself.
+            rejected: reason != Reason::AlsoFlag,
+        })
+        .collect()
 }
 
 /// Finds the first problem of each key.
@@ -107,10 +131,10 @@ pub(super) fn find_refusals(
     for (key, value) in flattened(config) {
         let refusal = match directive(key) {
             Some(option) if option.is_in_group && config.contains_key(key) => {
-                check_version(key, value, option, version)
+                check_version(key, value, option, config, version)
                     .or_else(|| check_flag_conflict(key, value, option, process?))
             }
-            Some(option) => check_version(key, value, option, version)
+            Some(option) => check_version(key, value, option, config, version)
                 .or_else(|| check_type(key, value, option))
                 .or_else(|| check_value(key, value, option, version))
                 .or_else(|| check_labels(key, value))
@@ -140,7 +164,7 @@ fn refuse_unknown_key(
         && !config.contains_key(closest)
         && count_closest_options(key) == 1;
     let edits = if can_rename {
-        vec![Edit::remove(key), Edit::set(json_pointer(closest), value)]
+        Edit::rename(key, closest, value)
     } else {
         Vec::new()
     };
@@ -177,6 +201,7 @@ fn check_version(
     key: &str,
     value: &Value,
     option: &Directive,
+    config: &Map<String, Value>,
     version: Option<EngineVersion>,
 ) -> Option<Refusal> {
     let version = version?;
@@ -191,7 +216,15 @@ fn check_version(
     };
 
     let problem = format!("dockerd {version} does not have the option \"{key}\": {when}");
-    Some(Refusal::fixed_by_removal(key, Reason::Invalid, problem))
+    let mut refusal = Refusal::fixed_by_removal(key, Reason::Invalid, problem);
+    if let Some(successor) = &option.successor
+        && !config.contains_key(successor)
+        && value.as_str().is_some_and(|text| !text.is_empty())
+    {
+        refusal.advice = format!("rename it to \"{successor}\"");
+        refusal.edits = Edit::rename(key, successor, value);
+    }
+    Some(refusal)
 }
 
 fn check_type(key: &str, value: &Value, option: &Directive) -> Option<Refusal> {
