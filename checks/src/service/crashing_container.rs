@@ -25,7 +25,8 @@ check! {
     ///
     /// ## When it is wrong
     /// The program is meant to end with an error code. The check needs three exits in ten minutes, the last within two minutes.
-    /// It cannot tell yet while a new container has run for longer than those before it, as after a repair.
+    /// It cannot tell yet while a new container has run for longer than those before it, as after a repair. A worker
+    /// does not know the releases, so it counts the exits of all of them.
     /// If a manager was examined, `service/crash-loop` uses its list of tasks instead.
     ///
     /// Source: swarmkit `agent/task.go`; moby `daemon/cluster/executor/container/controller.go`.
@@ -48,27 +49,11 @@ const MAX_RESTART_DELAY: SignedDuration = SignedDuration::from_secs(15);
 /// Within this time after a restart, the engine logs a failure for each task that ended when the engine stopped.
 const LOST_TASK_REPORT_WINDOW: SignedDuration = SignedDuration::from_secs(15);
 
-/// The exits of one service since it last ran steadily.
 struct Exits<'a> {
     count: u32,
     /// The oldest first.
     times: Vec<Timestamp>,
     last: &'a Line,
-}
-
-impl Exits<'_> {
-    /// For how long a new container has to run before these exits count as over.
-    fn recovery_time(&self) -> SignedDuration {
-        let ends = self.times.first().zip(self.times.last());
-        let span = ends.map(|(first, last)| last.duration_since(*first));
-        span.unwrap_or_default().max(MIN_RECOVERY)
-    }
-
-    /// Whether these were a crash loop, and it was over before `at`.
-    fn were_over_at(&self, at: Timestamp) -> bool {
-        let quiet = self.times.last().map(|last| at.duration_since(*last));
-        self.count >= MIN_EXITS && quiet > Some(self.recovery_time())
-    }
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -94,10 +79,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether a container that followed the last exit has run for much longer than those before it, or the service is gone.
 fn has_recovered(service_id: &str, exits: &Exits<'_>, host: &Host) -> bool {
-    let Some(last) = exits.last.at else {
+    let (Some(&first), Some(last)) = (exits.times.first(), exits.last.at) else {
         return false;
     };
-    let earlier_lives = exits.recovery_time();
+    let earlier_lives = last.duration_since(first).max(MIN_RECOVERY);
     let mut containers = host.containers.items().iter();
 
     // Swarm removes the containers of a removed service, whereas it keeps the last ones of a service that crashes.
@@ -135,7 +120,10 @@ fn outliving_container_age(
         .collect();
     let youngest = *running.iter().max()?;
 
-    // The time between two exits includes a whole life. Replicas may exit together, so each gets its last two.
+    // Replicas may exit together, so a whole life lies between two exits only once one of them has exited again.
+    if exits.times.len() <= running.len() {
+        return None;
+    }
     let pauses = exits.times.windows(2).rev().take(2 * running.len());
     let longest_life = pauses.map(|pair| pair[1].duration_since(pair[0])).max()?;
     let age = host.taken.duration_since(youngest);
@@ -160,17 +148,11 @@ fn count_exits_by_service(log: &Log, now: Timestamp) -> BTreeMap<&str, Exits<'_>
             continue;
         }
 
-        let no_exits = || Exits {
+        let exits = by_service.entry(service_id.as_str()).or_insert(Exits {
             count: 0,
             times: Vec::new(),
             last: line,
-        };
-        let exits = by_service
-            .entry(service_id.as_str())
-            .or_insert_with(no_exits);
-        if exits.were_over_at(at) {
-            *exits = no_exits();
-        }
+        });
         exits.count += line.repeated;
         exits.times.push(at);
         exits.last = line;

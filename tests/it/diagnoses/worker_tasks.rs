@@ -63,7 +63,7 @@ fn crashes_count_only_until_a_new_container_outlives_them() {
     for (recording, status) in [
         ("crash-seen-by-worker", Severity::Error.into()),
         ("repaired-on-worker", Status::Unknown),
-        ("one-crash-after-repair", Status::Healthy),
+        ("replicas-crash-together", Severity::Error.into()),
     ] {
         let (_, diagnosis) = offline(&[path(recording)], &Policy::default()).unwrap();
         assert_eq!(status_of_crashes(&diagnosis), status, "{recording}");
