@@ -91,6 +91,12 @@ impl Refusal {
         }
     }
 
+    /// The option to which the edits rename the key.
+    fn new_key(&self) -> Option<String> {
+        let set = self.edits.iter().find(|edit| edit.turn != Turn::Cure)?;
+        Some(set.pointer.trim_start_matches('/').to_owned())
+    }
+
     /// dockerd also reads keys inside a group, but the edits only point to top-level keys.
     pub(super) fn is_editable(&self, file: &DaemonJson) -> bool {
         let is_top_level = file
@@ -145,7 +151,27 @@ pub(super) fn find_refusals(
         };
         refusals.extend(refusal);
     }
+    avoid_conflicting_renames(&mut refusals, process);
     refusals
+}
+
+/// A key is not renamed to an option that a flag sets, or that another key would be renamed to as well.
+fn avoid_conflicting_renames(refusals: &mut [Refusal], process: Option<&Process>) {
+    let new_keys: Vec<Option<String>> = refusals.iter().map(Refusal::new_key).collect();
+    for (refusal, new_key) in refusals.iter_mut().zip(&new_keys) {
+        let Some(key) = new_key else { continue };
+        let flag = directive(key).and_then(|option| option.flag.as_deref());
+        if process.is_some_and(|process| find_flag(process, flag.unwrap_or(key)).is_some()) {
+            refusal.advice = format!("remove the key, because a flag sets \"{key}\"");
+            refusal.edits = vec![Edit::remove(&refusal.key)];
+        } else if new_keys.iter().filter(|other| *other == new_key).count() > 1 {
+            refusal.advice = format!(
+                "remove \"{}\", or rename it to \"{key}\" if its value is the right one",
+                refusal.key
+            );
+            refusal.edits.clear();
+        }
+    }
 }
 
 fn refuse_unknown_key(
@@ -404,5 +430,32 @@ fn short_form(flag: &str) -> Option<&'static str> {
         "bridge" => Some("-b"),
         "graph" => Some("-g"),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_key_is_renamed_only_to_an_option_that_nothing_else_sets() {
+        let graph = json!({"graph": "/srv/a"});
+        let both = json!({"graph": "/srv/a", "data_root": "/srv/b"});
+        for (config, args, pointers) in [
+            (&graph, "dockerd", &["/graph", "/data-root"][..]),
+            (&graph, "dockerd --data-root /srv/a", &["/graph"]),
+            (&both, "dockerd", &[]),
+        ] {
+            let process = Process {
+                args: args.split(' ').map(String::from).collect(),
+                ..Process::default()
+            };
+            let version = EngineVersion::parse("29.7.2");
+            let refusals = find_refusals(config.as_object().unwrap(), version, Some(&process));
+            let edits = refusals.iter().flat_map(|refusal| &refusal.edits);
+            let edited: Vec<&str> = edits.map(|edit| edit.pointer.as_str()).collect();
+            assert_eq!(edited, pointers, "{config} with {args}");
+        }
     }
 }
