@@ -21,6 +21,7 @@ mod nftables_backend;
 mod not_enabled;
 mod panic;
 mod second_engine;
+mod starts;
 mod stop_signal_denied;
 mod task_database_large;
 mod unexplained_errors;

@@ -1,5 +1,5 @@
-use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, classify_error};
+use super::starts::Starts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use swarm_catalogue::{ErrorClass, ErrorSource, Row, has_error};
@@ -162,7 +162,7 @@ fn group_unexplained_errors<'a>(
 ) -> BTreeMap<String, Group<'a>> {
     let quoted_by_findings = quoted_shapes(found);
     let task_errors = quoted_task_errors(found);
-    let failed_starts = failed_starts(log);
+    let starts = Starts::of(log);
     // With a task list, `service/crash-loop` judges the exits of tasks. A worker has no such list, but there an error that an
     // `apps/` check found explains the exits.
     let has_task_list = ctx.snapshot.tasks.get().is_ok();
@@ -170,8 +170,7 @@ fn group_unexplained_errors<'a>(
 
     let mut groups = BTreeMap::new();
     for (index, line) in log.lines.iter().enumerate() {
-        let is_in_failed_start = failed_starts.iter().any(|start| start.contains(&index));
-        if is_in_failed_start || !is_error(line) {
+        if !is_error(line) || starts.explain(index, line) {
             continue;
         }
         let is_covered_by_task_checks =
@@ -264,30 +263,6 @@ fn is_error(line: &Line) -> bool {
     }
     line.level >= Level::Error
         || (line.level == Level::Warning && has_error(ErrorClass::Failure, &line.text()))
-}
-
-/// Finds the line ranges of failed starts. `engine/unreachable` reports these while the engine is down, and a later start
-/// makes them irrelevant.
-fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
-    let mut failed = Vec::new();
-    let mut start = None;
-    for (index, line) in log
-        .lines
-        .iter()
-        .enumerate()
-        .filter(|(_, line)| line.program == Program::Engine)
-    {
-        if line.is_engine_start() {
-            start = Some(index);
-        } else if line.is_engine_ready() {
-            start = None;
-        } else if is_exit_message(line)
-            && let Some(start) = start.take()
-        {
-            failed.push(start..=index);
-        }
-    }
-    failed
 }
 
 fn count_repeats(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String, Group<'_>>) {

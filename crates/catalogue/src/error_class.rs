@@ -258,6 +258,8 @@ pub enum ErrorClass {
     OverlayRefused,
     /// systemd stops containerd.
     ContainerdStops,
+    /// The containerd that dockerd started has ended with an error or by a signal.
+    ContainerdEnded,
     /// systemd does not start the engine, because a unit that it requires failed.
     DependencyFailed,
     /// The first line of a Go panic, or of a fatal error of the Go runtime.
