@@ -118,7 +118,7 @@ fn the_only_manager_has_initialised_the_swarm_again() {
     story.until(
         "node1",
         "gossip of the earlier swarm",
-        "grep 'no installed keys could decrypt' /var/log/messages",
+        "grep -i 'no installed keys could decrypt' /var/log/messages",
     );
     story.client_fails_at(NODE1);
 
