@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
@@ -10,7 +11,6 @@ use crate::builder::each;
 use crate::guest::stock;
 use crate::lab::Lab;
 use crate::program::run;
-use crate::time_limit::seconds;
 use crate::{cache, debian, namespaces, registry, switch};
 
 /// The registry, as the name of an image begins.
@@ -84,7 +84,7 @@ impl Lab {
                 &trusted,
                 &format!("https://{REGISTRY}/v2/"),
             ];
-            self.wait("registry", seconds(20), || {
+            self.wait("registry", Duration::from_secs(20), || {
                 node.expect(&request).map(|_| true)
             })
         })

@@ -108,6 +108,8 @@ impl Lab {
     }
 
     /// Waits until `ready` returns true. An error counts as "not yet" and is reported at the time limit.
+    ///
+    /// `limit` is that of an idle host; a guest gets more.
     pub fn wait(
         &self,
         what: &str,

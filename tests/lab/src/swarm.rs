@@ -1,11 +1,12 @@
 //! Creating a swarm of the nodes of a lab.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 
 use crate::builder::each;
 use crate::lab::Lab;
 use crate::node::{Node, Role};
-use crate::time_limit::seconds;
 
 /// Initialises the swarm on the first node, joins the others, and waits until all know each other and have their ingress sandbox.
 pub(crate) fn form(lab: &Lab) -> Result<()> {
@@ -65,7 +66,7 @@ fn logged(node: &Node, done: Result<String>) -> Result<()> {
 /// Waits for gossip as well, because `docker node ls` shows Ready before it: the ingress network on each node lists the peers
 /// that the node knows.
 fn settle(lab: &Lab, members: &[Node]) -> Result<()> {
-    let limit = seconds(60 + 2 * members.len() as u64);
+    let limit = Duration::from_secs(60 + 2 * members.len() as u64);
     let first = &members[0];
     let all_ready = || {
         let states = first.docker(&["node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}"])?;
