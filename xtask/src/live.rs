@@ -1,5 +1,6 @@
 //! Runs the tests on real engines, several at a time. Each test runs once.
 
+use crate::failed_starts::FailedStarts;
 use crate::{long_tests, skips};
 use anyhow::{Context, Result, anyhow, ensure};
 use serde_json::Value;
@@ -148,7 +149,7 @@ pub(crate) fn run(tests: &[LiveTest], shown: Shown) -> Result<()> {
     let at_once = tests_at_once()?;
     println!("running {} live tests, {at_once} at a time", tests.len());
 
-    let failed_starts = tempfile::NamedTempFile::new()?;
+    let failed_starts = FailedStarts::new()?;
     let next = AtomicUsize::new(0);
     let (failures, failed) = mpsc::channel();
     let work = || {
@@ -165,11 +166,7 @@ pub(crate) fn run(tests: &[LiveTest], shown: Shown) -> Result<()> {
         }
     });
 
-    let failed_starts = fs::read_to_string(failed_starts)?;
-    print!(
-        "== labs that needed a second start: {}\n{failed_starts}",
-        failed_starts.lines().count()
-    );
+    failed_starts.print()?;
 
     let mut failed: Vec<&str> = failed.try_iter().collect();
     failed.sort_unstable();

@@ -31,6 +31,9 @@ pub(crate) const LIVE: [(&str, u64); 16] = [
 /// On two cores, so many live tests run at the same time. Stories run one after another.
 const LIVE_TESTS_AT_ONCE: u32 = 4;
 
+/// The mesh faults run in a guest just before the stories. Where they take longer than this, so do the stories.
+pub(crate) const MESH_FAULTS_TIME: Duration = Duration::from_secs(150);
+
 const STORY_TIME: Duration = Duration::from_secs(180);
 const NIFI_STORY_TIME: Duration = Duration::from_secs(360);
 const NIFI_ASSEMBLY_TIME: Duration = Duration::from_secs(180);

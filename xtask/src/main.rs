@@ -10,7 +10,9 @@
 )]
 
 mod consumers;
+mod deadline;
 mod deny;
+mod failed_starts;
 mod features;
 mod forward;
 mod fuzz;

@@ -7,6 +7,7 @@ mod steps;
 
 pub(crate) use install::install;
 
+use crate::deadline::Deadline;
 use crate::long_tests::Kind;
 use crate::troubles::Suite;
 use crate::turn::{Commit, Turn};
@@ -15,12 +16,13 @@ use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 use offline::Offline;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use steps::Steps;
 use swarm_harness::sweep::Breadth;
 
-/// No story starts if it would end later in a run. The rest of the hour is for the build of xtask, and for a slow story.
-const MAX_RUN_TIME: Duration = Duration::from_secs(56 * 60);
+/// No story starts if it would end later in a run. The rest of the hour is for the build of xtask, and for a lab that
+/// needs a second start.
+const MAX_RUN_TIME: Duration = Duration::from_secs(52 * 60);
 
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -61,7 +63,7 @@ enum Stage {
 impl Test {
     /// Runs the selected stages. Only a failed installation or build ends the run early.
     pub(crate) fn run(&self) -> Result<()> {
-        let deadline = (!self.all).then(|| Instant::now() + MAX_RUN_TIME);
+        let deadline = (!self.all).then(|| Deadline::after(MAX_RUN_TIME));
         let commit = (!self.all).then(Commit::current).transpose()?;
         skips::clear()?;
         let steps = Steps::default();
@@ -106,7 +108,7 @@ impl Test {
         (suite, turn)
     }
 
-    fn run_stages(&self, steps: &Steps, commit: Option<Commit>, deadline: Option<Instant>) {
+    fn run_stages(&self, steps: &Steps, commit: Option<Commit>, deadline: Option<Deadline>) {
         let offline = Offline {
             breadth: if self.all {
                 Breadth::All

@@ -1,5 +1,7 @@
 //! `cargo xtask troubles`: runs the acceptance suite in a guest, whose kernel has IPVS.
 
+use crate::deadline::Deadline;
+use crate::failed_starts::FailedStarts;
 use crate::live::{build_test_program, list_names};
 use crate::long_tests::{needs_nifi, preparation_time, story_time};
 use crate::metered;
@@ -8,7 +10,7 @@ use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use swarm_lab::{Guest, Images};
+use swarm_lab::{FAILED_STARTS, Guest, Images};
 use xtask::guest::{self, STARVED};
 
 const NIFI: &str = "1.18.0";
@@ -84,7 +86,7 @@ impl Troubles {
         &self,
         suite: &Suite,
         stories: Vec<String>,
-        deadline: Option<Instant>,
+        deadline: Option<Deadline>,
     ) -> Result<Verdicts> {
         let (stories, late): (Vec<_>, Vec<_>) = stories
             .into_iter()
@@ -102,16 +104,23 @@ impl Troubles {
         };
         let guest = Guest::boot(None, self.engine.as_slice(), false, &images)?;
 
+        let failed_starts = FailedStarts::new()?;
         for story in stories {
-            let verdict = run_story(&story, deadline, || guest.run(&self.command(suite, &story)))?;
+            let command = self.command(suite, &story, &failed_starts);
+            let verdict = run_story(&story, deadline, || guest.run(&command))?;
             verdicts.push((story, verdict));
         }
+        failed_starts.print()?;
         Ok(verdicts)
     }
 
-    fn command(&self, suite: &Suite, story: &str) -> Vec<String> {
+    fn command(&self, suite: &Suite, story: &str, failed_starts: &FailedStarts) -> Vec<String> {
         let mut words = metered::command();
         words.push("env".to_owned());
+        words.push(format!(
+            "{FAILED_STARTS}={}",
+            failed_starts.path().display()
+        ));
         words.extend(self.variables());
         words.push(suite.program.display().to_string());
         words.extend(["--ignored", "--nocapture", "--exact", story].map(str::to_owned));
@@ -134,14 +143,14 @@ impl Troubles {
     }
 }
 
-fn has_time(needed: Duration, deadline: Option<Instant>) -> bool {
-    deadline.is_none_or(|deadline| Instant::now() + needed <= deadline)
+fn has_time(needed: Duration, deadline: Option<Deadline>) -> bool {
+    deadline.is_none_or(|deadline| deadline.has_room_for(needed))
 }
 
 /// `start` runs the story, and returns the exit code of `cargo xtask metered`.
 fn run_story(
     story: &str,
-    deadline: Option<Instant>,
+    deadline: Option<Deadline>,
     start: impl FnOnce() -> Result<u8>,
 ) -> Result<Verdict> {
     if !has_time(story_time(story), deadline) {
@@ -195,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_story_starts_only_if_it_can_end_before_the_deadline() {
-        let verdict = |left| run_story("vip::a", Some(Instant::now() + left), || Ok(0)).unwrap();
+        let verdict = |left| run_story("vip::a", Some(Deadline::after(left)), || Ok(0)).unwrap();
         assert_eq!(verdict(story_time("vip::a") / 2), Verdict::OutOfTime);
         assert_eq!(verdict(story_time("vip::a") * 100), Verdict::Passed);
     }

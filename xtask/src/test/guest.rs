@@ -1,6 +1,8 @@
 //! The stage `guest`: faults of the routing mesh, and stories of the acceptance suite.
 
 use super::steps::Steps;
+use crate::deadline::Deadline;
+use crate::long_tests::MESH_FAULTS_TIME;
 use crate::skips::{self, Skipped};
 use crate::troubles::{Suite, Troubles, Verdict, Verdicts, ensure_none_failed};
 use anyhow::{Context, Result, ensure};
@@ -16,7 +18,7 @@ pub(super) fn run(
     steps: &Steps,
     suite: &Suite,
     stories: Vec<String>,
-    deadline: Option<Instant>,
+    deadline: Option<Deadline>,
 ) -> Vec<String> {
     let missing = [swarm_lab::missing(), swarm_lab::missing_for_guest()].concat();
     if !missing.is_empty() {
@@ -24,12 +26,14 @@ pub(super) fn run(
         return Vec::new();
     }
 
+    let began = Instant::now();
     let mut is_starved = false;
     steps.run("mesh faults in the guest", || {
         let result = mesh_faults();
         is_starved = result.as_ref().is_err_and(anyhow::Error::is::<Skipped>);
         result
     });
+    let deadline = deadline.map(|it| it.knowing(MESH_FAULTS_TIME, began.elapsed()));
 
     let mut finished = Vec::new();
     if stories.is_empty() {
