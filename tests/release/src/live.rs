@@ -25,8 +25,8 @@ pub const FAULTS: [Fault; 2] = [
     Fault {
         check: "host/firewall-drops-swarm",
         make: "iptables -I OUTPUT -p udp --dport 4789 -j DROP",
-        // The sets of older releases have the rule in INPUT, where a fix no longer deletes it.
-        present: "iptables -S | grep -e '--dport 4789 -j DROP'",
+        // Older releases delete the rule, and newer ones put an accepting rule in front of it.
+        present: "iptables -S | grep -e '--dport 4789 -j' | head -1 | grep DROP",
     },
 ];
 
