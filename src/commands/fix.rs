@@ -18,7 +18,6 @@ pub(super) fn execute(fix: Fix, started: Instant) -> Result<ExitCode, ExpectedEr
     }
 
     let check_name = fix.check.clone();
-    let is_preview = fix.preview;
     let run = Run::from(fix);
     // The user has named the check, so `for_one` lets neither ignores nor a baseline hide its findings.
     let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);
@@ -28,11 +27,6 @@ pub(super) fn execute(fix: Fix, started: Instant) -> Result<ExitCode, ExpectedEr
         notice(&text);
     }
 
-    if is_preview {
-        return block_on(async {
-            reply_to_caller(&swarm_fix::serve_preview(&run, check.id()).await?)
-        });
-    }
     let scope = Scope::Check(check.id());
     block_on(fix_and_report(
         &run,

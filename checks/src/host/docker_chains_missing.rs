@@ -1,3 +1,4 @@
+use super::firewall::nat_rules::missing_nat_rules;
 use super::firewall::source_nat::subnet_without_nat;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
@@ -9,7 +10,7 @@ use swarm_model::firewall::engine_rules::{BRIDGE_TABLE, has_bridge_table, has_ch
 use swarm_model::firewall::rule_owner::RuleOwner;
 use swarm_model::networks::backend::writes_no_rules;
 use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The firewall rules of the engine are missing.
@@ -21,9 +22,9 @@ check! {
     /// `iptables -t nat -F POSTROUTING` removes only the NAT for docker_gwbridge: tasks then get no answer from outside.
     ///
     /// ## How to fix it
-    /// Restart the engine: it creates its rules again. Put your own rules into the chain DOCKER-USER, or with the nftables
-    /// backend into a table of your own. Start the program that
-    /// loads rules at boot before the engine, or restart the engine afterwards.
+    /// If only the nat table was flushed, write its rules again, which stops nothing. Otherwise restart the engine: it creates
+    /// its rules again. Put your own rules into the chain DOCKER-USER, or with the nftables backend into a table of your own.
+    /// Start the program that loads rules at boot before the engine, or restart the engine afterwards.
     ///
     /// ## When it is wrong
     /// If the engine is configured with `"iptables": false`, nothing is reported.
@@ -93,6 +94,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         summary,
         Evidence::value(firewall, missing_rules.join("; ")),
     );
+
+    let is_filter_intact = JUMPS[..2]
+        .iter()
+        .all(|(table, from, to)| jumps(firewall, table, from, to));
+    if is_filter_intact && let Some(changes) = missing_nat_rules(host, ctx) {
+        let write = Step::ChangeFirewall {
+            node: host.into(),
+            text: "write the rules that dockerd had for its present networks and ports".into(),
+            changes,
+        };
+        let restart = Step::restart_engine(host).instead();
+        finding.remedy(remedy!("host/write-nat-rules", host).then([write, restart]));
+        return Ok(());
+    }
 
     // An engine that was started before firewalld is not notified of its reloads.
     let impact = if RuleOwner::runs_firewalld(&firewall.value) {

@@ -410,14 +410,25 @@ impl Delivery<'_> {
         } else {
             container.ports.clone()
         };
-        // `ServiceChange::retarget` handles only TCP, so any other port gets advice without a command.
-        let mut changes = Vec::new();
-        if port.protocol == Some(Protocol::Tcp) {
-            changes.push(ServiceChange::retarget(port, new_target, &ports));
+        let point_at = |target: u16| {
+            // `ServiceChange::retarget` handles only TCP, so any other port gets advice without a command.
+            let is_tcp = port.protocol == Some(Protocol::Tcp);
+            let change = is_tcp.then(|| ServiceChange::retarget(port, target, &ports));
+            let text = "point the published port at the port that the program listens on";
+            let doubt = format!(
+                "only you know whether port {target} of {service} is meant for everybody who reaches the published port {}. It may be internal",
+                port.published
+            );
+            remedy!("service/align-published-port", Target::AnyManager, service)
+                .then([Step::update(service, text, Vec::from_iter(change))])
+                .guessing(target, doubt)
+        };
+
+        let mut remedy = point_at(new_target);
+        for &other in open_ports.iter().filter(|other| **other != new_target) {
+            remedy.offer(format!("publish port {other}"), point_at(other));
         }
-        let text = "point the published port at the port that the program listens on";
-        remedy!("service/align-published-port", Target::AnyManager, service)
-            .then([Step::update(service, text, changes)])
+        remedy
     }
 
     /// The specification of the task's service, if the list of services could be read.

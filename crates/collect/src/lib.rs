@@ -46,7 +46,6 @@ pub use options::Options;
 pub use session::Session;
 pub use swarm_facts::program::Program;
 pub use vantage::SocketOwner;
-pub use workloads::connections::newer_file::newer_settings;
 pub use workloads::connections::request::entrance;
 pub use workloads::stack::StackFile;
 

@@ -64,7 +64,8 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
     // A request would start a stopped engine through its socket.
     if context.system.engine_pid().is_none() {
         let orphans = orphaned_containers(context).unwrap_or_default();
-        return orphans.into_iter().map(|orphan| orphan.id).collect();
+        let plain = orphans.into_iter().filter(|orphan| !orphan.is_task);
+        return plain.map(|orphan| orphan.id).collect();
     }
 
     let listed = context.get("/containers/json").await.unwrap_or_default();

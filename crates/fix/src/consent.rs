@@ -1,186 +1,317 @@
-//! Decides whether a plan may be applied, from the command line and from the answer at the terminal.
+//! Gives each change one of three kinds of consent. A terminal and `--yes` obey the same answer.
+//!
+//! This goes by what a change is. The forecast goes by what it costs, and any loss or unknown there makes it a decision too.
 
-use crate::context::FixContext;
-use crate::error::{FixError, Result};
-use crate::signals::Interrupts;
-use std::io::IsTerminal as _;
-use swarm_facts::NodeName;
+use std::net::IpAddr;
+use swarm_checks::engine::log_shows_failed_engine;
+use swarm_facts::{Host, only};
+use swarm_forecast::{Loss, LossKind, denied_ports};
+use swarm_model::phrase::join_names;
+use swarm_model::remedy::Basis;
+use swarm_model::{
+    CheckContext, Finding, FirewallChange, FirewallPurpose, KernelEffect, Repair, ServiceChange,
+    Step, Subject,
+};
 use swarm_options::Level;
-use swarm_terminal::Console;
 
-/// The options that give consent in advance.
-#[derive(Clone, Copy)]
-pub struct Permission<'a> {
-    /// `--yes`.
-    pub yes: bool,
-    /// The level in `--fix=LEVEL`.
-    pub level: Option<Level>,
-    /// `--confirm`.
-    pub confirm: &'a [String],
+pub(crate) enum Consent {
+    /// The facts prove that nothing else changes. `--fix --yes` or a `y` allows it.
+    Proven,
+    /// It puts in the one value that the facts give, and restarts only what is broken. `--fix=disruptive --yes` or a `y` allows it.
+    Restoring,
+    /// It needs a typed answer, or a `--confirm` for exactly this change. The loss says what is at stake.
+    Decision(Box<Loss>),
 }
 
-/// Whether the command line allows a plan.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Consent {
-    Given,
-    /// The plan is not allowed, for this reason.
-    Withheld(String),
-    /// The user has to be asked.
-    Asked {
-        /// For a destructive plan, the name to type instead of `y`.
-        name: Option<String>,
-    },
+/// The problem that the steps are for, and the facts around it.
+pub(crate) struct Situation<'a> {
+    pub(crate) finding: &'a Finding,
+    /// All steps that the fix applies.
+    pub(crate) steps: &'a [Step],
+    /// Whether the problem is an error. If it is only a warning, the present settings work.
+    pub(crate) is_error: bool,
+    pub(crate) ctx: &'a CheckContext<'a>,
 }
 
-impl Permission<'_> {
-    /// The highest level that may be applied.
-    pub(super) fn limit(&self) -> Level {
-        // At a terminal the user confirms each fix, so every level is offered. Unattended, only safe fixes are the default.
-        self.level.unwrap_or(if self.yes {
-            Level::Safe
-        } else {
-            Level::Destructive
-        })
-    }
-
-    /// Whether a plan of this level may be applied.
-    ///
-    /// With `--yes`, a destructive plan also needs `--confirm ID=NAME`. ID is `confirm_id` (a check, receipt or command), and NAME
-    /// is this node or its cluster. `level_option`, such as `--fix=`, is only quoted in the refusal.
-    pub(super) fn consent(
-        &self,
-        level: Level,
-        confirm_id: &str,
-        here: &NodeName,
-        cluster: Option<&str>,
-        level_option: &str,
-    ) -> Consent {
-        let word = level.as_str();
-        if level > self.limit() {
-            return Consent::Withheld(format!("it is {word}; allow it with {level_option}{word}"));
-        }
-        if !self.yes {
-            return Consent::Asked {
-                name: (level == Level::Destructive).then(|| here.to_string()),
-            };
-        }
-
-        let accepted_names = [Some(here.as_str()), cluster];
-        let is_confirmed = self
-            .confirm
-            .iter()
-            .filter_map(|argument| argument.split_once('='))
-            .any(|(id, name)| id == confirm_id && accepted_names.contains(&Some(name)));
-        if level < Level::Destructive || is_confirmed {
-            Consent::Given
-        } else {
-            Consent::Withheld(format!(
-                "it is destructive; confirm with --confirm {confirm_id}={here}"
-            ))
+impl Consent {
+    pub(crate) fn level(&self) -> Level {
+        match self {
+            Self::Proven => Level::Safe,
+            Self::Restoring | Self::Decision(_) => Level::Disruptive,
         }
     }
 }
 
-/// Fails if a confirmation is needed and there is no terminal. `hint` says how a script agrees instead.
-pub(crate) fn ensure_terminal(hint: &str) -> Result<()> {
-    if std::io::stdin().is_terminal() {
-        return Ok(());
-    }
-    Err(FixError::Refused(format!(
-        "standard input is not a terminal, so nothing can be confirmed. Nothing was changed; {hint}"
-    )))
-}
-
-/// Fails unless a person agrees. `hint` says how a script agrees instead.
-pub(crate) async fn ask_at_terminal(
-    action: &str,
-    name: Option<&str>,
-    hint: &str,
-    context: &FixContext<'_>,
-    console: &Console,
-) -> Result<()> {
-    ensure_terminal(hint)?;
-    if ask_yes_or_no(console, &context.interrupts, action, &context.here, name).await? {
-        Ok(())
-    } else {
-        Err(FixError::Declined)
-    }
-}
-
-/// Asks until the answer is clear, and returns whether it is yes. If `name` is given, the user has to type it in place of `y`.
-pub(crate) async fn ask_yes_or_no(
-    console: &Console,
-    interrupts: &Interrupts,
-    action: &str,
-    here: &NodeName,
-    name: Option<&str>,
-) -> Result<bool> {
-    let question = match name {
-        Some(name) => format!("{action} on {here}? Type {name} to confirm [n]"),
-        None => format!("{action} on {here}? [y/n]"),
-    };
-
-    loop {
-        let answer = tokio::select! {
-            answer = console.ask(&question) => answer,
-            signal = interrupts.wait() => return Err(FixError::Interrupted(signal)),
-        };
-        match (answer.as_deref(), name) {
-            (Some(answer), Some(name)) if answer == name => return Ok(true),
-            (Some("y" | "yes"), None) => return Ok(true),
-            // No answer means that the input has ended.
-            (Some("n" | "no" | "q" | "quit") | None, _) => return Ok(false),
-            _ => {}
+/// The consent that a step needs.
+pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
+    let remedy = situation.finding.remedy.as_ref();
+    let basis = remedy
+        .filter(|_| !step.is_alternative())
+        .map(|remedy| &remedy.basis);
+    match basis {
+        Some(Basis::Guess { value, doubt }) => return guess(value, doubt.clone()),
+        Some(Basis::PublishedPort) if situation.is_error && !is_demoted(step) => {
+            return for_bind_address(step, situation);
         }
+        _ => {}
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::{Consent, Level, Permission};
+    let node = step.target();
+    let assuming = |intent: &str| decision(node, format!("the fix assumes that {intent}"));
+    match step {
+        Step::ChangeFirewall { changes, .. } => for_firewall(changes, assuming),
+        Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
+        // The forecast says what else a reload activates.
+        Step::RemoveLiveRestoreFlag { .. } | Step::ReloadEngine { .. } => Consent::Proven,
+        Step::CreateIngress { .. } if situation.is_error => Consent::Proven,
+        Step::CreateIngress { .. } => decision(
+            "ingress",
+            "the swarm works without an ingress network, which may have been removed on purpose"
+                .into(),
+        ),
 
-    #[test]
-    fn a_destructive_plan_needs_its_level_and_its_name() {
-        let consent = |yes, level, confirm: &[&str]| {
-            let confirm: Vec<String> = confirm.iter().map(|text| (*text).to_owned()).collect();
-            let permission = Permission {
-                yes,
-                level,
-                confirm: &confirm,
-            };
-            permission.consent(
-                Level::Destructive,
-                "a/b",
-                &"node1".into(),
-                Some("c1"),
-                "--fix=",
+        Step::RepairJson { .. }
+        | Step::AddAddress { .. }
+        | Step::CreateGatewayBridge { .. }
+        | Step::Unlock { .. } => Consent::Restoring,
+        Step::EditJson {
+            pointer,
+            to,
+            rejected,
+            ..
+        } => for_option(pointer, to.as_ref(), *rejected, situation.host_of(step)),
+        Step::SetSysctl { key, .. } if KernelEffect::of_sysctl(key) == KernelEffect::Enables => {
+            Consent::Restoring
+        }
+        Step::LoadModule { module, .. }
+            if KernelEffect::of_module(module) == KernelEffect::Enables =>
+        {
+            Consent::Restoring
+        }
+        Step::SetSysctl { key: name, .. } | Step::LoadModule { module: name, .. } => {
+            assuming(&format!("nothing relies on the present state of {name}"))
+        }
+        Step::StartEngine { .. } => for_engine_start(situation.host_of(step), assuming),
+        Step::UpdateService {
+            service, changes, ..
+        } => for_update(service, changes, situation),
+
+        Step::RestartEngine { .. } => assuming(&format!("dockerd on {node} may restart now")),
+        Step::StartUnit { unit, .. } => assuming(&format!("nobody has stopped {unit} on purpose")),
+        Step::EnableUnit { unit, .. } => assuming(&format!(
+            "nobody has disabled {unit} on purpose, as for a disk that is mounted by hand"
+        )),
+        Step::ActivateNode { name, .. } => decision(
+            name,
+            format!("the fix assumes that {name} is ready for tasks"),
+        ),
+        Step::RemoveNode { id, .. } => {
+            let entry = situation.ctx.node(&id.as_str().into()).ok().flatten();
+            let name = entry.map_or(id.as_str(), |entry| entry.name.as_str());
+            decision(
+                name,
+                format!("the fix assumes that the node {id} never comes back"),
             )
-        };
-        assert!(matches!(
-            consent(true, None, &["a/b=node1"]),
-            Consent::Withheld(_)
-        ));
-        assert!(matches!(
-            consent(true, Some(Level::Disruptive), &["a/b=node1"]),
-            Consent::Withheld(_)
-        ));
-        assert!(matches!(
-            consent(true, Some(Level::Destructive), &["a/c=node1"]),
-            Consent::Withheld(_)
-        ));
-        assert_eq!(
-            consent(true, Some(Level::Destructive), &["a/b=node1"]),
-            Consent::Given
-        );
-        assert_eq!(
-            consent(true, Some(Level::Destructive), &["a/b=c1"]),
-            Consent::Given
-        );
-        assert_eq!(
-            consent(false, None, &[]),
-            Consent::Asked {
-                name: Some("node1".into())
-            }
-        );
+        }
+        Step::RecreateIngress { .. } => assuming("all published ports may close for a while"),
+        Step::DemoteManager { .. }
+        | Step::Leave { .. }
+        | Step::Join { .. }
+        | Step::Init { .. }
+        | Step::ForceNewCluster { .. }
+        | Step::RenewCertificate { .. } => assuming("the node may lose its place in the swarm"),
+        Step::Manual(_) | Step::Alternative(_) => for_instruction(step),
     }
+}
+
+fn decision(object: impl ToString, summary: String) -> Consent {
+    Consent::Decision(Box::new(Loss::new(LossKind::Unproven, object, summary)))
+}
+
+fn guess(value: &str, summary: String) -> Consent {
+    Consent::Decision(Box::new(Loss::new(LossKind::Guess, value, summary)))
+}
+
+/// Whether a check has taken an automatic step back.
+fn is_demoted(step: &Step) -> bool {
+    matches!(step, Step::Manual(instruction) if instruction.original.is_some())
+}
+
+impl<'a> Situation<'a> {
+    fn host_of(&self, step: &Step) -> Option<&'a Host> {
+        let hosts = self.ctx.snapshot.hosts.iter();
+        only(hosts.filter(|host| step.target().is(&host.name)))
+    }
+}
+
+/// The forecast says whether a rule for the swarm lets in more than its nodes, or a node that was shut out.
+fn for_firewall(changes: &[FirewallChange], assuming: impl Fn(&str) -> Consent) -> Consent {
+    let mut consent = Consent::Proven;
+    for change in changes {
+        match change.purpose() {
+            FirewallPurpose::SwarmPort => {}
+            FirewallPurpose::EngineNat => consent = Consent::Restoring,
+            FirewallPurpose::ContainerTraffic => {
+                return assuming("the firewall is not meant to keep containers in");
+            }
+            FirewallPurpose::Clients => return assuming("anybody may reach the port"),
+            FirewallPurpose::Removal => return assuming("the firewall rule is no longer wanted"),
+        }
+    }
+    consent
+}
+
+/// A rejected value gets the one form that dockerd accepts. A new key for it is a guess.
+fn for_option(
+    pointer: &str,
+    to: Option<&String>,
+    is_rejected: bool,
+    host: Option<&Host>,
+) -> Consent {
+    let key = pointer.split('/').nth(1).unwrap_or_default();
+    let options = host.and_then(|host| host.daemon_options().ok()?);
+    let is_written = options.is_some_and(|options| options.contains_key(key));
+
+    match to {
+        Some(_) if is_rejected && is_written => Consent::Restoring,
+        Some(_) if is_rejected => guess(
+            key,
+            format!("only you know whether \"{key}\" is the option that was meant"),
+        ),
+        Some(_) => decision(
+            key,
+            format!("the fix assumes that nothing relies on the present value of \"{key}\""),
+        ),
+        None => decision(
+            key,
+            format!("the fix removes \"{key}\", which somebody has written"),
+        ),
+    }
+}
+
+fn for_engine_start(host: Option<&Host>, assuming: impl Fn(&str) -> Consent) -> Consent {
+    let engine = host.and_then(|host| host.engine.peek());
+    if engine.is_some_and(|engine| engine.running().is_some()) {
+        Consent::Proven
+    } else if host
+        .and_then(|host| host.log.peek())
+        .is_some_and(log_shows_failed_engine)
+    {
+        Consent::Restoring
+    } else {
+        assuming(
+            "nobody has stopped dockerd on purpose, as to restore a volume or to move its data",
+        )
+    }
+}
+
+/// The callers of a published port are meant, unless a node's firewall denies them.
+fn for_bind_address(step: &Step, situation: &Situation<'_>) -> Consent {
+    let repairs = Vec::from_iter(situation.steps.iter().flat_map(Step::repairs));
+    let Some(service) = repairs.iter().find_map(Repair::service) else {
+        return for_instruction(step);
+    };
+    for host in &situation.ctx.snapshot.hosts {
+        let node = &host.name;
+        let summary = match denied_ports(host, Some(service), situation.ctx) {
+            Ok(ports) if ports.is_empty() => continue,
+            Ok(ports) => format!(
+                "strangers may then reach {} on {node}. Its firewall denies that, but Docker's rules come first",
+                join_names(&ports)
+            ),
+            Err(gap) => format!(
+                "the firewall of {node} may be meant to close the published ports of {service} ({})",
+                gap.why
+            ),
+        };
+        return decision(service, summary);
+    }
+    Consent::Restoring
+}
+
+fn for_update(service: &str, changes: &[ServiceChange], situation: &Situation<'_>) -> Consent {
+    let is_broken =
+        situation.is_error && situation.finding.subject == Subject::Service(service.into());
+    if !is_broken {
+        let summary = format!("the fix changes {service}, which may work as it is meant to");
+        return decision(service, summary);
+    }
+    if changes
+        .iter()
+        .all(|change| is_given_by_facts(change, service, situation.ctx))
+    {
+        return Consent::Restoring;
+    }
+    let summary = format!(
+        "the facts leave more than one way to change {service}, and the fix assumes this one"
+    );
+    decision(service, summary)
+}
+
+fn is_given_by_facts(change: &ServiceChange, service: &str, ctx: &CheckContext<'_>) -> bool {
+    match change {
+        ServiceChange::Force | ServiceChange::StopFirst => true,
+        // Stored data may be filed under the hostname.
+        ServiceChange::Hostname(_) => ctx
+            .service_named(service)
+            .is_some_and(|service| service.mounts.iter().all(|mount| mount.read_only)),
+        ServiceChange::HostEntryGone { addr, .. } => {
+            addr.parse().is_ok_and(|addr| is_in_overlay(addr, ctx))
+        }
+        _ => false,
+    }
+}
+
+/// Swarm hands out the addresses of an overlay network, so an entry with one goes stale. Any other entry may be meant.
+fn is_in_overlay(addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    let networks = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.networks.items());
+    let mut overlays = networks.filter(|network| network.driver == "overlay");
+    overlays.any(|network| network.subnet_of(addr).is_some())
+}
+
+/// A check leaves a step to a person if the facts do not prove it.
+fn for_instruction(step: &Step) -> Consent {
+    let repairs = step.repairs();
+    let Some(repair) = repairs.first() else {
+        return decision(
+            step.target(),
+            "the fix assumes that this step is wanted".into(),
+        );
+    };
+    let node = step.target().to_string();
+    let (object, intent) = match repair {
+        Repair::RollBack { service } => (
+            service,
+            "the last update is the cause, and can be taken back",
+        ),
+        Repair::Update { service, .. }
+        | Repair::SetVariable { service, .. }
+        | Repair::SetImage { service } => (service, "the new settings are the ones that you mean"),
+        Repair::ReplaceConfig { service, .. } | Repair::SetConfigProperties { service, .. } => (
+            service,
+            "the config is wrong, and not the server that it names",
+        ),
+        Repair::EditFile { .. } | Repair::SetProperties { .. } => {
+            (&node, "the file is wrong, and not the server that it names")
+        }
+        Repair::LabelNode { node, .. } => (node, "the node is what the label says"),
+        Repair::CreateFolder { .. } => (
+            &node,
+            "the folder is new, and not on a disk that is missing",
+        ),
+        Repair::StartContainer { name } => (name, "nobody has stopped the container on purpose"),
+        Repair::ConnectContainer { name, .. } => {
+            (name, "the container is meant to be on that network")
+        }
+        Repair::AllowPort { .. } | Repair::AcceptPort { .. } => {
+            (&node, "anybody may reach the port")
+        }
+        Repair::AddAddress { .. } => (&node, "the node is meant to have that address"),
+        Repair::RestartEngine => (&node, "dockerd may restart now"),
+    };
+    decision(object, format!("the fix assumes that {intent}"))
 }

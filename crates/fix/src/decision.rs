@@ -1,27 +1,31 @@
 //! The one way from a plan to the executor: forecast it, decide on the forecast, and admit the plan.
 //!
-//! The executor takes only a [`Approved`] plan. That comes only from a [`Approval`], and a clearance
+//! The executor takes only an [`Approved`] plan. That comes only from an [`Approval`], and an approval
 //! only from [`PlanForecast::decide`], on this node or on the one that has sent an order.
 
-pub use crate::consent::Permission;
+pub use crate::permission::Permission;
 pub use crate::preview::Preview;
 
-use crate::consent::Consent;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
 use crate::ops::PlannedOperations;
-use crate::unattended::UnmetCondition;
+use crate::permission::DIGEST_MARK;
 use serde::{Deserialize, Serialize};
 use swarm_facts::{NodeName, Snapshot};
 use swarm_forecast::{Forecast, Loss, LossKind, Site};
-use swarm_model::CheckContext;
+use swarm_model::{CheckContext, shell_quote};
 use swarm_options::Level;
+
+/// How many characters of a digest `--confirm` has.
+const DIGEST_LENGTH: usize = 8;
 
 /// The forecast of some plans, bound to their digests.
 pub struct PlanForecast {
     forecast: Forecast,
     digests: Vec<String>,
+    /// The changes on each node, as the user sees them.
+    shown: Vec<String>,
 }
 
 /// The level that a plan needs, and the permission that the command line gives.
@@ -34,6 +38,8 @@ pub struct ConsentTerms<'a> {
     pub(crate) node: &'a NodeName,
     /// `--confirm` may name the cluster in place of the node.
     pub(crate) cluster: Option<&'a str>,
+    /// Whether the ID and the node can stand for several changes, as those of a check do. `--confirm` then needs a digest too.
+    pub(crate) is_ambiguous: bool,
     /// The option that sets the level, without its value, such as `--fix=`.
     pub(crate) level_option: &'a str,
 }
@@ -71,29 +77,40 @@ impl<'a> ConsentTerms<'a> {
             confirm_id,
             node: &context.here,
             cluster: context.cluster.as_deref(),
+            is_ambiguous: false,
             level_option: "--fix=",
         }
     }
 
-    fn consent(&self, level: Level) -> Consent {
-        self.permission.consent(
-            level,
-            self.confirm_id,
-            self.node,
-            self.cluster,
-            self.level_option,
-        )
-    }
-
     /// Fails if the command line rules out a plan of this level, whatever its forecast.
     pub(crate) fn ensure_level(&self) -> Result<()> {
-        match self.consent(self.level) {
-            Consent::Withheld(why) if self.level > self.permission.limit() => {
-                Err(FixError::AboveLevel(why))
-            }
-            Consent::Withheld(why) => Err(FixError::Refused(why)),
-            Consent::Given | Consent::Asked { .. } => Ok(()),
+        if self.level > self.permission.limit_for(self.confirm_id) {
+            return Err(self.above_level());
         }
+        if self.permission.yes && self.level == Level::Destructive && !self.confirms_node() {
+            return Err(FixError::Refused(format!(
+                "it is destructive; confirm with --confirm {}={}",
+                self.confirm_id, self.node
+            )));
+        }
+        Ok(())
+    }
+
+    fn above_level(&self) -> FixError {
+        let word = self.level.as_str();
+        FixError::AboveLevel(format!(
+            "it is {word}; allow it with {}{word}",
+            self.level_option
+        ))
+    }
+
+    fn confirms(&self, name: &str) -> bool {
+        let mut names = self.permission.names_for(self.confirm_id);
+        names.any(|confirmed| confirmed == name)
+    }
+
+    fn confirms_node(&self) -> bool {
+        self.confirms(self.node.as_str()) || self.cluster.is_some_and(|id| self.confirms(id))
     }
 }
 
@@ -106,15 +123,19 @@ impl PlanForecast {
         let ctx = CheckContext::new(facts);
         let mut plan = Vec::new();
         let mut digests = Vec::new();
+        let mut shown = Vec::new();
         for (node, preview) in previews {
             for impact in &preview.impacts {
                 plan.push((Site::named(node, &ctx), impact.clone()));
             }
             digests.push(preview.digest.clone());
+            shown.push(node.to_string());
+            shown.extend(preview.changes.iter().chain(&preview.diff).cloned());
         }
         Self {
             forecast: Forecast::new(&plan, &ctx, &swarm_checks::BUILT_IN),
             digests,
+            shown,
         }
     }
 
@@ -130,9 +151,15 @@ impl PlanForecast {
         Ok(Self::new([(&context.here, preview)], &facts))
     }
 
-    /// Adds the reasons why the plans may not run unattended.
-    pub(crate) fn add_doubts(&mut self, doubts: impl IntoIterator<Item = UnmetCondition>) {
-        self.forecast.add_all(doubts.into_iter().map(Loss::from));
+    /// Adds the reasons why only a person can allow the plans, whatever they lose.
+    pub(crate) fn add_questions(&mut self, questions: Vec<Loss>) {
+        self.forecast.add_all(questions);
+    }
+
+    /// Leaves out the losses of a kind that the user has accepted in other words.
+    pub(crate) fn without(mut self, kind: LossKind) -> Self {
+        self.forecast.losses.retain(|loss| loss.kind != kind);
+        self
     }
 
     /// The losses that the plans will cause.
@@ -174,52 +201,73 @@ impl PlanForecast {
             return Err(FixError::Refused(fatal.summary.clone()).into());
         }
 
-        if let Consent::Asked { name } = terms.consent(terms.level) {
-            // A destructive plan is confirmed by typing the name of the node, and any other plan with a loss by typing the
-            // name of the first thing that it loses. For the rest, a yes is enough.
-            let first_loss = losses.iter().find(|loss| !loss.matters_only_unattended());
-            let name_to_type = name
-                .as_deref()
-                .or(first_loss.map(|loss| loss.object.as_str()));
-            ask(name_to_type).await?;
+        let name = self.name_to_type(terms);
+        if terms.permission.yes {
+            self.ensure_confirmed(name, terms)?;
         } else {
-            ensure_accepted_by_script(losses, terms)?;
+            ask(name).await?;
         }
         Ok(Approval {
             digests: self.digests,
             accepted: self.forecast,
         })
     }
-}
 
-/// Fails unless the command line of an unattended run accepts the losses. Any loss needs the consent of a destructive plan.
-fn ensure_accepted_by_script(losses: &[Loss], terms: &ConsentTerms<'_>) -> Result<()> {
-    // A label forbids unattended fixes, and no option overrides it.
-    if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
-        return Err(FixError::Refused(format!(
-            "{}. Run it at a terminal, without --yes",
-            forbidden.summary
-        )));
+    /// The word that accepts a decision: the node of a destructive plan, a guessed value, or the first thing at stake.
+    /// `None` if the plans are no decision, so that a yes is enough.
+    fn name_to_type<'s>(&'s self, terms: &ConsentTerms<'s>) -> Option<&'s str> {
+        if terms.level == Level::Destructive {
+            return Some(terms.node.as_str());
+        }
+        let losses = &self.forecast.losses;
+        let guess = losses.iter().find(|loss| loss.kind == LossKind::Guess);
+        Some(&guess.or(losses.first())?.object)
     }
 
-    let ConsentTerms {
-        confirm_id,
-        node,
-        level_option,
-        ..
-    } = terms;
-    match losses.first() {
-        Some(loss) if terms.consent(Level::Destructive) != Consent::Given => {
-            let what = if loss.kind == LossKind::Unproven {
-                "this fix".to_owned()
+    /// Fails unless the command line of an unattended run allows the plans. `name` is what a person would have to type.
+    fn ensure_confirmed(&self, name: Option<&str>, terms: &ConsentTerms<'_>) -> Result<()> {
+        let Some(name) = name else {
+            let is_allowed = terms.level <= terms.permission.limit();
+            return if is_allowed {
+                Ok(())
             } else {
-                format!("the risk to {}", loss.object)
+                Err(terms.above_level())
             };
-            Err(FixError::Refused(format!(
-                "{what} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {confirm_id}={node}"
-            )))
+        };
+
+        // A label forbids unattended fixes, and no option overrides it.
+        let losses = &self.forecast.losses;
+        if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
+            return Err(FixError::Refused(format!(
+                "{}. Run it at a terminal, without --yes",
+                forbidden.summary
+            )));
         }
-        _ => Ok(()),
+
+        // A node has only one place in the swarm to lose, so its name is enough for a destructive plan.
+        let (wanted, is_confirmed) = if terms.is_ambiguous && terms.level < Level::Destructive {
+            let wanted = format!("{name}{DIGEST_MARK}{}", self.digest_of_shown());
+            let is_confirmed = terms.confirms(&wanted);
+            (wanted, is_confirmed)
+        } else {
+            (terms.node.to_string(), terms.confirms_node())
+        };
+        if is_confirmed {
+            return Ok(());
+        }
+        Err(FixError::Refused(format!(
+            "it needs your decision. Run it without --yes, or accept all of the above with: --confirm {}",
+            shell_quote(&format!("{}={wanted}", terms.confirm_id))
+        )))
+    }
+
+    /// Changes with each line of the plans and of their losses, and with nothing else.
+    fn digest_of_shown(&self) -> String {
+        let losses = self.forecast.losses.iter().map(|loss| &loss.summary);
+        let lines = Vec::from_iter(self.shown.iter().chain(losses));
+        let mut digest = swarm_os::sha256::of(serde_json::json!(lines).to_string());
+        digest.truncate(DIGEST_LENGTH);
+        digest
     }
 }
 

@@ -1,12 +1,12 @@
 //! The main loop of `--fix`: examines the swarm, and holds a conversation about each root cause in turn.
 
 use crate::comparison::StateBeforeFix;
-use crate::consent::{Consent, Permission, ensure_terminal};
 use crate::context::FixContext;
 use crate::conversation::{Conversation, ConversationEnd};
 use crate::error::{Expected, FixError};
 use crate::fix_result::FixResult;
 use crate::journal::Record;
+use crate::permission::{Permission, ensure_terminal};
 use crate::plan::Plan;
 use crate::problem::Problem;
 use crate::session::{
@@ -29,7 +29,7 @@ use swarm_options::{Fixing, Level, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, MessageKind};
 
-const UNATTENDED_HINT: &str = "--fix=safe --yes applies what is safe, --fix=disruptive --yes also what restarts tasks or dockerd, and --dry-run shows it";
+const UNATTENDED_HINT: &str = "--fix=safe --yes applies what is safe, --fix=disruptive --yes also what restores a broken setting, and --dry-run shows it";
 
 /// The problems that a run of `--fix` deals with.
 #[derive(Clone, Copy)]
@@ -273,14 +273,6 @@ async fn fix_and_summarize(
         }
     };
 
-    // `agreed` is the digest of a plan that the user has confirmed on another node. If no fix was attempted, this node
-    // no longer arrives at that plan.
-    let has_attempted_no_fix = tally.applied.is_empty() && tally.failed() == 0;
-    if session.fix_options.agreed.is_some() && has_attempted_no_fix {
-        let what = "the object of this fix".into();
-        return Err(FixError::Changed { what }.into());
-    }
-
     // `--force-new-cluster` has made a new cluster the remedy in the diagnosis. If that was refused, examine the swarm again,
     // so that the report does not recommend it.
     if session.forces_cluster && !tally.refused.is_empty() {
@@ -312,7 +304,10 @@ async fn fix_each_cause(
         }
 
         context.departed = swarm.departed();
-        let plan = swarm.plan(&cause.finding, session.permission.limit());
+        let plan = swarm.plan(
+            &cause.finding,
+            session.permission.limit_for(&cause.finding.check),
+        );
         if may_apply_here(session, &plan, context) {
             session.ask_for_secrets(&plan, context).await;
         }
@@ -402,8 +397,7 @@ fn next_cause<'s>(session: &Session<'_>, swarm: &'s Swarm, tally: &Tally) -> Opt
 /// Whether all automatic steps are for this host, and the command line does not rule them out.
 fn may_apply_here(session: &Session<'_>, plan: &Plan, context: &FixContext<'_>) -> bool {
     let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
-    let consent = session.consent(plan.level(), &plan.finding.check, context);
-    is_local && !matches!(consent, Consent::Withheld(_))
+    is_local && session.may_apply(plan.level(), &plan.finding.check, context)
 }
 
 /// Replaces `swarm` with a new examination, and returns the services that have lost tasks in between.

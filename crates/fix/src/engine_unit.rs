@@ -28,23 +28,6 @@ pub(crate) fn bound_units(context: &FixContext<'_>) -> Option<Vec<String>> {
     Some(bound)
 }
 
-/// Whether dockerd has ended with an error, and not because somebody has stopped it.
-pub(crate) fn has_failed(context: &FixContext<'_>) -> bool {
-    let state = unit_name(context).and_then(|unit| property(&unit, "ActiveState", context));
-    matches!(state.as_deref(), Some("failed" | "activating"))
-}
-
-/// For how many seconds dockerd has run, before it ended.
-pub(crate) fn last_lifetime(context: &FixContext<'_>) -> Option<i64> {
-    const MICROSECONDS_PER_SECOND: i64 = 1_000_000;
-
-    let unit = unit_name(context)?;
-    let time = |name| property(&unit, name, context)?.parse::<i64>().ok();
-    let lifetime =
-        time("ExecMainExitTimestampMonotonic")? - time("ExecMainStartTimestampMonotonic")?;
-    (lifetime > 0).then_some(lifetime / MICROSECONDS_PER_SECOND)
-}
-
 fn unit_name(context: &FixContext<'_>) -> Option<String> {
     match context.system.service_manager()? {
         ServiceManager::Systemd { unit, .. } => Some(unit),

@@ -4,7 +4,7 @@
 //!
 //! 1. A [`Plan`] picks the steps of a remedy that one node can apply.
 //! 2. The `ops` module turns those steps into operations ([`sequence::Planned`]), each of which knows how to revert itself.
-//! 3. The operations are forecast, and their conditions for an unattended run are tested. Only a [`decision`] on both clears them.
+//! 3. The steps get their kind of consent, and the operations are forecast. Only a [`decision`] on both clears them.
 //! 4. A [`sequence::Sequence`] applies them. It writes each to the journal of a receipt first, and rolls back if one fails.
 //! 5. The swarm is examined again. The problem counts as fixed only if its finding is gone and the vitals that it broke hold.
 //!
@@ -24,6 +24,7 @@ mod driver;
 mod engine_unit;
 pub mod error;
 mod fix_result;
+mod hidden_state;
 mod history;
 mod interrupted;
 mod journal;
@@ -34,6 +35,7 @@ mod node_changes;
 mod ops;
 mod order;
 mod orphans;
+mod permission;
 mod plan;
 mod preview;
 mod problem;
@@ -49,10 +51,10 @@ pub mod show;
 mod signals;
 pub mod spec;
 pub mod stack_file;
+mod stop_servers;
 mod success_criteria;
 pub mod system;
 mod temporary;
-mod unattended;
 mod undo;
 mod unsettled;
 mod waiting;
@@ -63,7 +65,7 @@ pub use driver::{Scope, fix};
 pub use fix_result::FixResult;
 pub use history::history;
 pub use interrupted::{interrupted_fixes, interrupted_fixes_on, note_interrupted_fixes};
-pub use order::{serve_order, serve_preview};
+pub use order::serve_order;
 pub use plan::Plan;
 pub use recording::{HostRecord, Recording};
 pub use replay::replay;

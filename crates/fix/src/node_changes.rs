@@ -42,6 +42,10 @@ pub(crate) struct HostSteps {
     pub(crate) check: String,
     pub(crate) object: Option<String>,
     pub(crate) may_disrupt: bool,
+    /// The value with which the user has picked another form of the remedy.
+    pub(crate) choice: Option<String>,
+    /// The kinds of the steps. The consent is for these, so the node takes no others.
+    pub(crate) kinds: Vec<String>,
     #[serde(skip)]
     pub(crate) steps: Vec<Step>,
 }

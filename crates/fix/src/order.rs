@@ -4,13 +4,13 @@
 //! The receipt, which is the journal for a rollback, stays on that node.
 
 use crate::context::FixContext;
-use crate::decision::{Approval, ConsentTerms, Permission, PlanForecast, Preview};
+use crate::decision::{Approval, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome};
 use crate::lock::StateLock;
 use crate::node_changes::{HostSteps, LocalExecutor, NodeChanges};
 use crate::ops::PlannedOperations;
-use crate::plan::Plan;
+use crate::plan::{Plan, with_choice};
 use crate::restart;
 use crate::sequence::FixDescription;
 use crate::signals::Interrupts;
@@ -31,7 +31,7 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, Stream, Terminal};
 
 /// How long to wait for an answer. The node finishes or rolls back its operations even if the connection is lost.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(900);
 /// An order may hold a secret, so it is sent on standard input. Version 1.0.0 sends it as an argument.
 const FROM_STDIN: &str = "-";
 const MAX_BYTES: u64 = 1 << 20;
@@ -44,8 +44,8 @@ pub(crate) enum Order {
     Apply {
         work: NodeChanges,
         digest: String,
-        /// The decision on its forecast. Releases before 1.2 send none.
-        clearance: Option<Approval>,
+        /// The decision on its forecast.
+        clearance: Approval,
         #[serde(flatten)]
         heading: Box<FixDescription>,
     },
@@ -176,7 +176,7 @@ impl Order {
 async fn apply(
     planned: PlannedOperations,
     previewed_digest: &str,
-    clearance: Option<Approval>,
+    clearance: Approval,
     heading: FixDescription,
     executor: &LocalExecutor<'_>,
 ) -> Result<String> {
@@ -186,39 +186,7 @@ async fn apply(
         });
     }
 
-    let clearance = match clearance {
-        Some(clearance) => clearance,
-        None => decide_alone(&planned, &heading.check, executor.context).await?,
-    };
     executor.apply(&clearance.admit(planned)?, heading).await
-}
-
-/// Decides on an order that came without a forecast. Nobody can be asked here, so any loss is a refusal.
-async fn decide_alone(
-    planned: &PlannedOperations,
-    check: &str,
-    context: &FixContext<'_>,
-) -> Result<Approval> {
-    let assessment =
-        PlanForecast::of_this_host(&Preview::new(planned, context).await?, context).await?;
-    if let Some(loss) = assessment.forecast().losses.first() {
-        return Err(FixError::Refused(format!(
-            "{}. Run `swarm-doctor run --fix` on {}",
-            loss.summary, context.here
-        )));
-    }
-
-    let permission = Permission {
-        yes: true,
-        level: None,
-        confirm: &[],
-    };
-    assessment
-        .decide(
-            &ConsentTerms::new(permission, Level::Safe, check, context),
-            async |_| Err(FixError::Declined),
-        )
-        .await
 }
 
 fn failed(why: impl ToString) -> FixError {
@@ -254,9 +222,16 @@ async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
     let found = diagnosis.all_findings().filter(|finding| {
         finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
     });
-    let mut plans = found.map(|finding| Plan::of(finding, here).within(level));
+    let chosen = found.filter_map(|finding| match &asked.choice {
+        Some(value) => with_choice(finding, value),
+        None => Some(finding.clone()),
+    });
+    let mut plans = chosen.map(|finding| Plan::of(&finding, here).within(level));
     // `within` leaves a plan as it is if no part of it is allowed, so its level has to be checked again.
-    let plan = plans.find(|plan| !plan.here.is_empty() && plan.level() <= level);
+    let is_agreed = |step: &Step| asked.kinds.iter().any(|kind| kind == step.kind());
+    let plan = plans.find(|plan| {
+        !plan.here.is_empty() && plan.level() <= level && plan.here.iter().all(is_agreed)
+    });
     plan.map(|plan| plan.here)
         .ok_or_else(|| FixError::Refused(format!("{here} does not find this problem by itself")))
 }
@@ -274,27 +249,5 @@ pub fn serve_order<'a>(order: &'a str, fix: &'a Fix) -> LocalBoxFuture<'a, Expec
         let order: Order =
             parsed.map_err(|error| ExpectedError::usage(format!("--order: {error}")))?;
         order.serve(&fix.clone().into()).await
-    })
-}
-
-/// Like [`serve_order`], for `--preview`. Version 1.0.0 uses that option to ask what the fix for a check would change.
-///
-/// # Errors
-/// If this is not the host of the engine.
-pub fn serve_preview<'a>(run: &'a Run, check: &'a str) -> LocalBoxFuture<'a, Expected<String>> {
-    Box::pin(async move {
-        let may_disrupt = run.fix.flatten().is_some_and(|level| level > Level::Safe);
-        let host = HostSteps {
-            check: check.to_owned(),
-            object: None,
-            may_disrupt,
-            steps: Vec::new(),
-        };
-        Order::Preview(NodeChanges {
-            host: Some(host),
-            ..NodeChanges::default()
-        })
-        .serve(run)
-        .await
     })
 }

@@ -18,6 +18,17 @@ pub struct Plan {
     pub rest: Vec<Step>,
     /// Set if a destructive remedy is left to the user because its evidence is too weak. The text says what is lacking.
     pub too_weak: Option<&'static str>,
+    /// The value with which the user has picked this form of the remedy.
+    pub(crate) choice: Option<String>,
+}
+
+/// The finding with the remedy that the user gets by typing `value`.
+pub(crate) fn with_choice(finding: &Finding, value: &str) -> Option<Finding> {
+    let mut choices = finding.remedy.as_ref()?.choices.iter();
+    let remedy = choices.find(|choice| choice.value == value)?.remedy.clone();
+    let mut chosen = finding.clone();
+    chosen.remedy = Some(remedy);
+    Some(chosen)
 }
 
 /// Adds to a diagnosis the steps that applied plans have left open, and returns how many plans those are. A finding that is still
@@ -110,6 +121,7 @@ impl Plan {
             here: local.to_vec(),
             rest: rest.to_vec(),
             too_weak: None,
+            choice: None,
         }
     }
 
@@ -248,7 +260,7 @@ fn split_steps<'a>(steps: &'a [Step], here: &NodeName) -> (&'a [Step], &'a [Step
 
 fn why_step_needs_user(step: &Step) -> &'static str {
     if !step.repairs().is_empty() {
-        "it needs your decision; --fix without --yes asks for it"
+        "it needs your decision; --fix asks for it at a terminal"
     } else if step.effect() == Effect::GrantsAccess {
         "the remedy widens access, so it is your decision"
     } else if step.commands().is_empty() || step.effect() == Effect::Reads {

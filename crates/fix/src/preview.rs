@@ -2,18 +2,17 @@
 
 use crate::context::FixContext;
 use crate::error::Result;
+use crate::hidden_state;
 use crate::journal::Record;
 use crate::lasting::RevertReason;
 use crate::moved_tags;
 use crate::ops::{Operation, PlannedOperations, Reversal};
 use crate::restart;
 use crate::spec::diff::ServiceDiff;
-use crate::unattended::UnattendedRule;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 use swarm_forecast::{Impact, SpecEdit};
-use swarm_options::Level;
 
 const DIFF_CONTEXT_LINES: usize = 0;
 
@@ -26,13 +25,8 @@ pub struct Preview {
     pub(crate) notes: Vec<String>,
     #[serde(default = "unknown_impacts")]
     pub(crate) impacts: Vec<Impact>,
-    /// What has to hold for the plan to run unattended.
-    #[serde(default = "unknown_conditions")]
-    pub(crate) conditions: Vec<UnattendedRule>,
     pub(crate) services: Vec<ServiceDiff>,
     pub(crate) expiries: Vec<RevertReason>,
-    /// Only earlier releases read this. The conditions give the level.
-    is_disruptive: bool,
     /// The plan stops or starts dockerd or its swarm component, so the tasks of the node start again.
     pub(crate) cycles_engine: bool,
     pub(crate) undo: Undo,
@@ -56,12 +50,6 @@ fn unknown_impacts() -> Vec<Impact> {
     )]
 }
 
-fn unknown_conditions() -> Vec<UnattendedRule> {
-    let intent =
-        "the plan is right, although an older swarm-doctor has made it and does not say why";
-    vec![UnattendedRule::Decision(intent.into())]
-}
-
 impl Preview {
     /// Describes a plan for this host.
     ///
@@ -69,17 +57,13 @@ impl Preview {
     /// If a saved specification or file cannot be read.
     pub async fn new(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<Self> {
         let mut impacts = planned.further_impacts.clone();
-        let mut conditions = Vec::new();
         for operation in &planned.operations {
             impacts.extend(operation.impacts(context).await?);
-            conditions.extend(operation.conditions(context).await?);
         }
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
-        Ok(Self {
-            conditions,
-            ..Self::with_impacts(planned, impacts)
-        })
+        hidden_state::add_impacts(&mut impacts, planned.starts_engine(), context);
+        Ok(Self::with_impacts(planned, impacts))
     }
 
     /// The preview of an undo, which has only impacts.
@@ -138,11 +122,9 @@ impl Preview {
             diff: planned.diff(DIFF_CONTEXT_LINES),
             notes: planned.notes.clone(),
             impacts,
-            conditions: Vec::new(),
             services: planned.services.clone(),
             expiries: planned.expiries.clone(),
-            is_disruptive: operations().any(|operation| operation.level() > Level::Safe),
-            cycles_engine: operations().any(Operation::cycles_engine),
+            cycles_engine: planned.starts_engine(),
             undo: undo.max().unwrap_or(Undo::Unneeded),
             settles_within: operations()
                 .map(Operation::settles_within)

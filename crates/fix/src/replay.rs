@@ -1,8 +1,8 @@
 //! `demo NAME --fix`: the real plan, forecast and dialogue, on a recording.
 
-use crate::consent::Permission;
 use crate::driver;
 use crate::fix_result::FixResult;
+use crate::permission::Permission;
 use crate::recording::Recording;
 use crate::session::{Mode, Session};
 use crate::signals::Interrupts;

@@ -3,11 +3,12 @@
 use crate::after_restart::read_node_key;
 use crate::api::{items, path_segment, swarm_state, text};
 use crate::context::FixContext;
+use crate::engine_unit;
 use crate::error::Result;
 use crate::ops::TASK_DATABASE;
+use crate::orphans::orphaned_containers;
 use crate::raft::{is_always_restarted, node_key};
 use serde_json::Value;
-use std::path::Path;
 use swarm_facts::Timestamp;
 use swarm_forecast::Impact;
 
@@ -24,7 +25,14 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
     // A request would start a stopped engine through its socket.
     if context.system.engine_pid().is_none() {
-        return;
+        return impacts.extend(impacts_of_start(context));
+    }
+
+    match engine_unit::bound_units(context) {
+        Some(units) => impacts.extend(units.into_iter().map(Impact::StopUnit)),
+        None => impacts.push(Impact::Unknown(
+            "systemd did not say which units stop with dockerd".into(),
+        )),
     }
 
     // The fix itself starts the plain containers again that ran before.
@@ -49,6 +57,24 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 }
 
+/// A dockerd that starts stops the containers that have outlived the last one.
+pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
+    let mut impacts = vec![Impact::Configure];
+    if context.system.engine_pid().is_some() {
+        return impacts;
+    }
+    match orphaned_containers(context) {
+        Ok(orphans) => impacts.extend(orphans.into_iter().map(|orphan| Impact::StopOrphan {
+            name: orphan.name,
+            is_deleted: orphan.is_auto_removed,
+        })),
+        Err(error) => impacts.push(Impact::Unknown(format!(
+            "the start of dockerd may stop containers that still run ({error})"
+        ))),
+    }
+    impacts
+}
+
 /// Whether dockerd starts this stopped container when it starts. `always` and `on-failure` do so even after a manual stop,
 /// which only the policy `unless-stopped` remembers.
 ///
@@ -71,9 +97,8 @@ fn is_started_with_engine(stopped: &Value) -> bool {
 
 /// Finds the tasks that swarm may not restart. A worker cannot list services, but stores each task with its restart policy.
 async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
-    let path = swarm_state(&context.get("/info").await?).join(TASK_DATABASE);
     // Without the database, every task counts as one that may not be restarted.
-    let database = read_task_database(&path, context).unwrap_or_default();
+    let database = read_task_database(context).await.unwrap_or_default();
 
     let mut impacts = Vec::new();
     for container in items(&context.get("/containers/json").await?) {
@@ -89,7 +114,8 @@ async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
     Ok(impacts)
 }
 
-fn read_task_database(path: &Path, context: &FixContext<'_>) -> Option<Vec<u8>> {
+pub(crate) async fn read_task_database(context: &FixContext<'_>) -> Option<Vec<u8>> {
+    let path = &swarm_state(&context.get("/info").await.ok()?).join(TASK_DATABASE);
     if context.system.size(path)? > MAX_DATABASE_BYTES {
         return None;
     }

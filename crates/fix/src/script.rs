@@ -3,7 +3,8 @@
 use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::engine::EngineAction;
-use swarm_model::{ServiceChange, Step, Target, shell_quote};
+use swarm_model::remedy::Basis;
+use swarm_model::{Step, Target, shell_quote};
 use swarm_options::Level;
 use swarm_terminal::text::clean;
 
@@ -122,7 +123,9 @@ fn plan_lines(
         .iter()
         .position(|step| is_left_to_user(step))
         .unwrap_or(steps.len());
-    let is_applied_by_doctor = steps.iter().any(|step| needs_doctor(step));
+    // Only the doctor can tell, at that moment, whether a disruptive step is a decision.
+    let is_applied_by_doctor =
+        level == Level::Disruptive || steps.iter().any(|step| needs_doctor(step));
     for (index, step) in steps.iter().enumerate() {
         lines.push(format!("# {}", one_line(&step.text())));
         let runs = reason_not_to_run.is_none() && index < first_manual && !has_placeholder(step);
@@ -153,6 +156,11 @@ fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Op
     {
         return Some("the loss above needs your decision".to_owned());
     }
+    if let Some(remedy) = &plan.finding.remedy
+        && let Basis::Guess { doubt, .. } = &remedy.basis
+    {
+        return Some(one_line(doubt));
+    }
     if let Some(why) = plan.too_weak {
         return Some(why.to_owned());
     }
@@ -176,17 +184,9 @@ fn is_left_to_user(step: &Step) -> bool {
         )
 }
 
-/// Whether the script has to call swarm-doctor for the whole remedy. A shell cannot edit JSON, and a one-line command cannot
-/// pass a value that ends in a line break.
+/// Whether the script has to call swarm-doctor for the whole remedy, because a shell cannot edit JSON.
 fn needs_doctor(step: &Step) -> bool {
-    match step {
-        Step::EditJson { .. } | Step::RepairJson { .. } => true,
-        Step::UpdateService { changes, .. } => changes
-            .iter()
-            .filter_map(ServiceChange::text)
-            .any(|text| text.ends_with('\n')),
-        _ => false,
-    }
+    matches!(step, Step::EditJson { .. } | Step::RepairJson { .. })
 }
 
 /// Whether the step needs a value that only a person knows: a join token, or an address.

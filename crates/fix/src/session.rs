@@ -14,12 +14,13 @@ mod secrets;
 mod swarm;
 mod tally;
 
-use crate::consent::{Consent, Permission};
 use crate::context::FixContext;
+use crate::decision::ConsentTerms;
 use crate::error::{Expected, Result};
 use crate::lock::StateLock;
 use crate::node_changes::{LocalExecutor, NodeChanges};
 use crate::ops::PlannedOperations;
+use crate::permission::Permission;
 use crate::signals::Interrupts;
 use crate::stack_file::{self, Origin};
 use crate::system::System;
@@ -162,15 +163,10 @@ impl Session<'_> {
         self.run_options.fleet.all_nodes = had_all_nodes;
     }
 
-    pub(crate) fn consent(&self, level: Level, check: &str, context: &FixContext<'_>) -> Consent {
-        let level_option = "--fix=";
-        self.permission.consent(
-            level,
-            check,
-            &context.here,
-            context.cluster.as_deref(),
-            level_option,
-        )
+    /// Whether the command line leaves room for a fix of this check at this level.
+    pub(crate) fn may_apply(&self, level: Level, check: &str, context: &FixContext<'_>) -> bool {
+        let terms = ConsentTerms::new(self.permission, level, check, context);
+        terms.ensure_level().is_ok()
     }
 
     /// The executor that changes this host. The first call takes the lock.

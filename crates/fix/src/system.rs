@@ -24,6 +24,8 @@ use swarm_facts::swarm::RaftLog;
 use swarm_facts::{Snapshot, Timestamp};
 use swarm_forecast::StrandedData;
 
+pub use nix::sys::signal::Signal as ProcessSignal;
+
 /// A boxed future, so that [`System`] can be a trait object.
 pub type Pending<'a, T> = LocalBoxFuture<'a, T>;
 
@@ -111,8 +113,7 @@ pub trait System {
     /// Makes the service manager forget failed starts of dockerd. systemd refuses a start after three within a minute.
     fn reset_start_limit(&self);
 
-    /// Sends SIGHUP to dockerd.
-    fn reload_engine(&self, pid: u32) -> Result<()>;
+    fn signal(&self, pid: u32, signal: ProcessSignal) -> Result<()>;
 
     fn identity(&self) -> Pending<'_, Identity>;
 

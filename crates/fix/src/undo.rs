@@ -1,7 +1,6 @@
 //! `undo`: reverts a fix, with the same levels, confirmations and refusals as the fix itself.
 
 use crate::after_restart;
-use crate::consent::{Permission, ask_at_terminal};
 use crate::context::FixContext;
 use crate::decision::{Approved, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError, Result};
@@ -10,6 +9,7 @@ use crate::history::{history, last_fix};
 use crate::journal::{self, Event, Outcome, Receipt, Record};
 use crate::lock::StateLock;
 use crate::ops::{Operation, Reversal, check_undo, undo_notes};
+use crate::permission::{Permission, ask_at_terminal};
 use crate::preview::Preview;
 use crate::problem::Problem;
 use crate::run;

@@ -56,6 +56,13 @@ fn decision_undone_by(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
             );
             Some(Loss::new(LossKind::Decision, name, summary).avoided_by([command]))
         }
+        Impact::OverrideSetting { name, path } => {
+            let summary = format!(
+                "somebody has set {name} otherwise in {path} on {}, and the fix overrides that",
+                site.name
+            );
+            Some(Loss::new(LossKind::Decision, &site.name, summary))
+        }
         Impact::Repeat { receipt } => {
             let summary = format!(
                 "the same change has just failed on {} (receipt {receipt})",

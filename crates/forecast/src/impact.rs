@@ -4,7 +4,7 @@ use super::{RuleEdit, ServiceUpdate};
 use serde::{Deserialize, Serialize};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeId, NodeName, only};
-use swarm_model::CheckContext;
+use swarm_model::{CheckContext, FirewallChange};
 
 /// One effect of an operation. It can be serialized, because one node may make the plan and another decide on it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -19,6 +19,16 @@ pub enum Impact {
     RemoveLiveRestoreFlag,
     /// A firewall rule is added or deleted.
     EditFirewall(RuleEdit),
+    /// The rules that lead published ports to their containers are written again.
+    RestoreNat,
+    /// A kernel parameter or module gets another state than this file gives it.
+    OverrideSetting { name: String, path: String },
+    /// With the planned daemon.json, dockerd finds none of its containers, because of this setting.
+    HideState { setting: String },
+    /// A container has outlived dockerd, and the start of dockerd stops it. `--rm` then deletes it.
+    StopOrphan { name: String, is_deleted: bool },
+    /// systemd stops this unit with dockerd.
+    StopUnit(String),
     /// The kernel starts to forward IPv4 packets.
     EnableForwarding,
     /// dockerd reads daemon.json again, and applies the settings that need no restart.
@@ -80,6 +90,14 @@ pub enum Impact {
 }
 
 impl Impact {
+    /// The impact of a firewall command. `None` if its rule is not understood.
+    pub fn of_firewall_change(change: &FirewallChange) -> Option<Self> {
+        match change {
+            FirewallChange::EngineNat { .. } => Some(Self::RestoreNat),
+            _ => RuleEdit::new(change).map(Self::EditFirewall),
+        }
+    }
+
     /// The impacts of setting a kernel parameter.
     pub fn of_sysctl(key: &str, value: &str) -> Vec<Self> {
         match (key, value) {

@@ -1,9 +1,11 @@
 //! What a change will cost, worked out from the facts before anything is changed.
 //!
 //! A plan states its [`Impact`]s. [`Forecast::new`] applies them to a copy of the nodes and services,
-//! and asks six questions, each in its own module:
+//! and asks these questions, each in its own module:
 //!
 //! - `data`: does each task come back with its data?
+//! - `holdings`: what do the stopped containers hold outside their volumes?
+//! - `cut_off`: what does swarm stop on a node that comes back?
 //! - `workloads`: what stops, and does it come back?
 //! - `control`: do the managers keep their quorum?
 //! - `packets`: does a firewall let more pass?
@@ -14,18 +16,22 @@
 
 mod anonymous_volumes;
 mod control;
+mod cut_off;
 mod data;
 mod decisions;
 mod displaced_rules;
+mod holdings;
 mod images;
 mod impact;
 mod loss;
 mod membership;
+mod memory;
 mod names;
 mod next_task;
 mod packets;
 mod pending_settings;
 pub mod printed;
+mod published_ports;
 mod restarts;
 mod rule_edit;
 mod schedule;
@@ -38,6 +44,7 @@ mod workloads;
 pub use control::Votes;
 pub use impact::{Impact, Site, StrandedData};
 pub use loss::{Loss, LossKind, Pin, Prevention};
+pub use published_ports::denied_ports;
 pub use rule_edit::RuleEdit;
 pub use schedule::{Obstacle, Rescheduling, fates};
 pub use service_update::{ServiceUpdate, SpecEdit};
@@ -64,9 +71,12 @@ impl Forecast {
 
         let mut forecast = Self::default();
         data::add_losses(&outlook, &fates, &mut forecast);
+        holdings::add_losses(&outlook, &fates, &mut forecast);
+        cut_off::add_losses(&outlook, &mut forecast);
         workloads::add_losses(&outlook, &fates, &mut forecast);
         control::add_losses(&outlook, &mut forecast);
         packets::add_losses(&outlook, &mut forecast);
+        published_ports::add_losses(&outlook, &mut forecast);
         decisions::add_losses(&outlook, &fates, &mut forecast);
         soundness::add_losses(&outlook, checks, &mut forecast);
         forecast

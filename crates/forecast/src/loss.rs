@@ -38,6 +38,14 @@ pub enum LossKind {
     LocalData,
     /// A new task gets an empty anonymous volume.
     AnonymousVolume,
+    /// Something that works is stopped.
+    Stop,
+    /// A task loses what it holds in memory, or in files outside its volumes.
+    Holdings,
+    /// Work that is meant to run once runs again.
+    Rerun,
+    /// A container starts with a mounted file that the running one has not read.
+    ChangedFile,
     /// The managers have no quorum until this one is back.
     QuorumGap,
     /// The managers lose their quorum for good.
@@ -58,6 +66,8 @@ pub enum LossKind {
     Forbidden,
     /// The facts do not prove that the change is wanted, so only a person can allow it.
     Unproven,
+    /// The new value is a guess. It is the object of the loss.
+    Guess,
     /// The same change has just failed.
     RepeatedFailure,
     /// dockerd is stopped, and refuses to start.
@@ -127,25 +137,22 @@ impl Loss {
         !self.is_unknown && matches!(self.kind, LossKind::EngineStaysDown | LossKind::Quorum)
     }
 
-    /// Whether the loss stops only an unattended fix.
-    pub fn matters_only_unattended(&self) -> bool {
+    /// Whether it is only a reason to ask, and nothing is known to be lost.
+    pub fn is_only_a_question(&self) -> bool {
         matches!(
             self.kind,
-            LossKind::Forbidden | LossKind::Unproven | LossKind::RepeatedFailure
+            LossKind::Forbidden | LossKind::Unproven | LossKind::Guess | LossKind::RepeatedFailure
         )
     }
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let label = if self.is_unknown {
-            "Unknown"
-        } else if self.kind == LossKind::Unproven {
-            "Your decision"
-        } else if self.matters_only_unattended() {
-            "Warning"
-        } else {
-            "Loss"
+        let label = match self.kind {
+            _ if self.is_unknown => "Unknown",
+            LossKind::Unproven | LossKind::Guess => "Your decision",
+            LossKind::Forbidden | LossKind::RepeatedFailure => "Warning",
+            _ => "Loss",
         };
         write!(f, "{label}: {}.", self.summary)
     }

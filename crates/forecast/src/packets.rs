@@ -1,7 +1,7 @@
 //! Predicts which packets a firewall will let pass that it stops now.
 //!
-//! Sample packets go through the rules before and after the plan. Letting the swarm's own traffic pass is the purpose of a fix,
-//! so that is no loss.
+//! Sample packets go through the rules before and after the plan. Letting the swarm's own traffic pass between its nodes is the
+//! purpose of a fix, so that is no loss, unless a rule singles a node out.
 //!
 //! Three impacts can cause such an "opening": a restart of dockerd, IP forwarding, and an edited rule. For edited rules, the
 //! samples go to the host, from the host, from its containers and to its containers. A "stranger" is a host outside the swarm.
@@ -11,20 +11,20 @@ use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
-    Direction, Expr, Fib, Field, Link, Outcome, Packet, Protocol, Rule, Ruleset, Xt, evaluate,
-    evaluate_after_dnat,
+    Direction, Expr, Fib, Field, Flow, Link, Outcome, Packet, Protocol, Rule, Ruleset, Xt,
+    evaluate, evaluate_after_dnat,
 };
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
 use swarm_facts::{Gap, Host};
 use swarm_model::firewall::forwarding::Forwarding;
 use swarm_model::firewall::policy::{
-    admits_single_hosts, all_rules, hosts_named, is_egress_policy, singles_out_traffic,
-    stranger_in, values_in_rule,
+    all_rules, banned_addresses, hosts_named, is_egress_policy, singles_out_traffic, stranger_in,
+    values_in_rule,
 };
 use swarm_model::firewall::rule_owner::drops_or_rejects;
 use swarm_model::links::local_addresses::{
-    OUTSIDE, is_docker_bridge, is_public, is_routable, routable_address,
+    OUTSIDE, is_docker_bridge, is_routable, routable_address,
 };
 use swarm_model::networks::gateway_bridge;
 use swarm_model::phrase::joined;
@@ -83,7 +83,7 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
     }
 }
 
-fn is_uplink(interface: &Interface) -> bool {
+pub(crate) fn is_uplink(interface: &Interface) -> bool {
     interface.up && interface.name != "lo" && !is_docker_bridge(interface)
 }
 
@@ -140,6 +140,7 @@ fn find_openings(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Result<Vec<Lo
         {
             openings.extend(comparison.opening_to_host(interface, *local));
             openings.extend(comparison.opening_from_host(interface, *local));
+            openings.extend(comparison.opening_to_node(interface, *local));
         }
     }
 
@@ -203,8 +204,10 @@ impl<'a> Comparison<'a> {
                 named_ports
             });
             original_ports.extend(original_port_in(rule));
-            // The doctor's remedies admit a single sender only if it is a node, so a source in the rule counts as a node.
-            node_addrs.extend(values_in_rule::<IpAddr>(table, rule, &Field::Source));
+            // The doctor's remedies name a single host only if it is a node, so an address in the rule counts as a node.
+            for field in [Field::Source, Field::Destination] {
+                node_addrs.extend(values_in_rule::<IpAddr>(table, rule, &field));
+            }
         }
 
         Ok(Self {
@@ -281,13 +284,7 @@ impl<'a> Comparison<'a> {
         let named_hosts = hosts_named(self.before, &Field::Source, local);
         let known_hosts = &named_hosts | &self.node_addrs;
         let neighbour = stranger_in(local, &known_hosts)?;
-        // Opening the swarm's ports to the nodes' private subnet is intended, unless the rules admit only single hosts of it.
-        let is_subnet_trusted = |packet: &Packet| {
-            !is_public(local.addr) && !admits_single_hosts(self.before, packet, local)
-        };
-        if let Some(ports) =
-            self.opened_ports_except_swarm(&packet_from(neighbour), is_subnet_trusted)
-        {
+        if let Some(ports) = self.opened_ports(&packet_from(neighbour)) {
             return Some(format!(
                 "the other hosts of {}/{} from {ports}",
                 local.network(),
@@ -295,25 +292,81 @@ impl<'a> Comparison<'a> {
             ));
         }
 
-        // A host that the rules name may be banned. It may get the swarm's ports only if the rules treat it like any neighbour.
-        for &addr in named_hosts.difference(&self.node_addrs) {
-            if addr != local.addr
-                && let Some(ports) = self.opened_ports_except_swarm(&packet_from(addr), |packet| {
-                    self.is_treated_like(packet, neighbour)
-                })
+        let mut others = named_hosts.difference(&self.node_addrs);
+        others.find_map(|&addr| {
+            let ports = self
+                .opened_ports(&packet_from(addr))
+                .filter(|_| addr != local.addr)?;
+            Some(format!("{addr} from {ports}"))
+        })
+    }
+
+    /// A node is meant to get the ports of the swarm and no others, and not even those if somebody has shut it out.
+    fn opening_to_node(&self, interface: &Interface, local: Address) -> Option<String> {
+        let banned = &banned_addresses(self.before, &Field::Source)
+            | &banned_addresses(self.before, &Field::Destination);
+        let known_hosts = &hosts_named(self.before, &Field::Source, local) | &self.node_addrs;
+        let neighbour = stranger_in(local, &known_hosts);
+        let nodes = self.node_addrs.iter().copied();
+
+        for node in
+            nodes.filter(|node| *node != local.addr && node.is_ipv4() == local.addr.is_ipv4())
+        {
+            let stranger = neighbour.filter(|_| local.covers(node));
+            let stranger = stranger.unwrap_or_else(|| outside_address(local));
+            let incoming = sample_packet(Direction::In, interface, node, local.addr);
+            if let Some(ports) = self.opened_ports_except_swarm(&incoming, |_| true) {
+                return Some(format!("{node} from {ports}"));
+            }
+
+            let outgoing = sample_packet(Direction::Out, interface, local.addr, node);
+            let is_ban = |packet: &Packet| {
+                self.opens(packet)
+                    && (banned.contains(&node) || self.singles_out(node, stranger, packet))
+            };
+            if [incoming, outgoing]
+                .iter()
+                .flat_map(|sample| self.swarm_packets(sample))
+                .any(|packet| is_ban(&packet))
             {
-                return Some(format!("{addr} from {ports}"));
+                return Some(format!(
+                    "out the node {node}, which a rule singles out, perhaps on purpose"
+                ));
             }
         }
         None
     }
 
-    fn is_treated_like(&self, packet: &Packet, source: IpAddr) -> bool {
-        let from_other = Packet {
-            source,
+    /// The requests to each port of the swarm, and the answers from it.
+    fn swarm_packets(&self, sample: &Packet) -> Vec<Packet> {
+        let mut packets = Vec::new();
+        for &port in &self.swarm_ports {
+            for protocol in [Protocol::Tcp, Protocol::Udp] {
+                packets.push(Packet {
+                    protocol,
+                    destination_port: Some(port),
+                    ..sample.clone()
+                });
+                packets.push(Packet {
+                    protocol,
+                    flow: Flow::Answer,
+                    source_port: Some(port),
+                    ..sample.clone()
+                });
+            }
+        }
+        packets
+    }
+
+    /// Whether the packet is stopped by something that would not stop the same packet of a stranger.
+    fn singles_out(&self, node: IpAddr, stranger: IpAddr, packet: &Packet) -> bool {
+        let swap = |addr| if addr == node { stranger } else { addr };
+        let of_stranger = Packet {
+            source: swap(packet.source),
+            destination: swap(packet.destination),
             ..packet.clone()
         };
-        evaluate(self.before, packet) == evaluate(self.before, &from_other)
+        evaluate(self.before, packet) != evaluate(self.before, &of_stranger)
     }
 
     fn opening_from_host(&self, interface: &Interface, local: Address) -> Option<String> {
@@ -453,7 +506,7 @@ fn outside_address(local: Address) -> IpAddr {
     }
 }
 
-fn sample_packet(
+pub(crate) fn sample_packet(
     direction: Direction,
     interface: &Interface,
     source: IpAddr,

@@ -2,18 +2,19 @@
 
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 use swarm_facts::engine::{Info, Process};
+use swarm_facts::inventory::HostPort;
 use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
 use swarm_model::engine::local_registries::refused_registries;
 use swarm_model::phrase::join_names;
 
-/// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check,
-/// and so has what `insecure-registries` does to local registries.
-const HARMLESS_OPTIONS: [&str; 13] = [
+/// Options that change neither which containers dockerd finds, nor how they are connected, nor where images come from.
+/// `live-restore` has its own check.
+const HARMLESS_OPTIONS: [&str; 11] = [
     "builder",
     "debug",
     "experimental",
-    "insecure-registries",
     "live-restore",
     "log-format",
     "log-level",
@@ -21,7 +22,6 @@ const HARMLESS_OPTIONS: [&str; 13] = [
     "max-concurrent-uploads",
     "max-download-attempts",
     "raw-logs",
-    "registry-mirrors",
     "shutdown-timeout",
 ];
 
@@ -32,8 +32,21 @@ const STATE_OPTION_DEFAULTS: [(&str, &str); 2] =
 /// Options with which dockerd looks for its containers and images in another place.
 const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
 
-/// Options that a reload applies, and that can keep every container from starting.
-const RISKY_RELOAD_OPTIONS: [&str; 2] = ["authorization-plugins", "default-runtime"];
+/// Options that a reload applies, and that matter. Source: moby `daemon/reload.go`.
+const RELOADED_OPTIONS: [&str; 9] = [
+    "allow-nondistributable-artifacts",
+    "authorization-plugins",
+    "default-ipc-mode",
+    "default-runtime",
+    "default-shm-size",
+    "insecure-registries",
+    "labels",
+    "registry-mirrors",
+    "runtimes",
+];
+
+/// dockerd treats these as insecure registries by itself.
+const LOOPBACK_SUBNETS: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
 pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
@@ -52,7 +65,8 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
     for (site, impact) in outlook.plan {
         let answer = match impact {
             Impact::ReloadEngine => activated_by_reload(site),
-            Impact::WriteDaemonJson(text) => activated_by_rename(text, site),
+            Impact::WriteDaemonJson(text) => activated_by_rename(text, site).map(Vec::from_iter),
+            Impact::HideState { setting } => Ok(vec![hidden_state(setting, site)]),
             _ => continue,
         };
         let name = &site.name;
@@ -106,6 +120,10 @@ fn activated_by_restart(
     }
 
     let written = written_options(host)?;
+    if !written.contains_key("ip") && process.flag("ip").is_none() {
+        losses.extend(ports_of_default_address(host)?);
+    }
+
     let mut unverified = Vec::new();
     for (key, value) in options_untouched_by_plan(written, process, site, outlook) {
         match is_active_or_harmless(&key, &value, host.info.peek()) {
@@ -134,41 +152,78 @@ fn is_after_start(written: Option<Timestamp>, process: &Process) -> bool {
     written > process.started.map(|at| at + SignedDuration::from_secs(1))
 }
 
+fn hidden_state(setting: &str, site: &Site<'_>) -> Loss {
+    let summary = format!(
+        "with {setting}, dockerd on {} starts without its containers and volumes, and may be out of the swarm",
+        site.name
+    );
+    Loss::new(LossKind::PendingSetting, &site.name, summary)
+}
+
+/// A port that is bound to one address, although its container names none, shows that the engine still has an `ip`.
+fn ports_of_default_address(host: &Host) -> Result<Vec<Loss>, Gap> {
+    let inventory = host.inventory.get()?;
+    let names_address = |name: &str| {
+        let mut plain = inventory.plain.iter();
+        plain.any(|container| container.name == name && container.names_host_address)
+    };
+    let ports = inventory.ports.iter().flatten();
+    let bound = ports.filter(|port| !port.addr.is_unspecified() && !names_address(&port.workload));
+    let to_loss = |port: &HostPort| {
+        let summary = format!(
+            "daemon.json on {} no longer has \"ip\": \"{}\", so a restart opens {}/{} of {} on all addresses",
+            host.name, port.addr, port.port, port.protocol, port.workload
+        );
+        Loss::new(LossKind::Opening, &port.workload, summary)
+    };
+    Ok(bound.map(to_loss).collect())
+}
+
 /// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.
-fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
+fn activated_by_reload(site: &Site<'_>) -> Result<Vec<Loss>, MissingFacts> {
     let name = &site.name;
     let host = site.facts()?;
     let engine = host.engine.get()?;
     let (Some(process), Some(file)) = (engine.running(), &host.daemon_json.get()?.value) else {
-        return Ok(None);
+        return Ok(Vec::new());
     };
-    let written = written_options(host)?;
+    let info = &host.info.get()?.value;
+    let is_edited = !engine.accepted(file);
 
-    // If dockerd also has a `--label` flag, the labels in the file cannot be compared with those of the running engine.
-    if let Some(labels) = written.get("labels")
-        && process.flag("label").is_none()
-        && is_active_or_harmless("labels", labels, Some(&host.info.get()?.value)) == Some(false)
-    {
-        let summary = format!(
-            "a reload of dockerd on {name} would activate \"labels\": {labels}, which differs from the running engine"
-        );
-        return Ok(Some(Loss::new(LossKind::PendingSetting, name, summary)));
+    let mut options = written_options(host)?;
+    options.retain(|key, _| RELOADED_OPTIONS.contains(&key.as_str()));
+    // If dockerd started after the last edit of the file, only an earlier reload can have given it other labels.
+    options.retain(|key, _| is_edited || key == "labels");
+    // With a `--label` flag, the labels in the file cannot be compared with those of the running engine.
+    options.retain(|key, _| key != "labels" || process.flag("label").is_none());
+    // A reload keeps other options that the file no longer has, but not this one.
+    if is_edited && process.flag("authorization-plugin").is_none() {
+        options
+            .entry("authorization-plugins")
+            .or_insert(Value::Array(Vec::new()));
     }
 
-    // If dockerd started after the last edit of the file, a reload brings nothing new.
-    if engine.accepted(file) {
-        return Ok(None);
-    }
-    let Some(key) = RISKY_RELOAD_OPTIONS
-        .iter()
-        .find(|key| written.contains_key(**key))
-    else {
-        return Ok(None);
+    let kind = LossKind::PendingSetting;
+    let to_loss = |(key, value): (&String, &Value)| match is_active_or_harmless(
+        key,
+        value,
+        Some(info),
+    ) {
+        Some(true) => None,
+        Some(false) => {
+            let summary = format!(
+                "a reload of dockerd on {name} would activate \"{key}\": {value}, which differs from the running engine"
+            );
+            Some(Loss::new(kind, name, summary))
+        }
+        None => {
+            let summary = format!(
+                "daemon.json on {name} was edited after dockerd started, so a reload may change {key}"
+            );
+            Some(Loss::unknown(kind, name, summary))
+        }
     };
-    let summary = format!(
-        "daemon.json on {name} was edited after dockerd started, so a reload may change {key}"
-    );
-    Ok(Some(Loss::unknown(LossKind::PendingSetting, name, summary)))
+    Ok(options.iter().filter_map(to_loss).collect())
 }
 
 /// Correcting the spelling of a key brings a setting into effect that the engine has never had.
@@ -267,14 +322,34 @@ fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Optio
         "storage-driver" => *value == info.storage_driver,
         "firewall-backend" => info.firewall_backend.as_ref()?.starts_with(value.as_str()?),
         "features" => value["containerd-snapshotter"].as_bool()? == info.containerd_store,
-        "labels" => {
-            let labels = value.as_array()?;
-            labels.len() == info.labels.len()
-                && info
-                    .labels
-                    .iter()
-                    .all(|label| labels.contains(&label.as_str().into()))
+        "labels" => has_same_entries(value, &info.labels)?,
+        "authorization-plugins" => has_same_entries(value, &info.reloadable.authorization_plugins)?,
+        "insecure-registries" => has_same_entries(value, &info.reloadable.insecure_registries)?,
+        "registry-mirrors" => has_same_entries(value, &info.reloadable.registry_mirrors)?,
+        "default-runtime" => *value == info.reloadable.default_runtime,
+        "runtimes" => {
+            let mut names = value.as_object()?.keys();
+            names.all(|name| info.reloadable.runtimes.contains(name))
         }
         _ => return None,
     })
+}
+
+/// The engine shows a registry without `http://` or `https://`, and a mirror with a slash at its end.
+fn has_same_entries(written: &Value, active: &[String]) -> Option<bool> {
+    fn normalize<'a>(entries: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
+        let own = entries.filter(|entry| !LOOPBACK_SUBNETS.contains(entry));
+        own.map(|entry| entry.trim_end_matches('/')).collect()
+    }
+    let active = normalize(active.iter().map(String::as_str));
+    let written = normalize(written.as_array()?.iter().filter_map(Value::as_str));
+    let as_shown = |entry: &&'_ str| match entry.split_once("://") {
+        Some((_, name)) if active.contains(name) => name.to_owned(),
+        _ => (*entry).to_owned(),
+    };
+    Some(
+        BTreeSet::from_iter(written.iter().map(as_shown))
+            .iter()
+            .eq(active.iter()),
+    )
 }

@@ -10,6 +10,7 @@ use swarm_model::FirewallChange;
 
 /// The state bits of conntrack for established (2) and related (4) connections.
 const ESTABLISHED_OR_RELATED: u32 = 2 | 4;
+const TCP: u8 = 6;
 
 /// One change of one chain.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -130,8 +131,28 @@ impl RuleEdit {
                 let (without_verdict, _) = rule.rsplit_once(' ')?;
                 insert_in_zone(zone.clone(), "_deny", without_verdict)
             }
-            FirewallChange::FirewalldInterface { .. } => None,
+            FirewallChange::FirewalldInterface { .. } | FirewallChange::EngineNat { .. } => None,
         }
+    }
+
+    /// Whether the change may let a node reach this TCP port of another.
+    pub(crate) fn may_open(&self, port: u16) -> bool {
+        let excludes_it = |expr: &Expr| match expr {
+            Expr::Match {
+                ask,
+                negated: false,
+            } => match ask {
+                Xt::DestinationPorts(Range16(first, last)) => !(*first..=*last).contains(&port),
+                Xt::Protocol(number) => *number != TCP,
+                Xt::InInterface(_) | Xt::OutInterface(_) => true,
+                _ => false,
+            },
+            _ => false,
+        };
+        !self
+            .inserted
+            .iter()
+            .any(|rule| rule.exprs.iter().any(excludes_it))
     }
 
     /// Makes the change in `after`, a copy of `before`. Returns the new or deleted rule, or `None` if its place was not found.
@@ -288,7 +309,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
                 }
             }
             // The numbers are those of the IP header's protocol field.
-            "tcp" => Xt::Protocol(6),
+            "tcp" => Xt::Protocol(TCP),
             "udp" => Xt::Protocol(17),
             "esp" => Xt::Protocol(50),
             "RELATED,ESTABLISHED" | "ESTABLISHED,RELATED" | "established,related" => {

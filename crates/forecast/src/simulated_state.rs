@@ -92,6 +92,11 @@ impl<'a> SimulatedState<'a> {
             | Impact::WriteDaemonJson(_)
             | Impact::RemoveLiveRestoreFlag
             | Impact::EditFirewall(_)
+            | Impact::RestoreNat
+            | Impact::OverrideSetting { .. }
+            | Impact::HideState { .. }
+            | Impact::StopOrphan { .. }
+            | Impact::StopUnit(_)
             | Impact::EnableForwarding
             | Impact::ReloadEngine
             | Impact::ChangeAddress

@@ -89,6 +89,16 @@ pub enum FirewallChange {
         /// The rule as arguments of the command.
         rule: Vec<String>,
     },
+    /// Write one of dockerd's own rules into the nat table again.
+    EngineNat {
+        /// Such as `iptables` or `iptables-legacy`.
+        program: &'static str,
+        chain: &'static str,
+        /// The rule as arguments of the command.
+        rule: Vec<String>,
+        /// Insert it before all other rules.
+        first: bool,
+    },
     /// Delete a rule of nft.
     NftDelete {
         /// Family, table and chain.
@@ -111,6 +121,8 @@ pub enum FirewallChange {
 pub enum FirewallPurpose {
     /// It accepts the swarm's own traffic.
     SwarmPort,
+    /// It is a rule that dockerd has written, and lost.
+    EngineNat,
     /// It accepts forwarded packets.
     ContainerTraffic,
     /// It opens a port to everyone.
@@ -128,6 +140,7 @@ impl FirewallChange {
             words.any(|word| matches!(word, "-i" | "-o" | "iifname" | "oifname"))
         };
         match self {
+            Self::EngineNat { .. } => FirewallPurpose::EngineNat,
             Self::FirewalldRichRule { .. }
             | Self::UfwDelete { .. }
             | Self::IptablesDelete { .. }
@@ -268,6 +281,22 @@ impl FirewallChange {
                 .arg(if revert { "-D" } else { "-I" })
                 .arg(chain)
                 .args(rule),
+            Self::EngineNat {
+                program,
+                chain,
+                rule,
+                first,
+            } => {
+                let verb = match (direction, first) {
+                    (Direction::Revert, _) => "-D",
+                    (Direction::Apply, true) => "-I",
+                    (Direction::Apply, false) => "-A",
+                };
+                Argv::iptables(program, "nat")
+                    .arg(verb)
+                    .arg(chain)
+                    .args(rule)
+            }
 
             Self::NftDelete { chain, handle } => Argv::new("nft")
                 .args(&["delete", "rule"])

@@ -22,6 +22,40 @@ pub struct Remedy {
     pub relocation: Option<Relocation>,
     /// An alternative that begins with a question. Reports leave it out, and `--fix` offers it at a terminal.
     pub asked_way: Option<Box<Step>>,
+    /// Where the value comes from that its main steps put in.
+    #[doc(hidden)]
+    pub basis: Basis,
+    /// The same remedy with other values. Reports leave them out, and `--fix` offers them at a terminal.
+    #[doc(hidden)]
+    pub choices: Vec<Choice>,
+}
+
+/// What a check knows about the value that its remedy puts in.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Basis {
+    /// No more than the steps show.
+    #[default]
+    Steps,
+    /// It is the address that a program has to bind, so that a port works which is published already.
+    PublishedPort,
+    /// It fits the facts, and only the operator knows whether it is meant.
+    Guess {
+        /// One word, which the operator has to type.
+        value: String,
+        /// What is at stake, as a sentence without its full stop.
+        doubt: String,
+    },
+}
+
+/// A remedy that the operator gets by typing a value.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq)]
+pub struct Choice {
+    pub value: String,
+    /// What it does, as an imperative.
+    pub purpose: String,
+    pub remedy: Remedy,
 }
 
 /// Something that a remedy would lose. Reports print it above the commands.
@@ -59,6 +93,8 @@ impl Remedy {
             losses: Vec::new(),
             relocation: None,
             asked_way: None,
+            basis: Basis::Steps,
+            choices: Vec::new(),
         }
         .then(steps)
     }
@@ -115,6 +151,26 @@ impl Remedy {
         self
     }
 
+    /// Says that only the operator knows whether this value is meant.
+    #[doc(hidden)]
+    pub fn guessing(mut self, value: impl ToString, doubt: String) -> Self {
+        let value = value.to_string();
+        self.basis = Basis::Guess { value, doubt };
+        self
+    }
+
+    /// Offers a remedy that guesses another value. `purpose` is an imperative.
+    #[doc(hidden)]
+    pub fn offer(&mut self, purpose: String, remedy: Self) {
+        if let Basis::Guess { value, .. } = &remedy.basis {
+            self.choices.push(Choice {
+                value: value.clone(),
+                purpose,
+                remedy,
+            });
+        }
+    }
+
     /// Adds a sentence to its impact, unless it has that sentence.
     pub fn warn(&mut self, sentence: &str) {
         if self.impact.contains(sentence) {
@@ -127,7 +183,7 @@ impl Remedy {
         self.impact = impact.trim_start().to_owned().into();
     }
 
-    /// Makes all steps manual if the remedy `is_doubtful`, so that `--fix` does not apply it unattended.
+    /// Makes all steps manual if the remedy `is_doubtful`, so that `--fix` takes it for a decision.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
             self.needs_consent()
@@ -141,6 +197,10 @@ impl Remedy {
     pub fn needs_consent(self) -> Self {
         Self {
             steps: self.steps.iter().map(Step::needs_consent).collect(),
+            basis: match self.basis {
+                Basis::PublishedPort => Basis::Steps,
+                other => other,
+            },
             ..self
         }
     }
@@ -159,6 +219,7 @@ impl Remedy {
                 .into_iter()
                 .map(Step::without_commands)
                 .collect();
+            remedy.choices.clear();
             remedy.warn(
                 "Only the program's own output asks for this, and its clients may be able to write there, so no command is given.",
             );

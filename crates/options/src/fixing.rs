@@ -55,9 +55,6 @@ pub struct Fix {
     /// What a fix on another node asks of this one, as JSON
     #[arg(long, hide = true)]
     pub order: Option<String>,
-    /// Print what the fix would change, as JSON for another node
-    #[arg(long, hide = true)]
-    pub preview: bool,
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
@@ -101,15 +98,13 @@ pub struct Fixing {
     /// Print what would be done and change nothing
     #[arg(long)]
     pub dry_run: bool,
-    /// Apply only the fix whose preview had this digest
-    #[arg(long, hide = true, requires = "yes")]
-    pub agreed: Option<String>,
     /// Write the steps as a script and change nothing
     #[arg(long, value_name = "PATH", hide_short_help = true)]
     pub emit_script: Option<PathBuf>,
-    /// Accept a loss or a destructive fix with --yes (repeatable)
+    /// Accept one decision with --yes (repeatable)
     ///
-    /// NAME is the node or the cluster that it affects.
+    /// A run without it prints the value, which fits only that change and its losses. For a destructive fix, NAME is the node
+    /// or the cluster.
     #[arg(long, value_name = "CHECK=NAME", hide_short_help = true)]
     pub confirm: Vec<String>,
     /// Address of a manager that is permanently lost

@@ -38,7 +38,7 @@ struct Edit {
     turn: Turn,
 }
 
-/// When an edit is made. `--fix` may stop before it sets another option, and the file must be right by then.
+/// When an edit is made. A person may stop between two steps, and the file must be right by then.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Turn {
     /// Sets an option without which the engine must not start.
@@ -161,9 +161,21 @@ fn avoid_conflicting_renames(refusals: &mut [Refusal], process: Option<&Process>
     for (refusal, new_key) in refusals.iter_mut().zip(&new_keys) {
         let Some(key) = new_key else { continue };
         let flag = directive(key).and_then(|option| option.flag.as_deref());
-        if process.is_some_and(|process| find_flag(process, flag.unwrap_or(key)).is_some()) {
-            refusal.advice = format!("remove the key, because a flag sets \"{key}\"");
-            refusal.edits = vec![Edit::remove(&refusal.key)];
+        let flag = flag.unwrap_or(key);
+        if let Some(process) = process.filter(|process| find_flag(process, flag).is_some()) {
+            let flag_value = process.flag(flag).map(|text| Value::from(text).to_string());
+            if refusal
+                .edits
+                .iter()
+                .any(|edit| edit.to.is_some() && edit.to == flag_value)
+            {
+                refusal.advice = format!("remove the key, because a flag sets \"{key}\"");
+                refusal.edits = vec![Edit::remove(&refusal.key)];
+            } else {
+                refusal.advice =
+                    format!("decide whether its value or that of the flag for \"{key}\" is right");
+                refusal.edits.clear();
+            }
         } else if new_keys.iter().filter(|other| *other == new_key).count() > 1 {
             refusal.advice = format!(
                 "remove \"{}\", or rename it to \"{key}\" if its value is the right one",
@@ -182,7 +194,7 @@ fn refuse_unknown_key(
 ) -> Refusal {
     let problem = format!("\"{key}\" is not a dockerd option");
     let Some(closest) = closest_option(key) else {
-        return Refusal::fixed_by_removal(key, Reason::Unlisted, problem);
+        return refuse_key_without_candidate(key, value, problem);
     };
 
     // Rename automatically only if that overwrites no key, and no other option is as similar.
@@ -201,6 +213,28 @@ fn refuse_unknown_key(
         advice: format!("rename it to \"{closest}\", or remove it"),
         edits,
     }
+}
+
+/// The value may be meant for an option with a quite different name, such as the path to which the data has moved. So only a
+/// comment or an empty value is removed.
+fn refuse_key_without_candidate(key: &str, value: &Value, problem: String) -> Refusal {
+    let is_comment = key.starts_with(['#', '/']) || key.trim_start_matches('_') == "comment";
+    let mut refusal = Refusal::fixed_by_removal(key, Reason::Unlisted, problem);
+    if is_comment || value.is_null() || value == "" {
+        return refusal;
+    }
+
+    let is_path = value.as_str().is_some_and(|text| text.starts_with('/'));
+    let example = if is_path {
+        ", such as \"data-root\" for the folder with Docker's data"
+    } else {
+        ""
+    };
+    refusal.advice = format!(
+        "rename \"{key}\" to the option that was meant{example}. Remove it only if nothing relies on its value"
+    );
+    refusal.edits.clear();
+    refusal
 }
 
 fn is_safe_to_set(key: &str, value: &Value, version: Option<EngineVersion>) -> bool {
@@ -249,6 +283,12 @@ fn check_version(
     {
         refusal.advice = format!("rename it to \"{successor}\"");
         refusal.edits = Edit::rename(key, successor, value);
+    } else if let Some(successor) = &option.successor
+        && config.get(successor).is_some_and(|other| other != value)
+        && value != ""
+    {
+        refusal.advice = format!("decide whether its value or that of \"{successor}\" is right");
+        refusal.edits.clear();
     }
     Some(refusal)
 }
@@ -445,7 +485,10 @@ mod tests {
         for (config, args, pointers) in [
             (&graph, "dockerd", &["/graph", "/data-root"][..]),
             (&graph, "dockerd --data-root /srv/a", &["/graph"]),
+            (&graph, "dockerd --data-root /srv/b", &[]),
             (&both, "dockerd", &[]),
+            (&json!({"root-dir": "/srv/a"}), "dockerd", &[]),
+            (&json!({"_comment": "by hand"}), "dockerd", &["/_comment"]),
         ] {
             let process = Process {
                 args: args.split(' ').map(String::from).collect(),

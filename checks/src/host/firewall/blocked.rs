@@ -4,19 +4,18 @@
 //! is run through the rules. A rule that cannot be evaluated is blamed only if probes or overlay echoes (pings inside VXLAN)
 //! were really lost. Each owner of rules (ufw, firewalld ...) gets one finding for each [`Effect`].
 
-use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
+use super::remedy::{BlockingRule, firewall_remedy, nft_chain, with_whole_subnet};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, evaluate};
-use swarm_facts::host::{Address, NeighbourState, Protocol};
+use swarm_facts::host::{NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
-use swarm_model::firewall::policy::{admits_single_hosts, banned_hosts, has_conditions};
+use swarm_model::firewall::policy::has_conditions;
 use swarm_model::firewall::rule_owner::{RuleOwner, render_rule};
 use swarm_model::links::overlay_echo::echoes_by_node;
 use swarm_model::links::reachability::{Reach, probes_by_peer};
-use swarm_model::links::senders::Sender;
 use swarm_model::phrase::{counted, joined};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
@@ -52,8 +51,8 @@ struct Blocked<'a> {
 }
 
 impl<'a> Blocked<'a> {
-    /// Records that a rule stops `flow`. For an inbound request, `sender` is the source that a new rule must admit.
-    fn add(&mut self, flow: &'a RequiredFlow, hit: Hit<'a>, sender: Option<Sender>) {
+    /// Records that a rule stops `flow`.
+    fn add(&mut self, flow: &'a RequiredFlow, hit: Hit<'a>) {
         self.rejects |= hit.rejects;
         // All flows of a peer share the same lost probes.
         if let Some(lost) = hit.lost_packets
@@ -67,7 +66,7 @@ impl<'a> Blocked<'a> {
             .insert(&flow.peer);
 
         let location = hit.location;
-        let inbound = sender.map(|sender| (flow.port, sender));
+        let inbound = (flow.kind == FlowKind::InboundRequest).then_some((flow.port, flow.sender));
         let outbound = (flow.kind == FlowKind::OutboundRequest).then_some((flow.port, flow.sender));
         let known = self.rules.iter_mut().find(|known| {
             known.location.chain == location.chain && known.location.rule == location.rule
@@ -98,18 +97,6 @@ struct Hit<'a> {
     lost_packets: Option<Evidence>,
 }
 
-/// Whether the rules list or ban single hosts. The remedy then admits the missing node and not its subnet.
-fn filters_single_hosts(flow: &RequiredFlow, flows: &[RequiredFlow], ruleset: &Ruleset) -> bool {
-    let Sender::Subnet(addr, prefix) = flow.sender else {
-        return false;
-    };
-    let subnet = Address { addr, prefix };
-    // A ban of a host that is not a node is deliberate, and admitting the whole subnet would lift it.
-    let bans_neighbour =
-        banned_hosts(ruleset, subnet).any(|host| flows.iter().all(|other| other.peer.addr != host));
-    bans_neighbour || admits_single_hosts(ruleset, &flow.packet, subnet)
-}
-
 /// Evaluates the firewall for each flow, and reports the rules that block or redirect one.
 pub(in crate::host) fn report_blocked(
     host: &Host,
@@ -125,17 +112,15 @@ pub(in crate::host) fn report_blocked(
 
     let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
     let mut undetermined = None;
-    let mut single_host_cache = BTreeMap::new();
     for flow in flows {
         match find_hit(host, flow, firewall, ctx) {
             Ok(None) => {}
             Ok(Some(hit)) => {
-                let sender = sender_to_admit(flow, flows, firewall, &mut single_host_cache);
                 let owner = RuleOwner::on(host, &hit.location);
                 by_owner
                     .entry((owner, hit.effect))
                     .or_default()
-                    .add(flow, hit, sender);
+                    .add(flow, hit);
             }
             Err(UndecidedRule {
                 location,
@@ -204,28 +189,6 @@ fn find_hit<'a>(
         })?,
     };
     Ok(Some(hit))
-}
-
-/// The source that a new rule must admit, if `flow` is an inbound request.
-fn sender_to_admit(
-    flow: &RequiredFlow,
-    flows: &[RequiredFlow],
-    ruleset: &Ruleset,
-    cache: &mut BTreeMap<(Port, Sender), bool>,
-) -> Option<Sender> {
-    if flow.kind != FlowKind::InboundRequest {
-        return None;
-    }
-
-    // Trying single hosts is expensive, so the answer is cached for each port and subnet.
-    let has_host_rules = *cache
-        .entry((flow.port, flow.sender))
-        .or_insert_with(|| filters_single_hosts(flow, flows, ruleset));
-    if has_host_rules {
-        Some(Sender::Node(flow.peer.addr))
-    } else {
-        Some(flow.sender)
-    }
 }
 
 /// The largest number of peers that any one kind of flow has. A summary calls that many peers "every other node".
@@ -384,10 +347,20 @@ fn report<'out>(
             .then([remove_redirect(first, node.clone())])
             .then(forget_redirected_flows(blocked, node))
     } else {
-        let change = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
-        remedy
-            .then([change])
-            .then(step_for_other_nodes(host, owner, blocked))
+        let open = |rules: &[BlockingRule<'_>]| {
+            let change = firewall_remedy(owner, rules, &firewall.value).step(node.clone());
+            let elsewhere = step_for_other_nodes(host, owner, blocked);
+            remedy.clone().then([change]).then(elsewhere)
+        };
+        let mut to_nodes = open(&blocked.rules);
+        if let Some((subnet, rules)) = with_whole_subnet(&blocked.rules, host) {
+            let doubt = format!("only you know whether each host of {subnet} may reach {ports}");
+            to_nodes.offer(
+                format!("let in all of {subnet}, so that new nodes can join"),
+                open(&rules).guessing(subnet, doubt),
+            );
+        }
+        to_nodes
     });
     Some(finding)
 }

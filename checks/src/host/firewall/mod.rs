@@ -5,6 +5,7 @@ pub(super) mod blocked;
 pub(super) mod forward_remedy;
 pub(super) mod logged;
 pub(super) mod mesh;
+pub(super) mod nat_rules;
 pub(super) mod published;
 pub(super) mod remedy;
 pub(super) mod required_flow;

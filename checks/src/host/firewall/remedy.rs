@@ -6,15 +6,16 @@
 use super::required_flow::{FlowKind, Port};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use swarm_facts::NodeName;
 use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
 use swarm_facts::host::Protocol;
+use swarm_facts::{Host, NodeName, only};
 use swarm_model::firewall::rule_owner::{BanProgram, RuleOwner};
 use swarm_model::links::senders::{Sender, iptables_accept};
 use swarm_model::remedy::shell_quote;
 use swarm_model::{Effect, FirewallChange, Step};
 
 /// A rule or policy, and the flows that it blocks.
+#[derive(Clone)]
 pub(in crate::host) struct BlockingRule<'a> {
     pub(in crate::host) location: Location<'a>,
     pub(in crate::host) flows: BTreeSet<(FlowKind, Port)>,
@@ -82,6 +83,32 @@ impl FirewallRemedy {
             ),
         }
     }
+}
+
+/// The same rules with the private subnet of the nodes as their sender, if the nodes share one.
+pub(super) fn with_whole_subnet<'a>(
+    blocking: &[BlockingRule<'a>],
+    host: &Host,
+) -> Option<(Sender, Vec<BlockingRule<'a>>)> {
+    let interfaces = host.interfaces.peek()?;
+    let subnet_of = |sender: Sender| match sender {
+        Sender::Node(addr) => Sender::subnet_of(addr, interfaces),
+        Sender::Subnet(..) | Sender::Unknown => None,
+    };
+    let ends = blocking
+        .iter()
+        .filter(|blocker| !shuts_nodes_out(blocker))
+        .flat_map(|blocker| blocker.inbound.iter().chain(&blocker.outbound));
+    let subnet = only(BTreeSet::from_iter(ends.filter_map(|end| subnet_of(end.1))))?;
+
+    let mut widened = blocking.to_vec();
+    for blocker in &mut widened {
+        for ends in [&mut blocker.inbound, &mut blocker.outbound] {
+            let widen = |&(port, sender)| (port, subnet_of(sender).unwrap_or(sender));
+            *ends = ends.iter().map(widen).collect();
+        }
+    }
+    Some((subnet, widened))
 }
 
 /// The changes that let all blocked flows through.

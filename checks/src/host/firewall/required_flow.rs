@@ -292,10 +292,8 @@ pub(in crate::host) fn joining_flows(
         .filter_map(|port| local.required_flow(FlowKind::InboundRequest, Flow::New, port, &peer))
         .collect();
     for flow in &mut flows {
-        // Outside a private subnet, the next address belongs to a stranger, so the remedy must not admit it.
-        if !flow.sender.is_subnet() {
-            flow.sender = Sender::Unknown;
-        }
+        // The next address is only an example. Outside a private subnet, it belongs to a stranger.
+        flow.sender = Sender::subnet_of(peer.addr, interfaces).unwrap_or(Sender::Unknown);
     }
     Ok(flows)
 }
@@ -410,7 +408,7 @@ impl<'a> LocalEnd<'a> {
             port,
             packet,
             peer: peer.clone(),
-            sender: Sender::of(peer.addr, self.interfaces),
+            sender: Sender::Node(peer.addr),
         })
     }
 

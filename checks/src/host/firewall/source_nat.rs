@@ -16,18 +16,21 @@ pub(in crate::host) fn subnet_without_nat(
         .find(|network| network.name == GATEWAY && network.masqueraded)?;
     let mut subnets = bridge.cidrs();
     let subnet = subnets.find(|subnet| subnet.addr.is_ipv4())?;
+    (!has_source_nat(&subnet, GATEWAY, rules)).then_some(subnet)
+}
 
+/// Whether a rule may give the packets of a bridge's subnet the address of the node.
+pub(super) fn has_source_nat(subnet: &Address, bridge: &str, rules: &Ruleset) -> bool {
     let is_postrouting = |chain: &Chain| {
         let base = chain.base.as_ref();
         base.is_some_and(|base| base.hook == Hook::Postrouting)
     };
     let mut nat_tables = tables(rules, "nat").chain(tables(rules, BRIDGE_TABLE));
-    let has_nat_rule = nat_tables.any(|table| {
+    nat_tables.any(|table| {
         let chains = reachable_chains(table, is_postrouting).into_iter();
         let mut own_rules = chains.flat_map(|chain| &chain.rules);
-        own_rules.any(|rule| changes_source(rule) && may_match(table, rule, &subnet))
-    });
-    (!has_nat_rule).then_some(subnet)
+        own_rules.any(|rule| changes_source(rule) && may_match(table, rule, subnet, bridge))
+    })
 }
 
 /// An unknown target counts too, because it may do source NAT.
@@ -39,7 +42,7 @@ fn changes_source(rule: &Rule) -> bool {
 
 /// Whether a packet from the subnet that leaves the node may match the rule. Negated conditions, such as
 /// `! -o docker_gwbridge`, and conditions on other fields are assumed to hold.
-fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
+fn may_match(table: &Table, rule: &Rule, subnet: &Address, bridge: &str) -> bool {
     let (matches, _) = conditions(table, rule);
     matches
         .iter()
@@ -50,7 +53,7 @@ fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
                 .iter()
                 .any(|value| may_cover(value, subnet)),
             // A rule that matches only packets into the bridge is for connections from the node itself, so it does not count.
-            Field::OutInterface => condition.values.iter().any(|name| name != GATEWAY),
+            Field::OutInterface => condition.values.iter().any(|name| name != bridge),
             _ => true,
         })
 }

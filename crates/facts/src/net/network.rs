@@ -36,6 +36,9 @@ pub struct Network {
     pub bridge: Option<String>,
     /// Whether the engine does NAT for packets that leave it. Only for bridge networks.
     pub masqueraded: bool,
+    /// Whether an option gives it a source address or a gateway mode, and so other NAT rules than the usual ones.
+    #[serde(skip)]
+    pub has_custom_nat: bool,
     /// Its subnets in CIDR notation.
     pub subnets: Vec<String>,
     /// The IP ranges within the subnets from which addresses are assigned, in CIDR notation.

@@ -56,6 +56,20 @@ pub struct Info {
     /// `Labels`: the labels of the engine, as `name=value`.
     #[serde(skip)]
     pub labels: Vec<String>,
+    /// The further settings that a reload of daemon.json can change.
+    #[serde(skip)]
+    pub reloadable: ReloadableSettings,
+}
+
+/// Settings of the running engine that a reload can change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReloadableSettings {
+    pub default_runtime: String,
+    pub runtimes: Vec<String>,
+    pub authorization_plugins: Vec<String>,
+    pub registry_mirrors: Vec<String>,
+    /// Names and subnets.
+    pub insecure_registries: Vec<String>,
 }
 
 impl Info {

@@ -1,7 +1,9 @@
 //! The containers on a node, with the details that decide whether they can be stopped safely.
 
 use crate::ContainerId;
+use crate::host::Protocol;
 use serde::{Deserialize, Serialize};
+use std::net::{IpAddr, SocketAddr};
 
 /// The label that forbids unattended fixes of a service, a container or a node.
 pub const NO_AUTO_FIX_LABEL: &str = "swarm-doctor.no-auto-fix";
@@ -21,6 +23,22 @@ pub struct Inventory {
     pub tasks: Vec<TaskContainer>,
     /// The containers that swarm does not manage.
     pub plain: Vec<PlainContainer>,
+    /// The IPv4 ports of the node that lead to these containers without the routing mesh. Older bundles lack them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<Vec<HostPort>>,
+}
+
+/// A port of the node that leads to one container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostPort {
+    /// The name of the service, or of the plain container.
+    pub workload: String,
+    pub protocol: Protocol,
+    /// The address of the node, or 0.0.0.0 for all.
+    pub addr: IpAddr,
+    pub port: u16,
+    /// The address and port of the container, if a docker-proxy serves the port.
+    pub target: Option<SocketAddr>,
 }
 
 /// The container of a task.
@@ -43,6 +61,10 @@ pub struct TaskContainer {
     /// A mounted file of settings that has changed since it started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub newer_file: Option<String>,
+    /// Some of the files and folders that it has written outside its volumes, without the usual run-time files. `None` if
+    /// they could not be listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own_files: Option<Vec<String>>,
     /// Its local volumes and its writable bind mounts.
     pub mounts: Vec<DataMount>,
 }
@@ -65,6 +87,9 @@ pub struct PlainContainer {
     pub is_attached: bool,
     /// Whether it publishes a port whose number the engine chooses at each start.
     pub has_chosen_port: bool,
+    /// Whether it names an address for a published port. Otherwise the engine's default applies.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub names_host_address: bool,
     /// Its volumes without a name, unless they were seen to be empty.
     pub anonymous_volumes: Vec<DataMount>,
     /// Whether `docker pause` has frozen it.

@@ -3,8 +3,10 @@
 use super::or_default;
 use crate::NodeId;
 use crate::cluster::swarm::{LocalState, Membership, RemoteManager};
-use crate::node::engine::{Info, Proxy, Version};
+use crate::node::engine::{Info, Proxy, ReloadableSettings, Version};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -42,6 +44,43 @@ pub(crate) struct InfoAnswer {
     #[serde(default, deserialize_with = "or_default")]
     firewall_backend: FirewallAnswer,
     memory_limit: Option<bool>,
+    #[serde(default, deserialize_with = "or_default")]
+    default_runtime: String,
+    #[serde(default, deserialize_with = "or_default")]
+    runtimes: BTreeMap<String, IgnoredAny>,
+    #[serde(default, deserialize_with = "or_default")]
+    plugins: PluginsAnswer,
+    #[serde(default, deserialize_with = "or_default")]
+    registry_config: RegistriesAnswer,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct PluginsAnswer {
+    #[serde(default, deserialize_with = "or_default")]
+    authorization: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct RegistriesAnswer {
+    #[serde(
+        rename = "InsecureRegistryCIDRs",
+        default,
+        deserialize_with = "or_default"
+    )]
+    insecure_subnets: Vec<String>,
+    #[serde(default, deserialize_with = "or_default")]
+    index_configs: BTreeMap<String, RegistryAnswer>,
+    #[serde(default, deserialize_with = "or_default")]
+    mirrors: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct RegistryAnswer {
+    #[serde(default, deserialize_with = "or_default")]
+    secure: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -123,6 +162,9 @@ pub(crate) fn remote_managers(answers: Vec<RemoteAnswer>) -> Vec<RemoteManager> 
 }
 
 pub(crate) fn parse_info(answer: InfoAnswer) -> Info {
+    let registries = answer.registry_config;
+    let named = registries.index_configs.into_iter();
+    let insecure_names = named.filter_map(|(name, registry)| (!registry.secure).then_some(name));
     let swarm = answer.swarm;
     Info {
         id: answer.id,
@@ -146,6 +188,13 @@ pub(crate) fn parse_info(answer: InfoAnswer) -> Info {
         firewall_backend: Some(answer.firewall_backend.driver).filter(|driver| !driver.is_empty()),
         storage_driver: answer.driver,
         labels: answer.labels,
+        reloadable: ReloadableSettings {
+            default_runtime: answer.default_runtime,
+            runtimes: answer.runtimes.into_keys().collect(),
+            authorization_plugins: answer.plugins.authorization,
+            registry_mirrors: registries.mirrors,
+            insecure_registries: insecure_names.chain(registries.insecure_subnets).collect(),
+        },
         ignores_memory_limits: answer.memory_limit == Some(false),
         swarm: Membership {
             state: swarm.state(),

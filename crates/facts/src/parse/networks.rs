@@ -190,6 +190,12 @@ fn convert_network(answer: Answer) -> Network {
         stack: answer.labels.get("com.docker.stack.namespace").cloned(),
         encrypted: is_encrypted(&answer.options),
         masqueraded: bridge.is_some() && is_masqueraded(&answer.options),
+        has_custom_nat: [
+            "com.docker.network.host_ipv4",
+            "com.docker.network.bridge.gateway_mode_ipv4",
+        ]
+        .iter()
+        .any(|option| answer.options.contains_key(*option)),
         bridge,
         created: answer.created.parse().ok(),
         ip_ranges,

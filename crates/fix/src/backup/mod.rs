@@ -12,13 +12,13 @@ pub use save::save;
 
 use crate::after_new_cluster::show_way_back;
 use crate::after_restart;
-use crate::consent::ask_at_terminal;
 use crate::context::FixContext;
 use crate::decision::{Approval, Approved, ConsentTerms, PlanForecast, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome, Receipt, ReceiptHeader};
 use crate::lock::StateLock;
 use crate::ops::{Operation, PlannedOperations};
+use crate::permission::ask_at_terminal;
 use crate::run;
 use crate::show;
 use crate::signals::Interrupts;

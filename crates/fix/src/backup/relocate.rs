@@ -8,6 +8,7 @@ use crate::context::FixContext;
 use crate::decision::Approved;
 use crate::error::Expected;
 use crate::ops::{PlannedOperations, start_engine, stop_engine};
+use crate::stop_servers::{Scope, stop_servers};
 use swarm_model::remedy::Relocation;
 use swarm_options::{Backup, Fixing, Restore, Source};
 use swarm_terminal::error::ExpectedError;
@@ -63,6 +64,7 @@ pub(crate) async fn relocate(
     context.ensure_not_interrupted().await?;
 
     let containers = after_restart::running_plain_containers(context).await;
+    stop_servers(Scope::AllContainers, context).await;
     stop_engine(context)?;
     let moved = Move {
         key: context.restart_key.get().cloned(),

@@ -6,13 +6,13 @@ use super::{
 };
 use crate::after_new_cluster::show_way_back;
 use crate::api::swarm_state;
-use crate::consent::Permission;
 use crate::context::FixContext;
 use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::Expected;
 use crate::journal::Receipt;
 use crate::lock::StateLock;
 use crate::ops::{PlannedOperations, RestorePlanner, start_engine};
+use crate::permission::Permission;
 use crate::raft::{SavedManager, node_key};
 use crate::workload;
 use futures_util::future::LocalBoxFuture;

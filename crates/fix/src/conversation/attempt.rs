@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_facts::{NodeName, Snapshot};
 use swarm_model::remedies::rejoin::promote_again;
-use swarm_model::{Repair, Step, Subject, Target};
+use swarm_model::{FirewallChange, FirewallPurpose, Repair, Step, Subject, Target};
 use swarm_terminal::MessageKind;
 
 /// How long a service may take to notice a change.
@@ -39,7 +39,9 @@ impl Conversation<'_> {
         facts: Snapshot,
         tally: &mut Tally,
     ) -> Reply {
-        let Some((mut goal, clearance)) = self.measure_again(&proposal, clearance, facts).await?
+        let Some((mut goal, clearance)) = self
+            .measure_again(&proposal, &plan, clearance, facts)
+            .await?
         else {
             self.say("The problem has gone in the meantime, so nothing was changed.");
             return Ok(());
@@ -94,6 +96,7 @@ impl Conversation<'_> {
     async fn measure_again(
         &self,
         proposal: &Proposal,
+        plan: &Plan,
         mut clearance: Approval,
         mut facts: Snapshot,
     ) -> Result<Option<(SuccessCriteria, Approval)>> {
@@ -123,6 +126,19 @@ impl Conversation<'_> {
         let has_check_run = || goal.problem.why_unchecked(&now.diagnosis).is_none();
         if proposal.cycles_engine() && !is_still_found() && has_check_run() {
             return Ok(None);
+        }
+
+        // dockerd's own rules name the addresses of containers, which may have been replaced while the user was asked.
+        let steps_now = goal
+            .problem
+            .find(&now.diagnosis)
+            .and_then(|found| found.remedy.as_ref());
+        let is_outdated = |step: &Step| {
+            writes_nat(step) && steps_now.is_none_or(|remedy| !remedy.steps.contains(step))
+        };
+        if plan.here.iter().any(is_outdated) {
+            let what = "the list of published ports".into();
+            return Err(FixError::Changed { what });
         }
         Ok(Some((goal, clearance)))
     }
@@ -309,6 +325,11 @@ impl Conversation<'_> {
             remarks,
         }
     }
+}
+
+fn writes_nat(step: &Step) -> bool {
+    let is_nat = |change: &FirewallChange| change.purpose() == FirewallPurpose::EngineNat;
+    matches!(step, Step::ChangeFirewall { changes, .. } if changes.iter().any(is_nat))
 }
 
 /// The node whose job has reported an expiry, or else the node of the first job.

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{Snapshot, TaskState};
+use swarm_forecast::LossKind;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::task_slots::not_replaced;
 use swarm_model::{CheckContext, Repair, ServiceChange};
@@ -88,9 +89,9 @@ impl Conversation<'_> {
 
         let mut jobs = [Job::new(manager.clone(), work)];
         jobs[0].prepare(self.session, self.context).await?;
-        let clearance = clearance
-            .clone()
-            .renew(PlanForecast::of_jobs(&jobs, facts))?;
+        // The user has accepted that the stopped tasks start again.
+        let forecast = PlanForecast::of_jobs(&jobs, facts).without(LossKind::Rerun);
+        let clearance = clearance.clone().renew(forecast)?;
         let [job] = &mut jobs;
         let heading = FixDescription {
             check: self.cause.finding.check.to_string(),

@@ -9,26 +9,26 @@ mod proposal;
 mod questions;
 mod stack_edits;
 
+use crate::consent::{Consent, Situation, consent_for};
 use crate::context::FixContext;
 use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError};
-use crate::plan::Plan;
+use crate::plan::{Plan, with_choice};
 use crate::problem::Problem;
 use crate::session::{Applied, Session, Swarm, Tally};
 use crate::show;
 use crate::signals::Signal;
 use crate::success_criteria::{SuccessCriteria, Verification};
-use crate::unattended::{ConditionFacts, UnmetCondition};
 use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::Cause;
 use swarm_examine::fleet::Reach;
 use swarm_facts::Snapshot;
-use swarm_forecast::LossKind;
+use swarm_forecast::{Loss, LossKind};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
-use swarm_model::{Remedy, Severity};
+use swarm_model::{Effect, Remedy, Repair, Severity, Step};
 use swarm_options::Level;
 use swarm_report::risk_line;
 use swarm_terminal::MessageKind;
@@ -61,6 +61,8 @@ pub(crate) enum ConversationEnd {
 /// Why a conversation stops early.
 enum EarlyExit {
     Declined,
+    /// The user has typed the value of another form of the remedy.
+    Chosen(String),
     Quit,
     Error(FixError),
 }
@@ -85,7 +87,7 @@ impl Conversation<'_> {
         let earlier_failure_count = tally.failures.len();
         let end = match self.discuss(plan, tally).await {
             Ok(end) => end,
-            Err(EarlyExit::Declined) => ConversationEnd::Left,
+            Err(EarlyExit::Declined | EarlyExit::Chosen(_)) => ConversationEnd::Left,
             Err(EarlyExit::Quit | EarlyExit::Error(FixError::Interrupted(_))) => {
                 ConversationEnd::Quit
             }
@@ -119,6 +121,7 @@ impl Conversation<'_> {
     async fn discuss(&self, mut plan: Plan, tally: &mut Tally) -> Reply<ConversationEnd> {
         let console = self.session.console;
         let problem_number = tally.tried.len();
+        self.take_repairs_for_script(&mut plan);
         if let Some(refusal) = self.find_refusal(&plan) {
             show::plan(console, &plan, problem_number, &[]);
             return Err(refusal.into());
@@ -144,19 +147,59 @@ impl Conversation<'_> {
             plan.rest.clear();
         }
 
+        loop {
+            let value = match Box::pin(self.offer(plan, tally)).await {
+                Err(EarlyExit::Chosen(value)) => value,
+                ended => return ended.map(|()| ConversationEnd::Tried),
+            };
+            let chosen = with_choice(&self.cause.finding, &value).ok_or(EarlyExit::Declined)?;
+            plan = self.swarm.plan(&chosen, self.session.permission.limit());
+            if self.node_for_host_steps(&plan).is_none() {
+                plan.here = main_steps(&plan);
+                plan.rest.clear();
+            }
+            plan.choice = Some(value);
+        }
+    }
+
+    /// Shows what a plan changes and costs, and applies it once it has its consent.
+    async fn offer(&self, plan: Plan, tally: &mut Tally) -> Reply {
+        let remedy = plan.finding.remedy.clone().ok_or(EarlyExit::Declined)?;
         let mut proposal = Box::pin(self.propose(&plan)).await?;
         if proposal.jobs.is_empty() {
-            self.guide_manual_steps(plan, &remedy, tally).await?;
-            return Ok(ConversationEnd::Tried);
+            return self.guide_manual_steps(plan, &remedy, tally).await;
         }
 
         let facts = Box::pin(self.prepare(&mut proposal)).await?;
         let mut assessment = PlanForecast::of_jobs(&proposal.jobs, &facts);
-        assessment.add_doubts(self.doubts(&proposal, &facts));
+        assessment.add_questions(self.find_questions(&plan, &mut proposal, &facts));
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
-        Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await?;
-        Ok(ConversationEnd::Tried)
+        Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await
+    }
+
+    /// A script gets the same decisions as a person, if the main steps of the remedy need no further value and no hand.
+    fn take_repairs_for_script(&self, plan: &mut Plan) {
+        let limit = self.session.permission.limit_for(&plan.finding.check);
+        if !self.session.permission.yes || !plan.here.is_empty() || limit == Level::Safe {
+            return;
+        }
+
+        let needs_value = |repair: &Repair| {
+            matches!(
+                repair,
+                Repair::SetVariable { .. } | Repair::SetImage { .. } | Repair::LabelNode { .. }
+            )
+        };
+        let mut steps = main_steps(plan);
+        steps.retain(|step| step.effect() != Effect::Reads);
+        let is_complete = |step: &Step| {
+            self.node_for_repairs(step).is_some() && !step.repairs().iter().any(needs_value)
+        };
+        if !steps.is_empty() && steps.iter().all(is_complete) {
+            plan.here = steps;
+            plan.rest.clear();
+        }
     }
 
     /// Whether the user picks the steps to apply, among the main steps of the remedy and its alternatives. That needs a user
@@ -221,6 +264,7 @@ impl Conversation<'_> {
             .map_or(&self.context.here, |(node, _)| node);
         ConsentTerms {
             node,
+            is_ambiguous: true,
             ..ConsentTerms::new(
                 self.session.permission,
                 level,
@@ -236,50 +280,51 @@ impl Conversation<'_> {
         proposal: &Proposal,
         plan: &Plan,
     ) -> Reply<Approval> {
-        // When swarm-doctor 1.0.0 on another node starts this run, it passes `--agreed` with the digest of the plan that the
-        // user has confirmed there. Any other plan is declined.
-        if let Some(agreed) = &self.session.fix_options.agreed
-            && proposal
-                .jobs
-                .iter()
-                .all(|job| job.preview.digest != *agreed)
-        {
-            return Err(EarlyExit::Declined);
-        }
-
         let nodes = BTreeSet::from_iter(proposal.jobs.iter().map(|job| &job.node));
         let node_names = join_names(&Vec::from_iter(nodes));
         let ask = async |name: Option<&str>| self.agree(plan, &node_names, name).await;
         let losses = &assessment.forecast().losses;
-        let has_doubt = losses.iter().any(|loss| loss.kind == LossKind::Unproven);
+        let is_choice = |loss: &Loss| matches!(loss.kind, LossKind::Unproven | LossKind::Guess);
+        // A recurring job must not fail for ever over a warning that is somebody's choice, or over advice for a person.
+        let is_optional = losses.iter().any(is_choice)
+            && (self.cause.severity() < Severity::Error || plan.here.iter().any(Step::is_manual));
         match assessment
             .decide(&self.terms(proposal.level, plan), ask)
             .await
         {
-            // A recurring job must not fail for ever over a warning that is somebody's choice.
-            Err(EarlyExit::Error(FixError::Refused(why)))
-                if has_doubt && self.cause.severity() < Severity::Error =>
-            {
+            Err(EarlyExit::Error(FixError::Refused(why))) if is_optional => {
                 Err(FixError::AboveLevel(why).into())
             }
             decided => decided,
         }
     }
 
-    /// Tests the conditions of the operations. A safeguard has none, because it only keeps what is there.
-    fn doubts(&self, proposal: &Proposal, facts: &Snapshot) -> Vec<UnmetCondition> {
-        let ctx = &CheckContext::new(facts);
-        let mut doubts = Vec::new();
-        for job in proposal.jobs.iter().filter(|job| !job.work.is_safeguard) {
-            let situation = ConditionFacts {
-                ctx,
-                node: &job.node,
-                is_broken: self.cause.severity() == Severity::Error,
-            };
-            let conditions = job.preview.conditions.iter();
-            doubts.extend(conditions.filter_map(|condition| condition.doubt(&situation)));
+    /// Raises the proposal to the level of its consent, and returns what makes it a decision. A safeguard needs no consent of
+    /// its own, because it only keeps what is there.
+    fn find_questions(&self, plan: &Plan, proposal: &mut Proposal, facts: &Snapshot) -> Vec<Loss> {
+        // A destructive plan is a decision as a whole, and its remedy says why.
+        if proposal.level == Level::Destructive {
+            return Vec::new();
         }
-        doubts
+
+        let situation = Situation {
+            finding: &plan.finding,
+            steps: &plan.here,
+            is_error: self.cause.severity() == Severity::Error,
+            ctx: &CheckContext::new(facts),
+        };
+        let is_applied = |step: &&Step| {
+            self.node_for_host_steps(plan).is_some() || self.node_for_repairs(step).is_some()
+        };
+        let mut questions = Vec::new();
+        for step in plan.here.iter().filter(is_applied) {
+            let consent = consent_for(step, &situation);
+            proposal.level = proposal.level.max(consent.level());
+            if let Consent::Decision(question) = consent {
+                questions.push(*question);
+            }
+        }
+        questions
     }
 
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.
@@ -332,4 +377,9 @@ impl Conversation<'_> {
             .console
             .write(|writer| writer.flow(Indent(2, 4), &[Span::plain(text)]));
     }
+}
+
+fn main_steps(plan: &Plan) -> Vec<Step> {
+    let main = plan.steps().iter().filter(|step| !step.is_alternative());
+    main.cloned().collect()
 }

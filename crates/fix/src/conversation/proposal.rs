@@ -9,7 +9,6 @@ use crate::node_changes::{HostSteps, NodeChanges};
 use crate::plan::Plan;
 use crate::session::{Job, ReachableNode, rejoin_work};
 use crate::show;
-use crate::unattended::UnattendedRule;
 use swarm_facts::{NodeId, Snapshot};
 use swarm_forecast::Forecast;
 use swarm_model::members::stranded::successor_of_lost_swarm;
@@ -168,10 +167,6 @@ impl Conversation<'_> {
                 job.prepare(self.session, self.context).await?;
             }
             self.mask_secrets(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
-
-            // Only proven operations are safe.
-            let levels = job.preview.conditions.iter().map(UnattendedRule::level);
-            proposal.level = levels.fold(proposal.level, Level::max);
         }
         Ok(facts)
     }
@@ -182,6 +177,12 @@ impl Conversation<'_> {
             check: plan.finding.check.to_string(),
             object: plan.finding.object.clone(),
             may_disrupt: plan.level() > Level::Safe,
+            choice: plan.choice.clone(),
+            kinds: plan
+                .here
+                .iter()
+                .map(|step| step.kind().to_owned())
+                .collect(),
             steps: plan.here.clone(),
         };
         proposal.add(
@@ -292,16 +293,16 @@ impl Conversation<'_> {
         let has_loss = forecast
             .losses
             .iter()
-            .any(|loss| !loss.matters_only_unattended());
+            .any(|loss| !loss.is_only_a_question());
         let undo = if plan.is_final() {
             " It cannot be undone."
         } else {
             ""
         };
 
-        // A loss needs the same consent as a destructive plan, and outweighs what the remedy says of itself.
+        // A loss outweighs what the remedy says of itself.
         let line = if has_loss && proposal.level < Level::Destructive {
-            format!("Risk: destructive, because of the loss above.{undo}")
+            format!("Risk: your decision, because of the loss above.{undo}")
         } else {
             format!(
                 "Risk: {}. {}{undo}",

@@ -56,7 +56,7 @@ impl Conversation<'_> {
         }
     }
 
-    /// Asks for consent to a plan. A destructive one needs the `name` of the node in place of a yes.
+    /// Asks for consent to a plan. A decision needs `name` in place of a yes.
     pub(super) async fn agree(&self, plan: &Plan, nodes: &str, name: Option<&str>) -> Reply {
         // Only a plan that forces a new cluster has a list of lost managers.
         let question = match plan.lost_managers() {
@@ -79,13 +79,31 @@ impl Conversation<'_> {
             return Ok(());
         }
 
-        let Some(name) = name else {
-            return self.confirm(&question, "Type y to apply it").await;
+        let remedy = plan.finding.remedy.as_ref();
+        let choices = remedy.map_or(&[][..], |remedy| &remedy.choices);
+        for choice in choices {
+            self.say_indented(&format!("Or type {} to {}.", choice.value, choice.purpose));
+        }
+
+        let (question, help) = match name {
+            None => (
+                format!("{question} [y/n/s/q/?]"),
+                "Type y to apply it".to_owned(),
+            ),
+            Some(name) => (
+                format!("{question} Type {name} to confirm [n/s/q/?]"),
+                format!("It is your decision, so type {name} to apply it"),
+            ),
         };
-        let question = format!("{question} Type {name} to confirm [n/s/q/?]");
-        let help = format!("It is destructive, so type {name} to apply it");
-        self.choose(&question, &help, |answer| (answer == name).then_some(()))
-            .await
+        let parse = |answer: &str| {
+            let agrees = name.map_or(matches!(answer, "y" | "yes"), |name| answer == name);
+            let mut others = choices.iter().map(|choice| &choice.value);
+            match others.find(|value| *value == answer) {
+                _ if agrees => Some(Ok(())),
+                other => Some(Err(EarlyExit::Chosen(other?.clone()))),
+            }
+        };
+        self.choose(&question, &help, parse).await?
     }
 
     /// Offers to go on with all nodes if the remedy begins on another node.

@@ -17,8 +17,6 @@ const ONE_KEY: &str = "one-key.json";
 pub(super) struct Validation {
     /// The keys that are changed because dockerd is believed to reject them.
     pub(super) rejected_keys: BTreeSet<String>,
-    /// The keys with which the next dockerd behaves differently.
-    pub(super) changed_keys: BTreeSet<String>,
 }
 
 /// The result of `dockerd --validate`.

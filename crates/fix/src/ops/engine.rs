@@ -3,7 +3,8 @@
 use super::{Change, Operation, PlannedOperations, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::system::ServiceManager;
+use crate::stop_servers::{Scope, stop_servers};
+use crate::system::{ProcessSignal, ServiceManager};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -212,8 +213,11 @@ impl Change for EngineAction {
     }
 
     async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        if matches!(self.action, Action::Restart | Action::Stop) {
+            stop_servers(Scope::AllContainers, context).await;
+        }
         match (self.action, context.system.engine_pid()) {
-            (Action::Reload, Some(pid)) => context.system.reload_engine(pid),
+            (Action::Reload, Some(pid)) => context.system.signal(pid, ProcessSignal::SIGHUP),
             // An engine that is not running reads its configuration when it starts.
             (Action::Reload, None) => Ok(()),
             (Action::Stop, _) if runs_or_may_start(context) => self.run_command(context),

@@ -20,9 +20,6 @@ pub(crate) struct FileEdit {
     /// Set if the file is daemon.json. Only applying the edit needs it, so receipts do not record it.
     #[serde(skip)]
     pub(super) validation: Option<Validation>,
-    /// Whether a container mounts the file. Only a plan needs to know.
-    #[serde(skip)]
-    pub(super) is_mounted: bool,
 }
 
 /// Plans to set the key at the JSON `pointer` of daemon.json, or to remove it if `new_value` is `None`.
@@ -45,15 +42,10 @@ pub(super) fn plan_edit(
     if let Some(edit) = find_planned_edit(planned, path) {
         let validation = edit.validation.get_or_insert_default();
         // dockerd is asked about the top-level key, such as `log-opts` for `/log-opts/max-size`.
-        if let Some(key) = json::pointer_keys(pointer).next() {
-            if dockerd_rejects_key {
-                validation.rejected_keys.insert(key.clone());
-            }
-            // dockerd has never had an option that it rejects, so removing one changes nothing.
-            if new_value.is_some() || !dockerd_rejects_key {
-                validation.changed_keys.insert(key);
-            }
-        }
+        let key = json::pointer_keys(pointer).next();
+        validation
+            .rejected_keys
+            .extend(key.filter(|_| dockerd_rejects_key));
     }
     Ok(())
 }
@@ -130,20 +122,6 @@ pub(super) fn find_line(
     Ok(None)
 }
 
-/// Like [`edit`], for a file that a container mounts.
-pub(super) fn edit_mounted(
-    planned: &mut PlannedOperations,
-    path: &Path,
-    context: &FixContext<'_>,
-    change: impl Fn(&str) -> Result<String>,
-) -> Result<()> {
-    edit(planned, path, context, change)?;
-    if let Some(edit) = find_planned_edit(planned, path) {
-        edit.is_mounted = true;
-    }
-    Ok(())
-}
-
 /// The change of a file that is planned already.
 fn find_planned_edit<'a>(
     planned: &'a mut PlannedOperations,
@@ -179,7 +157,6 @@ pub(super) fn edit(
             before: SavedFile::new(before),
             after: SavedFile::new(Some(after)),
             validation: None,
-            is_mounted: false,
         };
         planned.push(Operation::File(edit));
     }

@@ -9,8 +9,8 @@ use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use swarm_forecast::RuleEdit;
-use swarm_model::{FirewallChange, FirewallPurpose};
+use swarm_forecast::Impact;
+use swarm_model::FirewallChange;
 use swarm_options::Level;
 
 /// One command that changes the firewall, with the means to check and to revert it.
@@ -24,9 +24,7 @@ pub(crate) struct FirewallEdit {
     pub(super) store: Option<RuleStore>,
     /// The change as the forecast evaluates it. Only a plan needs it, so no receipt has it.
     #[serde(skip)]
-    pub(super) rule_edit: Option<Box<RuleEdit>>,
-    #[serde(skip)]
-    pub(super) purpose: Option<FirewallPurpose>,
+    pub(super) impact: Option<Box<Impact>>,
 }
 
 /// A command that shows whether a change is in effect.
@@ -96,8 +94,7 @@ impl FirewallEdit {
         let inverse = Inverse::for_change(change, &query, context);
         let store = RuleStore::for_change(change, context)?;
         Ok(Self {
-            rule_edit: RuleEdit::new(change).map(Box::new),
-            purpose: Some(change.purpose()),
+            impact: Impact::of_firewall_change(change).map(Box::new),
             argv: change.argv(),
             applied: Some(query),
             inverse,
@@ -161,6 +158,12 @@ impl Query {
                 chain,
                 rule,
             } => Self::Succeeds(iptables_check_command(program, table, chain, rule)),
+            FirewallChange::EngineNat {
+                program,
+                chain,
+                rule,
+                ..
+            } => Self::Succeeds(iptables_check_command(program, "nat", chain, rule)),
 
             FirewallChange::NftDelete { chain, handle } => {
                 let rule = NftRule::with_handle(*handle, chain, context)?;

@@ -17,22 +17,10 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FolderCreate {
     path: PathBuf,
-    /// Whether a service mounts it. Only a plan needs to know.
-    #[serde(skip)]
-    pub(super) is_mounted: bool,
 }
 
 /// Plans the folder and its parents, as far as they are missing.
 pub(super) fn create(planned: &mut PlannedOperations, path: &Path, context: &FixContext<'_>) {
-    add_missing(planned, path, false, context);
-}
-
-fn add_missing(
-    planned: &mut PlannedOperations,
-    path: &Path,
-    is_mounted: bool,
-    context: &FixContext<'_>,
-) {
     let missing: Vec<&Path> = path
         .ancestors()
         .take_while(|folder| !context.system.is_directory(folder))
@@ -40,7 +28,6 @@ fn add_missing(
     for folder in missing.into_iter().rev() {
         let operation = Operation::Folder(FolderCreate {
             path: folder.to_owned(),
-            is_mounted,
         });
         // Another folder of this plan may have the same missing parent.
         if !planned.operations.contains(&operation) {
@@ -51,7 +38,7 @@ fn add_missing(
 
 /// Plans a folder that a service mounts, and warns if a reboot would remove it.
 pub(super) fn plan(planned: &mut PlannedOperations, path: &Path, context: &FixContext<'_>) {
-    add_missing(planned, path, true, context);
+    create(planned, path, context);
     planned.notes.push(format!(
         "{} will be empty. If it should have data, mount or copy that instead.",
         path.display()

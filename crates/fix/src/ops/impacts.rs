@@ -6,10 +6,11 @@
 use super::engine::Action;
 use super::file::{FileEdit, is_managed};
 use super::saved::SavedFile;
-use super::{Operation, service};
+use super::{Operation, module, service, sysctl};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::Result;
+use crate::restart;
 use crate::spec::ServiceSpec;
 use std::path::Path;
 use swarm_forecast::{Impact, ServiceUpdate, SpecEdit};
@@ -25,9 +26,17 @@ impl Operation {
     /// The impacts of applying the operation.
     pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
         Ok(match self {
-            Self::Sysctl(edit) => Impact::of_sysctl(&edit.key, &edit.after),
-            Self::Module(_)
-            | Self::Unit(_)
+            Self::Sysctl(edit) => {
+                let file = sysctl::file_with_other_value(&edit.key, &edit.after, context)?;
+                let mut impacts = Impact::of_sysctl(&edit.key, &edit.after);
+                impacts.extend(file.map(|path| overriding(&edit.key, &path)));
+                impacts
+            }
+            Self::Module(load) => match module::file_that_forbids(&load.name, context)? {
+                Some(path) => vec![overriding(&load.name, &path)],
+                None => vec![Impact::Configure],
+            },
+            Self::Unit(_)
             | Self::Folder(_)
             | Self::Container(_)
             | Self::Attachment(_)
@@ -36,14 +45,18 @@ impl Operation {
             // No service uses the network by then, because `MeshPorts` has come first.
             Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
             Self::File(edit) => file_edit_impacts(edit),
-            Self::Firewall(edit) => match edit.rule_edit.as_deref() {
-                Some(rule_edit) => vec![Impact::EditFirewall(rule_edit.clone())],
-                None => vec![self.unknown_impact()],
-            },
+            Self::Firewall(edit) => {
+                vec![
+                    edit.impact
+                        .as_deref()
+                        .cloned()
+                        .unwrap_or_else(|| self.unknown_impact()),
+                ]
+            }
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Engine(engine) => match engine.action {
                 Action::Reload => vec![Impact::ReloadEngine],
-                Action::Start => vec![Impact::Configure],
+                Action::Start => restart::impacts_of_start(context),
                 Action::Restart | Action::Stop => vec![Impact::RestartEngine],
             },
 
@@ -141,6 +154,13 @@ impl Operation {
             | Self::Revive(_) => Vec::new(),
             Self::Unversioned(old) => old.impacts_of_revert(receipt_dir, context).await?,
         })
+    }
+}
+
+fn overriding(name: &str, path: &Path) -> Impact {
+    Impact::OverrideSetting {
+        name: name.to_owned(),
+        path: path.display().to_string(),
     }
 }
 

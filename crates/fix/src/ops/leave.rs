@@ -6,6 +6,7 @@ use super::{Change, Operation, PlannedOperations, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
+use crate::stop_servers::{Scope, stop_servers};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -135,6 +136,7 @@ impl Change for Leave {
     }
 
     async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        stop_servers(Scope::Tasks, context).await;
         let path = format!("/swarm/leave?force={}", self.force);
         match context.change(Method::POST, &path, &Value::Null).await {
             Ok(()) => wait_for_gossip_port(context).await,

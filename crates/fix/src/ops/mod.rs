@@ -5,7 +5,6 @@ mod attachment;
 mod before_undo;
 mod boot_address;
 mod boot_rules;
-mod conditions;
 mod config;
 mod container;
 mod daemon_json;

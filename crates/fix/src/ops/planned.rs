@@ -65,6 +65,11 @@ impl PlannedOperations {
         swarm_os::sha256::of(serde_json::json!(self.operations).to_string())
     }
 
+    /// Whether an operation starts dockerd, or restarts it.
+    pub(crate) fn starts_engine(&self) -> bool {
+        self.operations.iter().any(Operation::cycles_engine)
+    }
+
     /// Whether the host is already as the steps want it.
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty()

@@ -65,7 +65,7 @@ impl PlannedOperations {
                 config::plan(self, service, copy, edit, context).await
             }
             Repair::SetProperties { path, properties } => {
-                file::edit_mounted(self, Path::new(path), context, |text| {
+                file::edit(self, Path::new(path), context, |text| {
                     // A file that has been removed since the examination reads as empty.
                     if text.is_empty() {
                         return Err(FixError::Changed { what: path.clone() });
@@ -77,12 +77,10 @@ impl PlannedOperations {
                 folder::plan(self, Path::new(path), context);
                 Ok(())
             }
-            Repair::EditFile { path, edit } => {
-                file::edit_mounted(self, Path::new(path), context, |text| {
-                    edit.apply(text)
-                        .ok_or_else(|| FixError::Changed { what: path.clone() })
-                })
-            }
+            Repair::EditFile { path, edit } => file::edit(self, Path::new(path), context, |text| {
+                edit.apply(text)
+                    .ok_or_else(|| FixError::Changed { what: path.clone() })
+            }),
             Repair::AllowPort { protocol, port } => {
                 let change = FirewallChange::UfwRoutePort {
                     port: format!("{port}/{protocol}"),

@@ -28,6 +28,7 @@ impl RuleStore {
         match change {
             FirewallChange::IptablesDelete { .. }
             | FirewallChange::IptablesInsert { .. }
+            | FirewallChange::EngineNat { .. }
             | FirewallChange::NftDelete { .. }
             | FirewallChange::NftInsert { .. } => Ok(None),
             FirewallChange::FirewalldPort {

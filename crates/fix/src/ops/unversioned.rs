@@ -136,8 +136,7 @@ async fn revert_firewall(
 ) -> Result<()> {
     let edit = FirewallEdit {
         argv: Vec::new(),
-        rule_edit: None,
-        purpose: None,
+        impact: None,
         applied,
         inverse,
         store,
@@ -256,7 +255,6 @@ impl Change for Unversioned {
                     before: SavedFile::stored(before.clone(), backup.clone()),
                     after: SavedFile::stored(after.clone(), None),
                     validation: None,
-                    is_mounted: false,
                 };
                 edit.revert(receipt_dir, context).await
             }

@@ -56,6 +56,15 @@ struct RestartPolicy {
 struct ContainerSpec {
     #[prost(message, repeated, tag = 8)]
     mounts: Vec<Mount>,
+    #[prost(message, optional, tag = 9)]
+    stop_grace_period: Option<Span>,
+}
+
+/// `google.protobuf.Duration`, without its nanoseconds.
+#[derive(Clone, PartialEq, Message)]
+struct Span {
+    #[prost(uint64, tag = 1)]
+    seconds: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -147,19 +156,31 @@ impl Store {
 }
 
 /// Whether a worker's database shows that the restart policy of this task has no limit.
-///
-/// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
-/// the record will do, and the pages of the database need not be read.
 pub(crate) fn is_always_restarted(task_id: &str, database: &[u8]) -> bool {
-    // prost encodes a bare string as field 1, which gives the same bytes as the ID at the start of a task.
-    let encoded_id = task_id.to_owned().encode_to_vec();
-    let spec = memchr::memmem::find_iter(database, &encoded_id)
-        .find_map(|offset| spec_after_id(&database[offset + encoded_id.len()..]));
     // Without a policy, swarm always restarts a task. 0 attempts means that there is no limit.
-    spec.is_some_and(|spec| {
+    find_spec(task_id, database).is_some_and(|spec| {
         spec.restart
             .is_none_or(|policy| policy.condition != RESTART_NEVER && policy.max_attempts == 0)
     })
+}
+
+/// The `stop_grace_period` of a task in seconds. The engine does not write it into the task's container.
+pub(crate) fn stop_grace_seconds(task_id: &str, database: &[u8]) -> Option<u64> {
+    Some(
+        find_spec(task_id, database)?
+            .container
+            .stop_grace_period?
+            .seconds,
+    )
+}
+
+/// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
+/// the record will do, and the pages of the database need not be read.
+fn find_spec(task_id: &str, database: &[u8]) -> Option<TaskSpec> {
+    // prost encodes a bare string as field 1, which gives the same bytes as the ID at the start of a task.
+    let encoded_id = task_id.to_owned().encode_to_vec();
+    memchr::memmem::find_iter(database, &encoded_id)
+        .find_map(|offset| spec_after_id(&database[offset + encoded_id.len()..]))
 }
 
 /// Skips field 2 of a task, and decodes field 3.

@@ -97,7 +97,7 @@ impl Job {
                 Order::Apply {
                     work: self.work.clone(),
                     digest: self.preview.digest.clone(),
-                    clearance: Some(clearance.clone()),
+                    clearance: clearance.clone(),
                     heading: Box::new(heading),
                 }
                 .send(login)

@@ -1,7 +1,6 @@
 //! Decides when the only manager is moved to another address.
 
 use super::Session;
-use crate::consent::Consent;
 use crate::context::FixContext;
 use crate::ops::is_held_by_other_host;
 use swarm_model::Finding;
@@ -89,7 +88,6 @@ impl Session<'_> {
     }
 
     fn may_move(&self, offer: &Move, context: &FixContext<'_>) -> bool {
-        let consent = self.consent(Level::Destructive, &offer.check, context);
-        !matches!(consent, Consent::Withheld(_))
+        self.may_apply(Level::Destructive, &offer.check, context)
     }
 }

@@ -6,13 +6,13 @@
 use super::{Job, Session, Swarm};
 use crate::api::{items, text};
 use crate::comparison::StateBeforeFix;
-use crate::consent::ask_at_terminal;
 use crate::context::FixContext;
 use crate::decision::{Approval, ConsentTerms, PlanForecast};
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
 use crate::lasting::RevertReason;
 use crate::node_changes::{HostSteps, NodeChanges, Rejoin};
+use crate::permission::ask_at_terminal;
 use crate::sequence::{FixDescription, ShownChanges};
 use crate::show;
 use crate::waiting::PollTimer;
@@ -156,6 +156,8 @@ fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
         check: check.to_owned(),
         object: None,
         may_disrupt: true,
+        choice: None,
+        kinds: vec![removal.kind().to_owned()],
         steps: vec![removal],
     };
     let work = NodeChanges {

@@ -76,15 +76,6 @@ impl ServiceSpec {
             .any(|mode| self.0["Mode"][mode].is_object())
     }
 
-    /// The names of the variables that have the same value in both.
-    pub(crate) fn variables_shared_with(&self, other: &Self) -> Vec<String> {
-        let is_shared = |entry: &&Value| items(&other.container()["Env"]).any(|own| own == *entry);
-        items(&self.container()["Env"])
-            .filter(is_shared)
-            .filter_map(|entry| Some(entry.as_str()?.split_once('=')?.0.to_owned()))
-            .collect()
-    }
-
     /// The IDs of its networks.
     pub(crate) fn networks(&self) -> impl Iterator<Item = &str> {
         items(&self.0["TaskTemplate"]["Networks"]).filter_map(|network| network["Target"].as_str())
@@ -100,13 +91,6 @@ impl ServiceSpec {
 
     pub(crate) fn ports(&self) -> Vec<Value> {
         items(&self.0["EndpointSpec"]["Ports"]).cloned().collect()
-    }
-
-    pub(crate) fn target_ports(&self) -> Vec<u16> {
-        let ports = self.ports().into_iter();
-        ports
-            .filter_map(|port| port["TargetPort"].as_u64()?.try_into().ok())
-            .collect()
     }
 
     pub(crate) fn has_endpoint_of(&self, other: &Self) -> bool {

@@ -285,11 +285,12 @@ impl System for RealSystem {
         let _ = self.run(&argv, Duration::from_secs(10));
     }
 
-    fn reload_engine(&self, pid: u32) -> Result<()> {
-        let failed =
-            |why: String| FixError::Failed(format!("failed to send SIGHUP to dockerd: {why}"));
+    fn signal(&self, pid: u32, signal: Signal) -> Result<()> {
+        let failed = |why: String| {
+            FixError::Failed(format!("failed to send {signal} to process {pid}: {why}"))
+        };
         let pid = i32::try_from(pid).map_err(|error| failed(error.to_string()))?;
-        kill(Pid::from_raw(pid), Signal::SIGHUP).map_err(|error| failed(error.to_string()))
+        kill(Pid::from_raw(pid), signal).map_err(|error| failed(error.to_string()))
     }
 
     fn identity(&self) -> Pending<'_, Identity> {

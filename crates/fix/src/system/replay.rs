@@ -314,7 +314,7 @@ impl System for Replay {
 
     fn reset_start_limit(&self) {}
 
-    fn reload_engine(&self, _: u32) -> Result<()> {
+    fn signal(&self, _: u32, _: super::ProcessSignal) -> Result<()> {
         refuse_change()
     }
 

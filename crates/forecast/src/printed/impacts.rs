@@ -1,6 +1,6 @@
 //! Translates the step of a printed remedy into its impacts.
 
-use crate::{Impact, RuleEdit, ServiceUpdate, Site};
+use crate::{Impact, ServiceUpdate, Site};
 use serde_json::Value;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::engine::EngineAction;
@@ -64,10 +64,7 @@ pub(crate) fn impacts_of_step(
 }
 
 fn firewall_edit(change: &FirewallChange) -> Impact {
-    RuleEdit::new(change).map_or_else(
-        || unknown_effect_of(&change.command()),
-        Impact::EditFirewall,
-    )
+    Impact::of_firewall_change(change).unwrap_or_else(|| unknown_effect_of(&change.command()))
 }
 
 fn unknown_effect_of(command: &str) -> Impact {

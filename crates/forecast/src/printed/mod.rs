@@ -90,7 +90,7 @@ fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
         .as_ref()
         .is_some_and(|finding| finding.check == remedied_check);
     // A printed remedy lists only certain losses, and a person who pastes it is not an unattended fix.
-    !is_own_finding && !loss.is_unknown && !loss.matters_only_unattended()
+    !is_own_finding && !loss.is_unknown && !loss.is_only_a_question()
 }
 
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.

@@ -79,15 +79,12 @@ pub fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> BTreeSe
     hosts.into_iter().take(MAX_TRIALS).collect()
 }
 
-/// The single hosts of a subnet that appear in a dropping rule or in any set.
-pub fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
+/// The addresses that dropping rules name in a field.
+pub fn banned_addresses(ruleset: &Ruleset, field: &Field) -> BTreeSet<IpAddr> {
     let bans =
         all_rules(ruleset).filter(|(table, rule)| super::rule_owner::drops_or_rejects(table, rule));
-    let named = bans
-        .flat_map(|(table, rule)| values_in_rule(table, rule, &Field::Source))
-        .chain(set_members(ruleset));
-    // A rule for the whole subnet yields its network address, which is not a single host.
-    named.filter(move |addr| subnet.covers(*addr) && *addr != subnet.network())
+    bans.flat_map(|(table, rule)| values_in_rule(table, rule, field))
+        .collect()
 }
 
 /// Picks an address near the end of the subnet that belongs to no known host.
@@ -114,37 +111,6 @@ fn address_before_end(subnet: Address, offset: u32) -> Option<IpAddr> {
 
 fn passes(ruleset: &Ruleset, packet: &Packet) -> bool {
     evaluate(ruleset, packet) == Outcome::Passes
-}
-
-/// Whether the rules admit this incoming packet from some hosts of the subnet, and not from the others.
-pub fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
-    let passes_from = |source| {
-        passes(
-            ruleset,
-            &Packet {
-                source,
-                ..packet.clone()
-            },
-        )
-    };
-    let named = hosts_named(ruleset, &Field::Source, subnet);
-    let admits_stranger = stranger_in(subnet, &named).is_some_and(passes_from);
-    !admits_stranger
-        && (named.into_iter().any(passes_from) || lists_single_hosts(ruleset, packet, subnet))
-}
-
-/// An earlier rule that drops the port for everybody hides such a list from the evaluation.
-fn lists_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
-    let is_single_host = |addr: &IpAddr| subnet.covers(*addr) && *addr != subnet.network();
-    all_rules(ruleset).any(|(table, rule)| {
-        let ports = values_in_rule::<u16>(table, rule, &Field::DestinationPort);
-        let sources = values_in_rule(table, rule, &Field::Source);
-        packet
-            .destination_port
-            .is_some_and(|port| ports.contains(&port))
-            && sources.iter().any(is_single_host)
-            && !super::rule_owner::drops_or_rejects(table, rule)
-    })
 }
 
 /// Whether the rules that block the connections of containers to the outside were written to do so.

@@ -31,11 +31,10 @@ impl fmt::Display for Sender {
 }
 
 impl Sender {
-    /// The narrowest private subnet that these interfaces share with the node, or else the node's address alone.
-    /// A public subnet is never allowed as a whole, because it may contain the hosts of strangers.
-    pub fn of(node: IpAddr, interfaces: &[Interface]) -> Self {
+    /// The narrowest private subnet that these interfaces share with the node. A public one may contain the hosts of strangers.
+    pub fn subnet_of(node: IpAddr, interfaces: &[Interface]) -> Option<Self> {
         if is_public(node) {
-            return Self::Node(node);
+            return None;
         }
 
         // A prefix below 8 is wider than any private range (10.0.0.0/8, fd00::/8), and a /32 or /128 is no subnet.
@@ -47,39 +46,24 @@ impl Sender {
             .flat_map(|interface| &interface.addresses)
             .filter(|subnet| subnet.covers(node) && subnet_prefixes.contains(&subnet.prefix))
             .filter(|subnet| !is_public(subnet.network()))
-            .max_by_key(|subnet| subnet.prefix);
-
-        match narrowest {
-            Some(subnet) => Self::Subnet(subnet.network(), subnet.prefix),
-            None => Self::Node(node),
-        }
+            .max_by_key(|subnet| subnet.prefix)?;
+        Some(Self::Subnet(narrowest.network(), narrowest.prefix))
     }
 
-    /// The senders that cover a host and all the nodes that it knows.
+    /// The addresses of a host and of all the nodes that it knows.
     ///
     /// Only remedies use this, so it reads facts with `peek`, and a check need not declare them.
     pub fn known_to(host: &Host) -> BTreeSet<Self> {
         let interfaces = host.interfaces.peek().map_or(&[][..], Vec::as_slice);
-        let mut senders: BTreeSet<Self> = peer_addresses(host)
-            .into_iter()
-            .filter(|peer| is_routable(*peer))
-            .map(|peer| Self::of(peer, interfaces))
-            .collect();
+        // A host that is yet to join advertises no address, so its uplink stands in.
+        let advertised = host.info.peek().and_then(|info| info.swarm.node_addr);
+        let own = advertised.or_else(|| Some(uplink_address(interfaces)?.1.addr));
 
-        // A host that is yet to join advertises no address. Its uplink stands in, unless a shared subnet already covers the host.
-        let mut own_addr = host.info.peek().and_then(|info| info.swarm.node_addr);
-        if own_addr.is_none() && !senders.iter().any(Self::is_subnet) {
-            own_addr = uplink_address(interfaces).map(|(_, address)| address.addr);
-        }
-        if let Some(addr) = own_addr
-            && is_routable(addr)
-        {
-            senders.insert(Self::of(addr, interfaces));
-        }
-
+        let addresses = peer_addresses(host).into_iter().chain(own);
+        let routable = addresses.filter(|addr| is_routable(*addr));
+        let senders = BTreeSet::from_iter(routable.map(Self::Node));
         // A single address is only one end of a connection, so the user has to fill in the other.
-        let covers_both_ends = senders.len() >= 2 || senders.iter().any(Self::is_subnet);
-        if covers_both_ends {
+        if senders.len() >= 2 {
             senders
         } else {
             BTreeSet::from([Self::Unknown])

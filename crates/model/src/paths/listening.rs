@@ -131,12 +131,16 @@ pub fn listen_everywhere(
     port: u16,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let remedy = remedy!(
+    let mut remedy = remedy!(
         "paths/listen-on-all-addresses",
         Target::AnyManager,
         name,
         port
     );
+    let mut published = service.iter().flat_map(|service| &service.ports);
+    if published.any(|mapping| mapping.target == port) {
+        remedy.basis = crate::remedy::Basis::PublishedPort;
+    }
     let mut change = service.and_then(|service| replace_loopback_setting(service, port));
 
     // If no setting has the loopback address, a line in a configuration file may. The first step edits that line.

@@ -72,7 +72,13 @@ pub fn readdress(
             vec![change_by_hand(trace, new)]
         }
     };
-    remedy!("paths/point-client", Target::AnyManager, client, new).then(steps)
+    let old = trace.dependency;
+    let doubt = format!(
+        "only you know whether {client} is meant to use {new}. If {old} is another server, {client} would read and write the wrong data"
+    );
+    remedy!("paths/point-client", Target::AnyManager, client, new)
+        .then(steps)
+        .guessing(new, doubt)
 }
 
 /// `port_variable` is set if the port has a variable of its own.

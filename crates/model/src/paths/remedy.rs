@@ -205,7 +205,13 @@ fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckCont
             listening::listen_everywhere(server, service, program, port, ctx)
         }
         PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports))) => {
-            readdress(trace, &to.host, choose_port(trace, ports), ctx)
+            let chosen = choose_port(trace, ports);
+            let mut remedy = readdress(trace, &to.host, chosen, ctx);
+            for &other in ports.iter().filter(|other| Some(**other) != chosen) {
+                let with_other = readdress(trace, &to.host, Some(other), ctx);
+                remedy.offer(format!("use port {other}"), with_other);
+            }
+            remedy
         }
         PathFailure::Refused(task, None) => {
             remedy!(

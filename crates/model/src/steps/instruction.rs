@@ -16,7 +16,7 @@ pub struct Instruction {
     /// The values in the commands that were read from an error message or a log line. All others come from the engine's API or
     /// from the kernel.
     pub logged: Vec<Logged>,
-    /// Repairs that do the same as the commands. `--fix` offers them only at a terminal.
+    /// Repairs that do the same as the commands.
     pub repairs: Vec<Repair>,
     /// The step that this one was before it came to need a person's consent. Its forecast stays the same.
     #[doc(hidden)]
@@ -66,7 +66,7 @@ impl Step {
         self.needs_consent()
     }
 
-    /// The same change, which a person has to agree to. `--fix` does not apply it unattended.
+    /// The same change, as a decision that a person has to make.
     #[doc(hidden)]
     pub fn needs_consent(&self) -> Self {
         let change_nothing = |_: &mut Instruction| ();

@@ -13,12 +13,12 @@ pub use properties::Properties;
 pub use repair::{LineEdit, Repair, RuleChain};
 pub use swarm_catalogue::{Command, Effect};
 
+use crate::FirewallPurpose;
 use crate::remedies::BACKUP;
 use crate::remedies::rejoin::{join_command, role_name};
 use crate::remedies::remove_network::create_again;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, UpdateOption, port_option};
-use crate::{FirewallPurpose, KernelEffect};
 use std::net::{IpAddr, SocketAddr};
 use swarm_catalogue::quote::shell_line;
 use swarm_catalogue::quote::shell_quote;
@@ -232,39 +232,40 @@ impl Step {
         }
     }
 
+    #[doc(hidden)]
+    pub fn turns_live_restore_off(&self) -> bool {
+        matches!(
+            self,
+            Self::EditJson { pointer, to: Some(to), rejected: false, .. }
+                if pointer == LIVE_RESTORE && to == "false"
+        )
+    }
+
     /// The effect of the step on the swarm.
     pub fn effect(&self) -> Effect {
         match self {
-            Self::EditJson {
-                to: None,
-                rejected: true,
-                ..
-            } => Effect::Configures,
-            Self::EditJson { pointer, .. } if pointer != LIVE_RESTORE => Effect::ChangesSettings,
-            Self::SetSysctl { key, .. } if KernelEffect::of_sysctl(key) == KernelEffect::Other => {
-                Effect::ChangesSettings
-            }
-            Self::EnableUnit { .. } => Effect::ChangesSettings,
-            Self::ChangeFirewall { changes, .. }
-                if changes
-                    .iter()
-                    .any(|change| change.purpose() != FirewallPurpose::SwarmPort) =>
-            {
-                Effect::GrantsAccess
+            Self::EditJson { .. } if self.turns_live_restore_off() => Effect::Configures,
+            Self::RemoveLiveRestoreFlag { .. }
+            | Self::ReloadEngine { .. }
+            | Self::CreateIngress { .. } => Effect::Configures,
+            Self::ChangeFirewall { changes, .. } => {
+                let effects = changes.iter().map(|change| match change.purpose() {
+                    FirewallPurpose::SwarmPort => Effect::Configures,
+                    FirewallPurpose::EngineNat => Effect::ChangesTraffic,
+                    _ => Effect::GrantsAccess,
+                });
+                effects.max().unwrap_or(Effect::Configures)
             }
             Self::EditJson { .. }
-            | Self::RemoveLiveRestoreFlag { .. }
             | Self::RepairJson { .. }
             | Self::SetSysctl { .. }
             | Self::LoadModule { .. }
-            | Self::ChangeFirewall { .. }
-            | Self::ReloadEngine { .. }
-            | Self::CreateIngress { .. }
-            | Self::CreateGatewayBridge { .. }
-            | Self::Unlock { .. } => Effect::Configures,
-            Self::StartEngine { .. } | Self::StartUnit { .. } | Self::ActivateNode { .. } => {
-                Effect::StartsTasks
-            }
+            | Self::EnableUnit { .. }
+            | Self::CreateGatewayBridge { .. } => Effect::ChangesSettings,
+            Self::StartEngine { .. }
+            | Self::StartUnit { .. }
+            | Self::ActivateNode { .. }
+            | Self::Unlock { .. } => Effect::StartsTasks,
             Self::AddAddress { .. } => Effect::ChangesTraffic,
             Self::UpdateService { changes, .. } => changes
                 .iter()

@@ -564,7 +564,7 @@ impl System for FakeSystem {
         self.may_start.set(true);
     }
 
-    fn reload_engine(&self, _pid: u32) -> Result<()> {
+    fn signal(&self, _pid: u32, _: swarm_fix::system::ProcessSignal) -> Result<()> {
         self.act("dockerd", |_| Ok(()))
     }
 

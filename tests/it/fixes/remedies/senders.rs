@@ -30,7 +30,7 @@ fn no_report_opens_a_swarm_port_without_a_source() {
 }
 
 #[test]
-fn only_a_private_subnet_that_the_nodes_share_is_accepted_as_a_whole() {
+fn only_a_private_subnet_that_the_nodes_share_is_offered_as_a_whole() {
     let snapshot = Snapshot::from_bundle(&healthy()["one-manager/node1"]);
     let mut interfaces = vec![snapshot.hosts[0].interfaces.items()[0].clone()];
     for (name, own, node, sender) in [
@@ -43,9 +43,7 @@ fn only_a_private_subnet_that_the_nodes_share_is_accepted_as_a_whole() {
         ("docker0", "172.17.0.1/16", "172.17.0.9", "172.17.0.9"),
     ] {
         (interfaces[0].name, interfaces[0].addresses) = (name.into(), vec![own.parse().unwrap()]);
-        assert_eq!(
-            Sender::of(node.parse().unwrap(), &interfaces).to_string(),
-            sender
-        );
+        let subnet = Sender::subnet_of(node.parse().unwrap(), &interfaces);
+        assert_eq!(subnet.map_or(node.to_owned(), |it| it.to_string()), sender);
     }
 }

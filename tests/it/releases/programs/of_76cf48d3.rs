@@ -146,7 +146,6 @@ mod options {
         let _ = Fixing {
             yes: false,
             dry_run: false,
-            agreed: any::<Option<String>>(),
             emit_script: any::<Option<PathBuf>>(),
             confirm: any::<Vec<String>>(),
             lost: any::<Vec<String>>(),

@@ -114,6 +114,7 @@ pub(super) struct HostConfig {
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct PortBinding {
+    pub(super) host_ip: String,
     pub(super) host_port: String,
 }
 

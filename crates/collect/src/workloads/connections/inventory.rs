@@ -1,8 +1,10 @@
 //! Lists the running containers of this node, with what a stop would cost each of them.
 
+use super::host_ports::list_host_ports;
 use super::inspected::{Inspected, Mount, existing_tag, inspect_container, is_image_id};
 use super::listed::RunningContainer;
 use super::newer_file::find_newer_file;
+use super::own_files::find_own_files;
 use crate::concurrency::{join_at_most, spawn_detached};
 use crate::engine::api::running;
 use crate::{Artifact, ArtifactLocation, Session, millis};
@@ -38,17 +40,19 @@ async fn take_inventory(session: &Session) -> Result<Inventory, GapReason> {
     let mut running: Vec<RunningContainer> = running::list_containers(session).await?;
     running.sort_by(|a, b| a.name().cmp(b.name()));
 
-    let mut inventory = Inventory::default();
-    let mut inspections = Vec::new();
+    let mut inventory = Inventory {
+        ports: Some(list_host_ports(session, &running).await),
+        ..Inventory::default()
+    };
+    let (mut tasks, mut inspections) = (Vec::new(), Vec::new());
     for container in &running {
         match container.service() {
-            Some(service) => inventory
-                .tasks
-                .push(read_task(session, container, service).await),
+            Some(service) => tasks.push(read_task(session, container, service)),
             None => inspections.push(read_plain(session, container)),
         }
     }
 
+    inventory.tasks = join_at_most(PARALLEL_REQUESTS, tasks).await;
     for inspection in join_at_most(PARALLEL_REQUESTS, inspections).await {
         match inspection {
             // The container was removed after it had been listed.
@@ -82,6 +86,7 @@ async fn read_plain(
         .flatten()
         .flat_map(|(_, bindings)| bindings)
         .flatten();
+    let names_host_address = bindings.clone().any(|binding| !binding.host_ip.is_empty());
     // The engine chooses a new port at each start if a binding has no number or 0, and for `--publish-all`.
     let has_chosen_port = bindings.any(|binding| matches!(binding.host_port.as_str(), "" | "0"))
         || (host_config.publish_all_ports && !container.public_ports().is_empty());
@@ -102,6 +107,7 @@ async fn read_plain(
         is_auto_removed: host_config.auto_remove,
         is_attached: config.attach_stdout && !is_from_compose,
         has_chosen_port,
+        names_host_address,
         anonymous_volumes,
         is_paused: state.paused,
         is_crashing: state.restarting || (restart_count > 0 && is_young),
@@ -151,6 +157,7 @@ async fn read_task(
         is_global: slot.is_some_and(|slot| slot.parse::<u64>().is_err()),
         newer_file: find_newer_file(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
+        own_files: find_own_files(session, container).await,
         mounts: data_mounts(session, container).await,
     }
 }

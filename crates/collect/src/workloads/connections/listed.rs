@@ -5,6 +5,8 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use swarm_facts::connection::Client;
+use swarm_facts::host::Protocol;
+use swarm_facts::inventory::HostPort;
 use swarm_facts::{ContainerId, Timestamp};
 
 #[derive(Default, Deserialize)]
@@ -95,6 +97,23 @@ impl RunningContainer {
     /// Like [`Self::public_ports`], but only the ports that are bound to every IPv4 address of the host.
     pub(super) fn ports_at_all_addresses(&self) -> BTreeMap<u16, u16> {
         self.tcp_ports(|port| port.addr == "0.0.0.0")
+    }
+
+    /// Its published IPv4 ports for TCP and UDP, without their targets.
+    pub(super) fn host_ports(&self) -> impl Iterator<Item = HostPort> {
+        self.ports.iter().flatten().filter_map(|port| {
+            Some(HostPort {
+                workload: self.workload().to_owned(),
+                protocol: match port.r#type.as_str() {
+                    "tcp" => Protocol::Tcp,
+                    "udp" => Protocol::Udp,
+                    _ => return None,
+                },
+                addr: IpAddr::V4(port.addr.parse().ok()?),
+                port: port.public_port?,
+                target: None,
+            })
+        })
     }
 
     fn tcp_ports(&self, is_wanted: fn(&Port) -> bool) -> BTreeMap<u16, u16> {

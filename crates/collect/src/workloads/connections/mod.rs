@@ -5,12 +5,15 @@
 
 mod directory;
 mod files;
+mod host_ports;
 mod inside;
 mod inspected;
 pub(crate) mod inventory;
 mod listed;
-pub(crate) mod newer_file;
+mod newer_file;
 mod output;
+mod own_files;
+mod processes;
 mod proxy;
 pub(crate) mod published;
 mod remote;

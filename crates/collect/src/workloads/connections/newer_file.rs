@@ -73,8 +73,7 @@ pub(super) async fn find_newer_file(
 }
 
 /// Takes the source of each bind mount of a container, and whether the container may write there.
-#[doc(hidden)]
-pub fn newer_settings(mounts: &[(PathBuf, bool)], started: Timestamp) -> Option<PathBuf> {
+fn newer_settings(mounts: &[(PathBuf, bool)], started: Timestamp) -> Option<PathBuf> {
     let mut mounts = mounts.iter().filter(|(source, _)| is_of_user(source));
     mounts.find_map(|(source, is_writable)| {
         let grace = if *is_writable && source.is_dir() {
@@ -94,25 +93,32 @@ fn is_of_user(source: &Path) -> bool {
 }
 
 fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf> {
-    // A copy may keep the time of its content, but not that of its inode.
     let is_newer = |file: &Metadata| {
-        let changed = Timestamp::new(file.ctime(), file.ctime_nsec().try_into().unwrap_or(0));
-        (file.is_file() || file.is_symlink()) && changed.is_ok_and(|changed| changed > since)
+        // A folder changes when a file is removed from it. In a writable one, the container itself may have done that.
+        let is_watched = file.is_file() || file.is_symlink() || (file.is_dir() && !is_writable);
+        is_watched && has_changed_since(file, since)
     };
     // A link may have been made or switched, and so may the file behind it.
     let has_changed = |path: &Path| {
         let mut both = path.symlink_metadata().into_iter().chain(path.metadata());
         both.any(|file| is_newer(&file))
     };
-    if has_changed(source) {
+    if has_changed(source) && (is_writable || !source.is_dir()) {
         return Some(source.to_owned());
     }
 
     let mut folders = VecDeque::from([source.to_owned()]);
     let mut remaining = MAX_ENTRIES;
+    let mut changed_folder = None;
     while let Some(folder) = folders.pop_front() {
+        if changed_folder.is_none() && has_changed(&folder) {
+            changed_folder = Some(folder.clone());
+        }
         for entry in folder.read_dir().into_iter().flatten().flatten() {
-            remaining = remaining.checked_sub(1)?;
+            if remaining == 0 {
+                return changed_folder;
+            }
+            remaining -= 1;
             let path = entry.path();
             // `Path::extension` finds none in `.env`.
             let name = entry.file_name().to_string_lossy().into_owned();
@@ -128,7 +134,13 @@ fn find_in(source: &Path, is_writable: bool, since: Timestamp) -> Option<PathBuf
             }
         }
     }
-    None
+    changed_folder
+}
+
+/// A copy may keep the time of its content, but not that of its inode.
+pub(super) fn has_changed_since(file: &Metadata, since: Timestamp) -> bool {
+    let changed = Timestamp::new(file.ctime(), file.ctime_nsec().try_into().unwrap_or(0));
+    changed.is_ok_and(|changed| changed > since)
 }
 
 #[cfg(test)]
@@ -144,6 +156,17 @@ mod tests {
 
         let before = Timestamp::now() - SignedDuration::from_mins(1);
         assert_eq!(find_in(&link, true, before), Some(link));
+    }
+
+    #[test]
+    fn a_file_that_was_removed_from_a_read_only_folder_counts() {
+        let folder = tempfile::tempdir().unwrap();
+        let before = Timestamp::now() - SignedDuration::from_mins(1);
+        std::fs::write(folder.path().join("extra.conf"), "").unwrap();
+        std::fs::remove_file(folder.path().join("extra.conf")).unwrap();
+
+        let found = find_in(folder.path(), false, before);
+        assert_eq!(found.as_deref(), Some(folder.path()));
     }
 
     #[test]

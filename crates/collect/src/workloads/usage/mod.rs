@@ -4,6 +4,8 @@ mod backlog;
 mod cgroup;
 mod processes;
 
+pub(crate) use processes::tmpfs_mount_points;
+
 use crate::workloads::connections::request;
 use crate::workloads::netns::Process;
 use crate::{Artifact, ArtifactLocation, Session, spawn_detached};

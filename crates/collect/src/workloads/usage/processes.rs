@@ -73,16 +73,16 @@ fn count_open_files(pid: u32) -> Option<Gauge> {
 /// Measures `/dev/shm`, and each tmpfs that the service mounts.
 pub(super) fn measure_tmpfs_mounts(process: &Process) -> Vec<Gauge> {
     let table = process.table("mountinfo");
-    let points: BTreeSet<&str> = table
-        .lines()
-        .filter(|line| line.contains(" - tmpfs "))
-        .filter_map(writable_mount_point)
-        .collect();
-    points
+    tmpfs_mount_points(&table)
         .into_iter()
         .take(MAX_KEPT)
         .filter_map(|point| measure_space(process, point))
         .collect()
+}
+
+pub(crate) fn tmpfs_mount_points(mountinfo: &str) -> BTreeSet<&str> {
+    let mounts = mountinfo.lines().filter(|line| line.contains(" - tmpfs "));
+    mounts.filter_map(writable_mount_point).collect()
 }
 
 /// Parses a line of `mountinfo`, such as `790 780 0:61 / /dev/shm rw,nosuid - tmpfs shm rw`. The lone `/` says that the whole

@@ -56,6 +56,11 @@ pub fn working_identity(
     };
 
     let mut remedy = remedy.then(steps::apply_identity(&identity, member, ctx));
+    let web_port = web_server(member).and_then(|server| server.port);
+    let mut published = member.spec.iter().flat_map(|service| &service.ports);
+    if published.any(|mapping| Some(mapping.target) == web_port) {
+        remedy.basis = crate::remedy::Basis::PublishedPort;
+    }
     if identity.opens_port {
         remedy.warn("Everyone who reaches the published port can then reach NiFi.");
     }

@@ -1,6 +1,6 @@
 //! Finds out which routes a proxy has loaded. Traefik and Caddy report them. For nginx, the age of its workers shows when it read its files.
 
-use super::processes::Processes;
+use super::Processes;
 use crate::network::tls;
 use crate::workloads::connections::directory::Directory;
 use crate::workloads::connections::inspected::Inspected;

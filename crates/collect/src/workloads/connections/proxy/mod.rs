@@ -2,15 +2,14 @@
 
 mod files;
 mod loaded;
-mod processes;
 mod program;
 mod rejections;
 
 use super::directory::Directory;
 use super::inspected::{Inspected, find_variable};
+use super::processes::Processes;
 use crate::workloads::netns::Process;
 use files::Reader;
-use processes::Processes;
 use program::Program;
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Which proxy runs, and which files its command line makes it read.
 
-use super::processes::Processes;
+use super::Processes;
 use swarm_facts::connection::{PROXY_FILES, Proxy, included_path};
 use swarm_facts::service::{Service, base_name};
 

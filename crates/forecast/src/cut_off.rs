@@ -1,0 +1,123 @@
+//! Predicts what swarm stops when a node comes back that was cut off from the managers.
+//!
+//! The managers have replaced the tasks of such a node, which knows nothing of that. Its old tasks go on serving until it is back.
+
+use super::data::{pin_constraint, task_containers};
+use super::memory::{holds_memory_store, is_memory_store};
+use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
+use swarm_facts::TaskState;
+use swarm_facts::inventory::{MountKind, TaskContainer};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::{MANAGER_PORT, NodeState};
+use swarm_model::ServiceChange;
+use swarm_model::service_change::update_command;
+use swarm_model::tasks::local_data::LocalData;
+
+const MEMORY: &str = "data in memory";
+
+pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+    let reconnects = |impact: &Impact| match impact {
+        Impact::EditFirewall(edit) => edit.may_open(MANAGER_PORT),
+        _ => *impact == Impact::ChangeAddress,
+    };
+    for site in outlook.sites_with(reconnects) {
+        if outlook.ctx.snapshot.tasks.peek().is_none() {
+            let tasks = task_containers(site).unwrap_or_default().iter();
+            forecast.add_all(tasks.filter_map(|task| possibly_replaced(task, site)));
+            continue;
+        }
+        for service in outlook.ctx.known_services() {
+            let tasks = outlook.ctx.tasks_of(service);
+            forecast.add_all(tasks.filter_map(|task| replaced(task, service, site, outlook)));
+        }
+    }
+}
+
+/// A worker does not know whether the managers have given it up.
+fn possibly_replaced(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
+    let (name, node) = (&task.service, &site.name);
+    // Without a leader, nobody replaces a task.
+    if site.is_manager() {
+        return None;
+    }
+    let held = lost_with_container(task, site).or_else(|| left_by_container(task))?;
+    let summary = format!(
+        "if the managers have given {node} up, swarm stops the task of {name} there as soon as {node} is back. That task holds {held}"
+    );
+    Some(Loss::unknown(LossKind::Holdings, name, summary))
+}
+
+fn lost_with_container(task: &TaskContainer, site: &Site<'_>) -> Option<String> {
+    let mut mounts = task.mounts.iter();
+    let anonymous = mounts.find(|mount| mount.kind == MountKind::Anonymous);
+    let file = anonymous
+        .map(|mount| &mount.target)
+        .or_else(|| task.own_files.as_ref()?.first());
+    let is_store = holds_memory_store(task, site.host?);
+    file.cloned()
+        .or_else(|| is_store.then(|| MEMORY.to_owned()))
+}
+
+fn left_by_container(task: &TaskContainer) -> Option<String> {
+    let mut mounts = task.mounts.iter().filter(|_| !task.is_global);
+    let data = mounts.find_map(|mount| match mount.kind {
+        MountKind::Volume => Some(LocalData::Volume(&mount.source)),
+        MountKind::Bind => LocalData::in_folder(&mount.source),
+        MountKind::Anonymous => None,
+    });
+    data.map(|data| data.to_string())
+}
+
+/// `changed` is the machine that the plan changes. A manager may bring back any node, and a worker only itself.
+fn replaced(
+    task: &Task,
+    service: &Service,
+    changed: &Site<'_>,
+    outlook: &SimulatedState<'_>,
+) -> Option<Loss> {
+    let node = outlook.node_of(task)?;
+    let is_given_up = task.state == TaskState::Running && node.state == NodeState::Down;
+    if !is_given_up || !(changed.is_manager() || changed.name == node.name) {
+        return None;
+    }
+
+    let name = &service.name;
+    let event = format!(
+        "swarm has replaced the task of {name} on {}, which may still serve, and stops it as soon as that node is back",
+        node.name
+    );
+    let stays_on_node = service.replicas.is_none() || outlook.eligible_nodes(service).is_empty();
+    if !stays_on_node && let Some(data) = LocalData::kept_by(service) {
+        let pin = ServiceChange::Constraint(pin_constraint(node, outlook));
+        let command = (service.replicas == Some(1)).then(|| update_command([pin], name).line());
+        let summary = format!("{event}. The new task does not have {data} from there");
+        return Some(
+            Loss::new(LossKind::LocalData, name, summary).avoided_by(Vec::from_iter(command)),
+        );
+    }
+
+    let site = Site::of_node(node, outlook.ctx);
+    let held = match task_containers(&site) {
+        Some(containers) => {
+            let mut containers = containers.iter();
+            lost_with_container(
+                containers.find(|own| Some(&own.id) == task.container.as_ref())?,
+                &site,
+            )?
+        }
+        None if is_memory_store(service) => MEMORY.to_owned(),
+        // Replicas stand in for each other, so only a single task can be the one place of a file.
+        None if service.replicas == Some(1) => {
+            let summary = format!(
+                "{event}. It may hold files outside its volumes. Add --all-nodes to look there"
+            );
+            return Some(Loss::unknown(LossKind::Holdings, name, summary));
+        }
+        None => return None,
+    };
+    Some(Loss::new(
+        LossKind::Holdings,
+        name,
+        format!("{event}. It holds {held}"),
+    ))
+}

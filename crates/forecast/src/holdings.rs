@@ -1,0 +1,220 @@
+//! Lists what a plan stops, and what that holds outside its volumes: memory, files in its own layer, and work that runs again.
+
+use super::data::{runs_steadily, task_containers};
+use super::memory::{holds_memory_store, is_memory_store};
+use super::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site};
+use std::collections::BTreeSet;
+use swarm_facts::TaskState;
+use swarm_facts::inventory::TaskContainer;
+use swarm_facts::service::{Service, Task};
+use swarm_model::phrase::{join_names, joined};
+use swarm_model::tasks::purpose::{Purpose, purpose};
+
+/// The most names in one list.
+const MAX_NAMES: usize = 12;
+
+pub(crate) fn add_losses(
+    outlook: &SimulatedState<'_>,
+    fates: &[Rescheduling<'_>],
+    forecast: &mut Forecast,
+) {
+    let emptied = outlook.emptied_sites();
+    for site in &emptied {
+        add_stopped_node(site, outlook, forecast);
+    }
+
+    for fate in fates {
+        let Some(service) = outlook.present_service(&fate.service.name) else {
+            continue;
+        };
+        for task in fate
+            .stopped
+            .iter()
+            .filter(|task| task.state == TaskState::Running)
+        {
+            add_stopped_task(task, service, outlook, forecast);
+        }
+    }
+
+    for update in outlook.updates().filter(|update| update.replaces_tasks) {
+        let service = outlook.present_service(&update.service);
+        forecast.add_all(service.and_then(|service| repeated_work(service, outlook)));
+    }
+    for (site, impact) in outlook.plan {
+        forecast.add_all(stopped_beside_engine(impact, site));
+    }
+}
+
+fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+    let node = &site.name;
+    let inventory = site.host.and_then(|host| host.inventory.peek());
+    let tasks = task_containers(site).unwrap_or_default();
+    let plain = match inventory {
+        Some(inventory) if outlook.has_impact_on(site, &Impact::RestartEngine) => {
+            &inventory.plain[..]
+        }
+        _ => &[],
+    };
+
+    let mut stopped = BTreeSet::from_iter(tasks.iter().map(|task| task.service.as_str()));
+    stopped.extend(plain.iter().map(|container| container.name.as_str()));
+    if inventory.is_none() {
+        stopped.extend(services_running_on(site, outlook));
+    }
+    if !stopped.is_empty() {
+        let summary = format!(
+            "this stops {} on {node}. What is only in memory is lost, and each start command runs again, even that of an import",
+            list_some(stopped)
+        );
+        forecast.add(Loss::new(LossKind::Stop, node, summary));
+    }
+
+    if !plain.is_empty() {
+        let names = list_some(plain.iter().map(|container| &*container.name).collect());
+        let summary = format!(
+            "{names} on {node} may start before what they need, and may get other addresses on their bridges"
+        );
+        let one = format!("{names} on {node} may get another address on its bridge");
+        let summary = if plain.len() == 1 { one } else { summary };
+        forecast.add(Loss::new(LossKind::Stop, node, summary));
+    }
+    for container in plain {
+        forecast.add_all(changed_file(
+            &container.name,
+            container.newer_file.as_ref(),
+            site,
+        ));
+    }
+    for task in tasks {
+        forecast.add_all(own_files(task, site));
+        forecast.add_all(changed_file(&task.service, task.newer_file.as_ref(), site));
+    }
+}
+
+fn services_running_on<'a>(site: &Site<'_>, outlook: &SimulatedState<'a>) -> Vec<&'a str> {
+    let Some(node) = site.node else {
+        return Vec::new();
+    };
+    let runs_there =
+        |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
+    let services = outlook.ctx.known_services().iter();
+    let running = services.filter(|service| outlook.ctx.tasks_of(service).any(runs_there));
+    running.map(|service| service.name.as_str()).collect()
+}
+
+fn list_some(names: BTreeSet<&str>) -> String {
+    let mut listed = Vec::from_iter(names.iter().take(MAX_NAMES).map(ToString::to_string));
+    if names.len() > MAX_NAMES {
+        listed.push(format!("{} more", names.len() - MAX_NAMES));
+    }
+    joined(listed)
+}
+
+fn add_stopped_task(
+    task: &Task,
+    service: &Service,
+    outlook: &SimulatedState<'_>,
+    forecast: &mut Forecast,
+) {
+    let Some(node) = outlook.node_of(task) else {
+        return;
+    };
+    let site = Site::of_node(node, outlook.ctx);
+    let name = &service.name;
+    // A task that keeps crashing loses all this by itself.
+    if !runs_steadily(service, outlook) {
+        return;
+    }
+
+    let containers = task_containers(&site);
+    let container = containers
+        .unwrap_or_default()
+        .iter()
+        .find(|container| Some(&container.id) == task.container.as_ref());
+    let is_store = is_memory_store(service)
+        || container
+            .zip(site.host)
+            .is_some_and(|(own, host)| holds_memory_store(own, host));
+    let is_named_with_node = outlook
+        .emptied_sites()
+        .iter()
+        .any(|other| other.name == site.name);
+    if is_store && !is_named_with_node {
+        let summary = format!("{name} keeps its data in memory, and loses what it has not saved");
+        forecast.add(Loss::new(LossKind::Holdings, name, summary));
+    }
+
+    if let Some(container) = container {
+        forecast.add_all(own_files(container, &site));
+        forecast.add_all(changed_file(name, container.newer_file.as_ref(), &site));
+    } else if containers.is_none() {
+        let summary = format!(
+            "{name} may have written files outside its volumes on {}, which was not examined. Add --all-nodes to look there",
+            site.name
+        );
+        forecast.add(Loss::unknown(LossKind::Holdings, name, summary));
+    }
+}
+
+fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
+    let (name, node) = (&task.service, &site.name);
+    let Some(files) = &task.own_files else {
+        let summary = format!(
+            "{name} may have written files outside its volumes on {node}, and they could not be listed"
+        );
+        return Some(Loss::unknown(LossKind::Holdings, name, summary));
+    };
+
+    let summary = format!(
+        "{name} has written {} outside its volumes on {node}, and a new task starts without that",
+        join_names(files)
+    );
+    let copy = |path: &String| {
+        let source = format!("{:.12}:{path}", task.id.as_str());
+        format!(
+            "docker cp {} .  # on {node}",
+            swarm_model::shell_quote(&source)
+        )
+    };
+    let commands = Vec::from_iter(files.iter().map(copy));
+    (!files.is_empty()).then(|| Loss::new(LossKind::Holdings, name, summary).avoided_by(commands))
+}
+
+fn changed_file(name: &str, path: Option<&String>, site: &Site<'_>) -> Option<Loss> {
+    let summary = format!(
+        "{} on {} has changed since {name} started, so {name} may not start as it did",
+        path?, site.name
+    );
+    Some(Loss::new(LossKind::ChangedFile, name, summary))
+}
+
+/// Work that has never begun cannot be done twice.
+fn repeated_work(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+    let name = &service.name;
+    let has_begun = outlook
+        .ctx
+        .tasks_of(service)
+        .any(|task| task.container.is_some());
+    let runs_once = purpose(service, outlook.ctx) == Purpose::Finish;
+    let summary = format!("{name} is meant to run once, and a new task does its work again");
+    (runs_once && has_begun).then(|| Loss::new(LossKind::Rerun, name, summary))
+}
+
+fn stopped_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
+    let node = &site.name;
+    let summary = match impact {
+        Impact::StopOrphan { name, is_deleted } => {
+            let end = if *is_deleted {
+                "`--rm` then deletes it"
+            } else {
+                "It loses what is only in memory, and starts again"
+            };
+            format!("{name} still runs on {node}, and the start of dockerd stops it. {end}")
+        }
+        Impact::StopUnit(unit) => format!(
+            "systemd on {node} stops {unit} with dockerd, and the doctor cannot know what that removes"
+        ),
+        _ => return None,
+    };
+    Some(Loss::new(LossKind::Stop, node, summary))
+}
