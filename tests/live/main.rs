@@ -37,6 +37,7 @@ mod moved;
 mod notify;
 mod old_lines;
 mod one_manager;
+mod plain_yes;
 mod quiet;
 mod reports;
 mod request;

@@ -54,6 +54,14 @@ impl Node {
         self.import_root(&fetch_packages(packages)?, image)
     }
 
+    /// Imports busybox and only these programs of the packages, with their libraries. That is far faster than whole packages.
+    ///
+    /// # Errors
+    /// If a package cannot be fetched, or the engine does not answer.
+    pub fn import_programs(&self, packages: &str, programs: &[&str], image: &str) -> Result<()> {
+        self.import_root(&fetch_programs(packages, programs)?, image)
+    }
+
     /// Imports a root file system as an image.
     pub(crate) fn import_root(&self, tar: &Path, image: &str) -> Result<()> {
         let bytes = fs::read(tar)?;
@@ -84,6 +92,35 @@ pub fn fetch_packages(packages: &str) -> Result<PathBuf> {
         },
     );
     tar.with_context(|| format!("failed to make an image of {packages}"))
+}
+
+/// Copies the programs at these paths, and the libraries that they load, to `/chosen`.
+const COPY_PROGRAMS: &str = r#"
+for word in "$@" $(for program; do LD_TRACE_LOADED_OBJECTS=1 "$program"; done); do
+    case $word in /*) cp --dereference --parents "$word" /chosen ;; esac
+done"#;
+
+fn fetch_programs(packages: &str, programs: &[&str]) -> Result<PathBuf> {
+    let (whole, busybox) = (fetch_packages(packages)?, tar()?);
+    let name = debian::name_of("programs", &format!("{packages} {programs:?}"));
+    let tar = cache::item(&format!("{name}.tar"), |new| {
+        let root = new.with_extension("root");
+        let chosen = root.join("chosen");
+        fs::create_dir_all(&chosen)?;
+        for (tar, folder) in [(&whole, &root), (&busybox, &chosen)] {
+            run(Command::new("tar")
+                .arg("-xf")
+                .arg(tar)
+                .arg("-C")
+                .arg(folder))?;
+        }
+        run(Command::new("chroot")
+            .arg(&root)
+            .args(["sh", "-euc", COPY_PROGRAMS, "sh"])
+            .args(programs))?;
+        pack(&chosen, new)
+    });
+    tar.with_context(|| format!("failed to make an image of {programs:?}"))
 }
 
 /// Makes the root file system of an image from Debian packages.

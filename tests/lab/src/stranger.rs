@@ -43,7 +43,7 @@ sed s/^-I/-D/ /run/scan | iptables-restore --wait --noflush
 /// A host outside the swarm's network.
 pub struct Stranger(Process);
 
-/// A port at which the firewall of a node lets the stranger's packets in, whether or not a program listens.
+/// A port at which the firewall of a node lets the packets of a scan in, whether or not a program listens.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Opening {
     /// The name of the node.
@@ -84,37 +84,50 @@ impl Stranger {
 
     /// Sends a TCP and a UDP packet to each port that the swarm or a test may use.
     pub fn scan(&self, node: &Node) -> Result<BTreeSet<Opening>> {
-        node.shell(
-            WATCH,
-            &[ADDRESS, &PORTS.map(|port| port.to_string()).join(" ")],
-        )?;
-        namespaces::in_network(self.0.pid, || {
-            for port in PORTS {
-                let target = SocketAddr::new(node.address().parse()?, port);
-                drop(TcpStream::connect_timeout(
-                    &target,
-                    Duration::from_millis(5),
-                ));
-                UdpSocket::bind((ADDRESS, 0))?.send_to(&[], target)?;
-            }
-            Ok(())
-        })?;
-        sleep(Duration::from_millis(200));
-        let opening = |line: &str| {
-            let [chain, protocol, port] = Vec::from_iter(line.split(' '))[..] else {
-                return None;
-            };
-            let (node, protocol) = (node.name().to_owned(), protocol.to_owned());
-            Some(Opening {
-                node,
-                port: port.parse().ok()?,
-                protocol,
-                is_forwarded: chain == "POSTROUTING",
-            })
-        };
-        let seen = node.shell(COLLECT, &[])?;
-        seen.lines()
-            .map(|line| opening(line).with_context(|| format!("iptables has printed {line:?}")))
-            .collect()
+        scan(self.0.pid, ADDRESS, node)
     }
+}
+
+impl Node {
+    /// Scans another node as the stranger does, but from the address of this one.
+    pub fn scan(&self, other: &Node) -> Result<BTreeSet<Opening>> {
+        let pid1 = self.pid1().context("it is switched off")?;
+        scan(pid1, self.address(), other)
+    }
+}
+
+/// Scans the node from the network of this process, which has this address.
+fn scan(pid: u32, address: &str, node: &Node) -> Result<BTreeSet<Opening>> {
+    node.shell(
+        WATCH,
+        &[address, &PORTS.map(|port| port.to_string()).join(" ")],
+    )?;
+    namespaces::in_network(pid, || {
+        for port in PORTS {
+            let target = SocketAddr::new(node.address().parse()?, port);
+            drop(TcpStream::connect_timeout(
+                &target,
+                Duration::from_millis(5),
+            ));
+            UdpSocket::bind((address, 0))?.send_to(&[], target)?;
+        }
+        Ok(())
+    })?;
+    sleep(Duration::from_millis(200));
+    let opening = |line: &str| {
+        let [chain, protocol, port] = Vec::from_iter(line.split(' '))[..] else {
+            return None;
+        };
+        let (node, protocol) = (node.name().to_owned(), protocol.to_owned());
+        Some(Opening {
+            node,
+            port: port.parse().ok()?,
+            protocol,
+            is_forwarded: chain == "POSTROUTING",
+        })
+    };
+    let seen = node.shell(COLLECT, &[])?;
+    seen.lines()
+        .map(|line| opening(line).with_context(|| format!("iptables has printed {line:?}")))
+        .collect()
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use swarm_bench::Bench;
+use swarm_bench::generated::plain_yes::{self, Reflex};
 use swarm_bench::generated::site::{self, Layout, Selection};
 use swarm_bench::generated::{Generate, Grade, Layer, Trial, swarms};
 use swarm_lab::Images;
@@ -34,6 +35,12 @@ pub(crate) struct Generated {
     /// Let `--fix` repair a stack on servers instead, in random circumstances, and compare inventories before and after
     #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
     repairs: bool,
+    /// Answer y to all that `--fix` asks instead, beside witnesses that have to stay as they are
+    #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "deployments", "reboots", "guest", "qemu"])]
+    plain_yes: bool,
+    /// Answer n instead, to test that bench: nothing may be harmed, and no symptom may go away
+    #[arg(long, requires = "plain_yes")]
+    answer_no: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl
     #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "drains"])]
     site: bool,
@@ -60,7 +67,7 @@ pub(crate) struct Generated {
     /// Run the second application on the site; only for the faults `any-value` and `none`
     #[arg(long, requires = "site_faults", conflicts_with = "guest")]
     ledger: bool,
-    /// Only the sites, swarms or repairs with these numbers
+    /// Only the trials with these numbers; for --site, --swarms, --repairs and --plain-yes
     #[arg(
         long = "trial",
         value_name = "NUMBER",
@@ -153,12 +160,19 @@ impl Generated {
         } else {
             self.trials
         };
-        if self.drains || self.deployments || self.reboots || self.repairs {
+        if self.drains || self.deployments || self.reboots || self.repairs || self.plain_yes {
             let progress = |line: &str| eprintln!("{line}");
             let wrong = if self.drains {
                 swarm_bench::generated::drains(bench, count, self.seed, progress)?
             } else if self.repairs {
                 swarm_bench::generated::repairs(bench, &numbers, self.seed, progress)?
+            } else if self.plain_yes {
+                let reflex = if self.answer_no {
+                    Reflex::No
+                } else {
+                    Reflex::Yes
+                };
+                plain_yes::run(bench, &numbers, self.seed, reflex, progress)?
             } else if self.reboots {
                 swarm_bench::generated::reboots(bench, count, self.seed, progress)?
             } else {

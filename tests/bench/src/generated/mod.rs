@@ -5,12 +5,15 @@ mod drains;
 mod grade;
 mod oracle;
 mod parts;
+pub mod plain_yes;
+mod reach;
 mod reboots;
 pub mod recoveries;
 mod repairs;
 pub mod restores;
 pub mod site;
 pub mod swarms;
+mod terminal;
 mod workloads;
 
 pub use deployments::deployments;

@@ -1,8 +1,8 @@
 //! Brings the circumstances about in a lab.
 
 use super::circumstances::{Circumstance, Lifetime, SPARE_NODE, Setting, Volume};
-use super::reach::{NEIGHBOUR, PROXY_PORT};
 use super::site::RECOVERY_LIMIT;
+use crate::generated::reach::{NEIGHBOUR, PROXY_PORT};
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use swarm_lab::{IMAGE, Lab, Node};

@@ -8,7 +8,6 @@ mod grade;
 mod inventory;
 mod loss;
 mod operator;
-mod reach;
 mod site;
 mod trial;
 

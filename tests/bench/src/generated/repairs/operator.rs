@@ -1,8 +1,7 @@
 //! Answers `--fix` in a terminal. The operator knows the settings of the site, does not know the fault, and types no other command.
 
-use anyhow::{Context, Result};
-use std::io::{Read as _, Write as _};
-use std::process::Stdio;
+use crate::generated::terminal::Terminal;
+use anyhow::Result;
 use std::time::{Duration, Instant};
 use swarm_lab::Node;
 
@@ -38,31 +37,17 @@ pub(super) fn converse(
     unlock_key: &str,
     meanwhile: impl FnOnce(),
 ) -> Result<Conversation> {
-    let command = format!("stty cols 80 rows 24; NO_COLOR=1 TERM=dumb exec {command}");
-    let mut terminal = node
-        .operator(&["timeout", "400", "script", "-qec", &command, "/dev/null"])?
-        .into_std();
-    let mut terminal = terminal
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()?;
-    let (mut keys, mut output) = terminal
-        .stdin
-        .take()
-        .zip(terminal.stdout.take())
-        .context("no pipes")?;
+    let mut terminal = Terminal::start(node, command)?;
 
     let mut conversation = Conversation::default();
     let mut meanwhile = Some(meanwhile);
-    let (mut answered, mut buffer) = (0, vec![0; 1 << 16]);
     let (mut operations, mut last_operation_at) = (0, None);
-    while let length @ 1.. = output.read(&mut buffer)? {
-        conversation.screen += &String::from_utf8_lossy(&buffer[..length]).replace('\r', "");
-        let announced = conversation.screen.matches("\n... ").count();
+    while terminal.read() {
+        let announced = terminal.screen().matches("\n... ").count();
         if std::mem::replace(&mut operations, announced) < announced {
             last_operation_at = Some(Instant::now());
         }
-        let unanswered = &conversation.screen[answered..];
+        let unanswered = terminal.unanswered();
 
         let shows_plan = ["Risk: ", APPLY, "\n... "]
             .iter()
@@ -78,15 +63,15 @@ pub(super) fn converse(
             if name_to_type(unanswered).is_some() {
                 conversation
                     .accepted
-                    .extend(last_warnings(&conversation.screen));
+                    .extend(last_warnings(terminal.screen()));
             }
-            writeln!(keys, "{}", answer(unanswered, unlock_key))?;
-            answered = conversation.screen.len();
+            let answer = answer(unanswered, unlock_key).to_owned();
+            terminal.type_line(&answer)?;
         }
     }
 
     conversation.time_to_verdict = last_operation_at.map(|at| at.elapsed());
-    conversation.exit_code = terminal.wait()?.code();
+    (conversation.screen, conversation.exit_code) = terminal.close()?;
     Ok(conversation)
 }
 

@@ -3,7 +3,7 @@
 use super::arrange::{arrange, node_id};
 use super::circumstances::{Circumstance, Circumstances, SPARE_NODE};
 use super::fault::{Fault, INCOMPLETE_LIST};
-use super::reach;
+use crate::generated::reach;
 use crate::generated::until;
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
