@@ -228,16 +228,20 @@ impl StateBeforeFix {
 
         let old_nodes = data_holders(old, before);
         let new_service = find_service(name, after.snapshot)?;
-        let new_node = *data_holders(new_service, after).first()?;
+        let new_state = after.state_of(new_service);
+        let new_node = new_state
+            .nodes
+            .first()
+            .filter(|_| new_state.phase != Phase::AfterCrash)?;
 
         let is_affected_by_fix = self.updated_services.contains(name)
             || old_nodes
                 .iter()
                 .any(|node| self.restarted_nodes.contains(&node.name));
         let has_moved =
-            !old_nodes.is_empty() && old_nodes.iter().all(|node| node.name != new_node.name);
+            !old_nodes.is_empty() && old_nodes.iter().all(|node| node.name != *new_node);
         (is_affected_by_fix && has_moved)
-            .then(|| format!("{name} runs on {}, without {data}", new_node.name))
+            .then(|| format!("{name} runs on {new_node}, without {data}"))
     }
 
     /// Reports a service that now runs another build of its image. That can happen if the service names no digest, because

@@ -88,7 +88,7 @@ impl LocalExecutor<'_> {
         for (path, diff) in &work.stack_edits {
             planned.write_stack_file(path, diff, context)?;
         }
-        planned.put_other_pins_first(context).await?;
+        planned.add_service_updates(context).await?;
 
         let changes_availability = planned
             .operations

@@ -147,6 +147,12 @@ pub(super) async fn revert_all(
     }
 
     after_restart::unlock_and_start_containers(containers, context, console).await;
+    if outcome == Outcome::RolledBack {
+        for remains in find_remains(&record, context).await {
+            console.say(MessageKind::Bad, &format!("Not rolled back: {remains}."));
+            outcome = Outcome::PartlyRolledBack;
+        }
+    }
     if let Err(error) = journal_result.and(receipt.close(outcome).await) {
         console.say(
             MessageKind::Bad,
@@ -155,6 +161,25 @@ pub(super) async fn revert_all(
     }
     report_outage(&record, context, console).await;
     Ok(outcome)
+}
+
+/// What is not as before the fix, although each operation is reverted.
+async fn find_remains(record: &Record, context: &FixContext<'_>) -> Vec<String> {
+    let mut all = Vec::new();
+    for step in record.unreverted_steps() {
+        let operation = &step.operation;
+        match operation
+            .remains_after_revert(record.is_undo, context)
+            .await
+        {
+            Ok(remains) => all.extend(remains),
+            Err(error) => all.push(format!(
+                "{}: the result could not be checked: {error}",
+                operation.describe()
+            )),
+        }
+    }
+    all
 }
 
 /// The steps to revert with their indexes, the newest first. Those that start dockerd come at the end.
@@ -209,12 +234,11 @@ impl Record {
             .any(|step| matches!(step.operation.reversal(), Reversal::Impossible(_)))
     }
 
-    /// Whether nothing has to be rolled back.
+    /// Whether nothing is left to roll back.
     pub(super) fn needs_no_undo(&self) -> bool {
         let leaves_nothing =
             |reversal| matches!(reversal, Reversal::Unneeded | Reversal::RevertLast);
-        self.steps
-            .iter()
+        self.unreverted_steps()
             .all(|step| leaves_nothing(step.operation.reversal()))
     }
 

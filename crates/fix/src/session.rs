@@ -7,6 +7,7 @@ mod forced;
 mod job;
 mod move_offer;
 mod moved;
+mod one_update;
 mod recheck;
 mod rejoin;
 mod safeguards;

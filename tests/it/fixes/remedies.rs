@@ -12,6 +12,7 @@ mod meanwhile;
 mod recovery;
 mod same_impacts;
 mod senders;
+mod service_updates;
 mod stack_files;
 mod unversioned;
 

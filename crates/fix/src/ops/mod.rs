@@ -41,6 +41,7 @@ mod rollout;
 mod rule_store;
 mod saved;
 mod service;
+mod service_plan;
 mod state_copy;
 mod sysctl;
 mod unit;
@@ -209,6 +210,23 @@ impl Operation {
     pub(super) fn may_stop_engine(&self) -> bool {
         // Leaving restarts dockerd if it hangs, and an operation from an old journal may restore the swarm state.
         self.cycles_engine() || matches!(self, Self::Leave(_) | Self::Unversioned(_))
+    }
+
+    /// What is still not as it was before the operation, although it is reverted.
+    pub(super) async fn remains_after_revert(
+        &self,
+        is_undo: bool,
+        context: &FixContext<'_>,
+    ) -> Result<Option<String>> {
+        match self {
+            Self::Service(edit) => edit.remains_after_revert(context).await,
+            // An undo has said that it unloads only a module that is not in use.
+            Self::Module(load) if !is_undo && load.is_applied(context).await? => Ok(Some(format!(
+                "the kernel module {} stays loaded, because it is in use",
+                load.name
+            ))),
+            _ => Ok(None),
+        }
     }
 
     /// What applying or reverting it may wait long for.

@@ -1,8 +1,9 @@
 //! Turns the steps of a remedy into the operations that this host needs for them.
 
+use super::service_plan::ServiceRequest;
 use super::{
     Operation, address, engine, file, firewall, gateway_bridge, ingress, join, leave, module,
-    new_cluster, nodes, service, sysctl, unit, unlock,
+    new_cluster, nodes, sysctl, unit, unlock,
 };
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -20,6 +21,8 @@ pub struct PlannedOperations {
     pub(crate) notes: Vec<String>,
     /// The pins that no operation has made yet. A pin is a constraint that keeps a task on the node that has its data.
     pub(super) pins: Vec<Pin>,
+    /// What the steps ask of services, until [`Self::add_service_updates`] has made operations of it.
+    pub(super) service_requests: Vec<ServiceRequest>,
     /// Impacts for the forecast that belong to no single operation.
     pub(crate) further_impacts: Vec<Impact>,
     /// The changed settings of services.
@@ -37,6 +40,7 @@ impl PlannedOperations {
         for step in steps {
             planned.add_step(step, context).await?;
         }
+        planned.add_service_updates(context).await?;
         Ok(planned)
     }
 
@@ -46,18 +50,6 @@ impl PlannedOperations {
             pins,
             ..Self::default()
         }
-    }
-
-    /// Adds an operation for each pin that is not part of a service edit yet. These go to the front of the plan, so that the
-    /// services are pinned before any other operation stops their tasks.
-    pub(crate) async fn put_other_pins_first(&mut self, context: &FixContext<'_>) -> Result<()> {
-        let later = std::mem::take(&mut self.operations);
-        for pin in self.pins.clone() {
-            // An edit without changes adds only the pin.
-            service::plan(self, &pin.service, &[], context).await?;
-        }
-        self.operations.extend(later);
-        Ok(())
     }
 
     /// Identifies the operations, with the state before and after each.
@@ -187,7 +179,7 @@ impl PlannedOperations {
             }
             Step::UpdateService {
                 service, changes, ..
-            } => service::plan(self, service, changes, context).await,
+            } => self.request_update(service, changes, context).await,
             Step::CreateIngress { .. } => {
                 self.push(Operation::IngressCreate(ingress::IngressCreate::default()));
                 Ok(())

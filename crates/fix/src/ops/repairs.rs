@@ -2,7 +2,7 @@
 
 use super::{
     PlannedOperations, address, attachment, config, container, engine, file, folder, node_label,
-    opening, service,
+    opening,
 };
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -21,9 +21,9 @@ impl PlannedOperations {
     ) -> Result<()> {
         match repair {
             Repair::Update { service, changes } => {
-                service::plan(self, service, changes, context).await
+                self.request_update(service, changes, context).await
             }
-            Repair::RollBack { service } => service::plan_rollback(self, service, context).await,
+            Repair::RollBack { service } => self.request_rollback(service, context).await,
             Repair::LabelNode { node, label, value } => {
                 node_label::plan(self, node, label, value, context).await
             }
@@ -53,7 +53,7 @@ impl PlannedOperations {
                 changes,
             } => {
                 if !changes.is_empty() {
-                    service::plan(self, service, changes, context).await?;
+                    self.request_update(service, changes, context).await?;
                 }
                 let advice = format!("in the source of the config {config}, {properties}");
                 let copy = config::EditedCopy {

@@ -7,6 +7,7 @@ use crate::error::{FixError, Result};
 use crate::spec::ServiceSpec;
 use serde_json::Value;
 use std::time::Duration;
+use swarm_facts::{Snapshot, TaskState};
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -101,9 +102,37 @@ pub(super) async fn was_task_cancelled(id: &str, context: &FixContext<'_>) -> bo
         .is_some_and(|task| text(&task["Status"]["Err"]).ends_with("context canceled"))
 }
 
+/// The IDs of the running tasks that have other settings than their service, apart from the placement.
+pub(super) async fn outdated_tasks(
+    service: &Value,
+    context: &FixContext<'_>,
+) -> Result<Vec<String>> {
+    let tasks = context.get(&tasks_path(text(&service["ID"]))).await?;
+    let lists = [Value::Null, Value::from(vec![service.clone()]), tasks];
+    let lists = lists.map(|list| list.to_string().into_bytes());
+    let facts = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
+    let Some(service) = facts.services.items().first() else {
+        return Ok(Vec::new());
+    };
+
+    let mut outdated = Vec::new();
+    for task in facts.tasks.items() {
+        let runs = task.state == TaskState::Running && task.desired == TaskState::Running;
+        if runs && task.unplaced_template != service.unplaced_template {
+            outdated.push(task.id.to_string());
+        }
+    }
+    outdated.sort();
+    Ok(outdated)
+}
+
 async fn list_tasks(id: &str, context: &FixContext<'_>) -> Value {
-    let path = format!("/tasks?{}", swarm_collect::filters(&[("service", &[id])]));
-    context.get(&path).await.unwrap_or_default()
+    context.get(&tasks_path(id)).await.unwrap_or_default()
+}
+
+fn tasks_path(service: &str) -> String {
+    let filters = swarm_collect::filters(&[("service", &[service])]);
+    format!("/tasks?{filters}")
 }
 
 #[cfg(test)]

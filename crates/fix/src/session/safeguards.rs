@@ -3,6 +3,7 @@
 //! A safeguard is the unlock key for a manager that restarts, a pin (a constraint that keeps a task on the node with its data),
 //! or another repair, such as a node label.
 
+use super::one_update::join_service_updates;
 use super::{Job, Session, Swarm};
 use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
@@ -82,6 +83,7 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Result<Snapshot> {
+        join_service_updates(jobs)?;
         self.prepare_all(jobs, context).await?;
         let facts = self.survey(context).await?;
 

@@ -49,7 +49,8 @@ impl State {
                     },
                 }))
             }
-            ["tasks"] | ["containers", _] => Ok(json!([])),
+            ["tasks"] => Ok(self.tasks.clone().into()),
+            ["containers", _] => Ok(json!([])),
             ["containers", name, "json"] => {
                 let networks: Value = self
                     .attached

@@ -80,6 +80,7 @@ pub struct State {
     no_leader: bool,
     nodes: BTreeMap<String, Value>,
     services: BTreeMap<String, Value>,
+    tasks: Vec<Value>,
     networks: BTreeMap<String, Value>,
     configs: BTreeMap<String, Value>,
     /// The networks of the one container that a case connects.
@@ -253,6 +254,11 @@ impl FakeSystem {
                 .entry(name.into())
                 .or_insert(new)["Spec"],
         );
+    }
+
+    /// Replaces the list of tasks, which no update changes by itself.
+    pub fn set_tasks(&self, tasks: Vec<Value>) {
+        self.state.borrow_mut().tasks = tasks;
     }
 
     /// The engine keeps its ports for so long, or until it is restarted.
