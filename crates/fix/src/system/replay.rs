@@ -108,12 +108,25 @@ impl Replay {
             return Err(FixError::NoEngine(gap.why));
         }
 
+        if let Some(query) = path.strip_prefix("/tasks?") {
+            return self.tasks_of_service(query);
+        }
+
         let request = format!("GET {path}");
         match self.artifact(&request) {
             Some(Ok(bytes)) => serde_json::from_slice(bytes).map_err(|_| not_recorded(&request)),
             Some(Err(why)) => Err(FixError::Api { request, why }),
             None => self.member_of_list(path),
         }
+    }
+
+    /// The answer to a request for the tasks of one service, from the list of all tasks.
+    fn tasks_of_service(&self, query: &str) -> Result<Value> {
+        let is_asked_for = |task: &&Value| {
+            swarm_collect::filters(&[("service", &[text(&task["ServiceID"])])]) == query
+        };
+        let all = self.get("/tasks")?;
+        Ok(items(&all).filter(is_asked_for).cloned().collect())
     }
 
     /// The answer to a request such as `/services/web`, from the list of its kind.
