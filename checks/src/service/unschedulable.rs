@@ -8,6 +8,7 @@ use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
+use swarm_model::tasks::local_data::{data_holders, has_only_crashed_on};
 use swarm_model::tasks::pending::{awaits_room, has_found_no_node};
 use swarm_model::tasks::task_slots::{seconds_since, wanted_slots};
 use swarm_model::{
@@ -221,18 +222,23 @@ fn check_global_service<'a>(
     Ok(())
 }
 
-/// The node that has the local volume of a service: the only one on which it was seen, or the only node of the swarm.
+/// The node that has the local volume of a service: the one on which the service has worked, or else the only one on which the
+/// volume was seen, or the only node of the swarm.
 fn find_data_node<'a>(
-    service: &Service,
+    service: &'a Service,
     nodes: &'a [Node],
-    ctx: &CheckContext<'_>,
+    ctx: &CheckContext<'a>,
 ) -> Option<&'a Node> {
     let mount = service
         .mounts
         .iter()
         .find(|mount| mount.is_local_volume())?;
 
-    let mut holders = Vec::new();
+    let mut holders = data_holders(service, ctx);
+    if !holders.is_empty() {
+        return only(holders).filter(|holder| accepts_tasks(holder));
+    }
+
     for host in &ctx.snapshot.hosts {
         let has_volume = match host.volumes.peek() {
             Some(volumes) => volumes.iter().any(|volume| volume.name == mount.source),
@@ -247,5 +253,5 @@ fn find_data_node<'a>(
             );
         }
     }
-    only(holders)
+    only(holders).filter(|holder| nodes.len() == 1 || !has_only_crashed_on(holder, service, ctx))
 }

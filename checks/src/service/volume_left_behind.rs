@@ -1,8 +1,9 @@
-use swarm_facts::NodeName;
 use swarm_facts::service::{Mount, Service, Task};
+use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::placement::constrain;
-use swarm_model::tasks::task_slots::{Slot, nodes_of, wanted_slots};
+use swarm_model::tasks::history::{SlotHistory, TaskRun, slot_histories};
+use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 check! {
@@ -16,7 +17,8 @@ check! {
     /// Constrain the service to the node with the data, or copy the data to shared storage first.
     ///
     /// ## When it is wrong
-    /// The program replicates its data itself, or the data was copied.
+    /// The program replicates its data itself, or the data was copied. A task that crashed at its start does not count as the
+    /// earlier one. Swarm lists only the last five tasks of a replica, so an older move is not seen.
     ///
     /// Source: Docker docs, "Volumes": a local volume is not shared between the tasks of a service.
     "service/volume-left-behind": Warning, "a task moved away from its local volume";
@@ -25,6 +27,9 @@ check! {
     shows Placement;
     for each Cluster: run
 }
+
+/// A task on an empty volume is noticed sooner than this.
+const MAX_STAND_IN_TIME: SignedDuration = SignedDuration::from_hours(24);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
@@ -40,30 +45,47 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else {
             continue;
         };
-        if let Some((earlier, current)) = wanted_slots(service, ctx).iter().find_map(find_move) {
+        let state = ctx.state_of(service);
+        let slots = slot_histories(service, ctx);
+        let moved = slots.iter().find_map(|slot| {
+            let mut runs = slot.runs.iter();
+            find_move(
+                slot,
+                runs.position(|run| state.running.contains(&run.task.id))?,
+            )
+        });
+        if let Some((earlier, current)) = moved {
             report(service, volume, earlier, current, ctx, out);
         }
     }
     Ok(())
 }
 
-/// Returns the last task that ran on another node, and the task that runs now.
-/// Only a task with an exit code has really run, and so may have written data.
-fn find_move<'a>(slot: &Slot<'a>) -> Option<(&'a Task, &'a Task)> {
-    let current = slot.running()?;
-    let earlier = slot
-        .before(current)
-        .find(|task| task.exit_code.is_some() && task.node != current.node)?;
+/// Returns the last task that worked on another node, and the task that runs now, whose place in the history is `position`.
+fn find_move<'a>(slot: &SlotHistory<'a>, position: usize) -> Option<(&'a Task, &'a Task)> {
+    let (current, older) = slot.runs[position..].split_first()?;
+    let is_here = |run: &TaskRun<'_>| run.task.node == current.task.node;
+    let index = older
+        .iter()
+        .position(|run| run.has_worked && !is_here(run))?;
+    let (since_earlier, [earlier, before_earlier @ ..]) = older.split_at(index) else {
+        return None;
+    };
 
     // A task that has returned to an earlier node finds its volume there.
-    let has_returned = slot
-        .before(earlier)
-        .any(|task| task.exit_code.is_some() && task.node == current.node);
-    if has_returned {
-        None
-    } else {
-        Some((earlier, current))
-    }
+    let has_returned = before_earlier
+        .iter()
+        .any(|run| run.has_worked && is_here(run));
+    // Swarm may no longer list the task that shows the return. That is likely if somebody has moved the service on purpose,
+    // soon after it came to the other node.
+    let may_have_returned = slot.may_be_cut
+        && before_earlier
+            .last()
+            .is_none_or(|oldest| !oldest.has_worked)
+        && earlier.run_time < MAX_STAND_IN_TIME
+        && !earlier.has_crashed
+        && !since_earlier.iter().any(|run| run.has_crashed);
+    (!has_returned && !may_have_returned).then_some((earlier.task, current.task))
 }
 
 fn node_name(task: &Task, ctx: &CheckContext<'_>) -> NodeName {

@@ -12,15 +12,16 @@ use super::{
 };
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
-use swarm_facts::service::{Service, SpecPart, Task};
+use swarm_facts::service::Service;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
-use swarm_model::placement::has_to_run;
+use swarm_model::placement::{has_to_run, satisfies_constraints};
 use swarm_model::service_change::update_command;
-use swarm_model::tasks::local_data::{LocalData, data_holders, holders_before_outage};
+use swarm_model::tasks::local_data::{
+    LocalData, data_holders, holders_before_outage, may_have_run, nodes_with_copies, rejoined_entry,
+};
 use swarm_model::tasks::state::Phase;
-use swarm_model::tasks::task_slots::nodes_of;
 
 pub(crate) fn add_losses(
     outlook: &SimulatedState<'_>,
@@ -138,7 +139,6 @@ fn data_left_behind(service: &Service, outlook: &SimulatedState<'_>) -> Option<L
 
     dropped_mount(service, outlook)
         .or_else(|| copies_on_two_nodes(service, outlook))
-        .or_else(|| data_on_forgotten_node(service, outlook))
         .or_else(|| start_away_from_data(service, used_data, outlook))
 }
 
@@ -158,13 +158,7 @@ fn start_away_from_data(
     let eligible = outlook.eligible_nodes(service);
     let holders = holders_for_plan(service, outlook);
     if holders.is_empty() {
-        // No node is known to hold the data, so only a removed constraint suggests that the task moves away from it.
-        let summary = format!(
-            "without the constraint, {name} may start on a node where {} is empty",
-            LocalData::kept_by(service)?.source()
-        );
-        return loses_constraint(service, after)
-            .then(|| Loss::new(LossKind::LocalData, name, summary));
+        return data_on_unknown_node(service, outlook);
     }
 
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
@@ -205,13 +199,59 @@ fn start_away_from_data(
     Some(with_pin(loss, holders[0], reason, outlook))
 }
 
-/// Records that pinning the service to `node` prevents the loss.
+/// No task shows where the data is. That does no harm only if the service has been confined to the node that it gets next.
+fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+    let name = &service.name;
+    let data = LocalData::kept_by(service)?;
+    let ctx = outlook.ctx;
+
+    let eligible = outlook.eligible_nodes(service);
+    let mut possible_holders = ctx
+        .snapshot
+        .nodes
+        .items()
+        .iter()
+        .filter(|node| satisfies_constraints(&service.placement.constraints, node))
+        .map(|node| rejoined_entry(node, ctx).unwrap_or(node));
+    let may_miss_data = match eligible[..] {
+        [] => false,
+        [next] => possible_holders.any(|holder| holder.id != next.id),
+        _ => true,
+    };
+    if may_miss_data && may_have_run(service, ctx) {
+        let hint = match data {
+            LocalData::Volume(_) => ". `docker volume inspect` on each node shows the oldest copy",
+            LocalData::Path(_) => "",
+        };
+        let summary = format!(
+            "{name} may start without {data}, because no task shows which node has that data{hint}"
+        );
+        return Some(Loss::unknown(LossKind::LocalData, name, summary));
+    }
+
+    // The data may be older than the service, and only a removed constraint suggests that the task moves away from it.
+    let summary = format!(
+        "without the constraint, {name} may start on a node where {} is empty",
+        data.source()
+    );
+    loses_constraint(service, outlook.service_after(service))
+        .then(|| Loss::new(LossKind::LocalData, name, summary))
+}
+
+/// Records that pinning the service to `node` prevents the loss, unless that may keep the service away from its data.
 pub(crate) fn with_pin(
     loss: Loss,
     node: &Node,
     reason: String,
     outlook: &SimulatedState<'_>,
 ) -> Loss {
+    if let Some(service) = outlook.present_service(&loss.object)
+        && LocalData::kept_by(service).is_some()
+        && !is_among(node, &holders_for_plan(service, outlook))
+    {
+        return loss;
+    }
+
     let service = loss.object.clone();
     let constraint = pin_constraint(node, outlook);
     let command = update_command([ServiceChange::Constraint(constraint.clone())], &service).line();
@@ -274,13 +314,8 @@ fn dropped_mount(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss
 /// If the removed constraint had moved the service, only the user knows which copy of its data is the right one.
 fn copies_on_two_nodes(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
-    let has_worked = |task: &&Task| {
-        task.container.is_some() && matches!(task.state, TaskState::Running | TaskState::Shutdown)
-    };
-    let nodes = nodes_of(
-        outlook.ctx.tasks_of(service).filter(has_worked),
-        outlook.ctx,
-    );
+    let copies = nodes_with_copies(service, outlook.ctx);
+    let nodes: Vec<_> = copies.iter().map(|node| &node.name).collect();
     if !is_unpinned(service, outlook) || nodes.len() <= 1 || !runs_steadily(service, outlook) {
         return None;
     }
@@ -289,27 +324,6 @@ fn copies_on_two_nodes(service: &Service, outlook: &SimulatedState<'_>) -> Optio
         "{} has copies of {data} on {}, and a new task may start with the wrong one",
         service.name,
         join_names(&nodes)
-    );
-    Some(Loss::new(LossKind::LocalData, &service.name, summary))
-}
-
-/// Covers a service that an update has moved to another node, where it keeps crashing. The failed tasks have pushed
-/// the last working one out of swarm's history, so the node with the data is no longer known.
-fn data_on_forgotten_node(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
-    let data = LocalData::kept_by(service)?;
-    let was_moved = service.changed_parts.contains(&SpecPart::Placement);
-    let lists_earlier_task = outlook
-        .ctx
-        .tasks_of(service)
-        .any(|task| task.container.is_some() && task.template != service.template);
-    let is_old_node_forgotten = was_moved && !lists_earlier_task;
-    if !is_old_node_forgotten || !is_unpinned(service, outlook) || runs_steadily(service, outlook) {
-        return None;
-    }
-
-    let summary = format!(
-        "swarm no longer lists the node on which {} kept {data} before its last update, so a new task may start without that data",
-        service.name
     );
     Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }

@@ -5,10 +5,10 @@ mod order;
 
 pub use order::{Blocker, first_blocked_step};
 
-use super::{Forecast, Impact, Loss, LossKind, Site};
+use super::{Forecast, Impact, Loss, LossKind, Prevention, Site};
 use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
-use swarm_model::{BuiltIn, CheckContext, Finding, Remedy, Step, Target};
+use swarm_model::{BuiltIn, CheckContext, Finding, Remedy, Repair, Step, Target};
 
 /// Adds the losses to each remedy, and removes the commands of any steps that cannot run or would cause a new error.
 pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
@@ -48,6 +48,7 @@ fn review_steps(
 ) {
     let steps = step_indexes.iter().map(|index| &remedy.steps[*index]);
     let in_alternative = steps.clone().all(Step::is_alternative);
+    let repairs: Vec<Repair> = steps.clone().flat_map(Step::repairs).collect();
     let mut losses = forecast_steps(steps, ctx, checks).losses;
     losses.retain(|loss| is_worth_printing(loss, check));
 
@@ -67,7 +68,11 @@ fn review_steps(
         return;
     }
 
-    for loss in losses {
+    for mut loss in losses {
+        let service = loss.object.clone();
+        if repairs.contains(&Repair::RollBack { service }) {
+            withhold_update_before_rollback(&mut loss);
+        }
         let is_stated = remedy
             .losses
             .iter()
@@ -83,14 +88,24 @@ fn review_steps(
     }
 }
 
+/// A rollback takes back only the last update. If that were the one that avoids the loss, the failed settings would stay.
+fn withhold_update_before_rollback(loss: &mut Loss) {
+    let commands = std::mem::take(&mut loss.commands);
+    if let (Some(Prevention::Pin(_)), [pin]) = (&loss.prevention, &commands[..]) {
+        loss.summary += &format!(". Right after the rollback, and not before it, run `{pin}`");
+    }
+}
+
 fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
     // A manual step may resolve the remedy's own finding in a way that the forecast cannot see, so ignore that finding.
     let is_own_finding = loss
         .finding
         .as_ref()
         .is_some_and(|finding| finding.check == remedied_check);
-    // A printed remedy lists only certain losses, and a person who pastes it is not an unattended fix.
-    !is_own_finding && !loss.is_unknown && !loss.matters_only_unattended()
+    // Of the uncertain losses, a printed remedy lists only data whose node is unknown.
+    let is_mere_doubt = loss.is_unknown && loss.kind != LossKind::LocalData;
+    // A person who pastes the remedy is not an unattended fix.
+    !is_own_finding && !is_mere_doubt && !loss.matters_only_unattended()
 }
 
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.

@@ -1,7 +1,6 @@
 //! The data of a service that stays on a node, and the nodes that have it.
 
-use super::state::Phase;
-use super::task_slots::never_started;
+use super::history::{SlotHistory, TaskRun, slot_histories};
 use crate::CheckContext;
 use crate::placement::satisfies_constraints;
 use std::fmt;
@@ -105,9 +104,32 @@ impl fmt::Display for LocalData<'_> {
     }
 }
 
-/// The nodes on which the service has worked most recently.
+/// The nodes on which the service has worked most recently. There are none if swarm no longer shows that.
 pub fn data_holders<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
     machines_of(last_working_tasks(service, ctx), ctx)
+}
+
+/// All nodes on which the service is seen to have worked. Each has a copy of its data.
+pub fn nodes_with_copies<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
+    let slots = slot_histories(service, ctx);
+    let worked = slots.iter().flat_map(SlotHistory::worked);
+    machines_of(worked.map(|run| run.task), ctx)
+}
+
+/// Whether the tasks of the service are seen to have only crashed on this node. The engine has created its volumes there all the same.
+pub fn has_only_crashed_on<'a>(node: &Node, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let slots = slot_histories(service, ctx);
+    let runs = slots.iter().flat_map(|slot| &slot.runs);
+    let here: Vec<_> = runs
+        .filter(|run| run.task.node.as_ref() == Some(&node.id))
+        .collect();
+    here.iter().any(|run| run.has_crashed) && !here.iter().any(|run| run.has_worked)
+}
+
+/// Whether a task of the service may have run. Scaling to 0 removes all tasks from swarm's list.
+pub fn may_have_run<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let has_run = |slot: &SlotHistory<'_>| slot.may_be_cut || !slot.runs.is_empty();
+    service.replicas == Some(0) || slot_histories(service, ctx).iter().any(has_run)
 }
 
 /// The nodes that went down while they ran the service. Swarm may have started an empty copy since.
@@ -169,34 +191,40 @@ fn node_of<'a>(task: &Task, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     ctx.node(task.node.as_ref()?).ok()?
 }
 
-/// The tasks that last worked with the data. A task that crashes at once does not count, as it may already be on the wrong node.
-///
-/// These are the running tasks, or else those that were cut off with their node, or else all that ever started. If a service with a
-/// single replica has no running task, the last task that swarm shut down is enough.
+/// The tasks that last worked with the data: the running ones, or else those that were cut off with their node, or else the
+/// last of each slot.
 fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let state = ctx.state_of(service);
-    if !state.running.is_empty() && state.phase != Phase::AfterCrash {
-        return state.running.iter().filter_map(|id| ctx.task(id)).collect();
+    let slots = slot_histories(service, ctx);
+    let worked_and = |is_wanted: &dyn Fn(&Task) -> bool| -> Vec<&'a Task> {
+        let worked = slots.iter().flat_map(SlotHistory::worked);
+        let tasks = worked.map(|run| run.task);
+        tasks.filter(|task| is_wanted(task)).collect()
+    };
+
+    let running = worked_and(&|task| ctx.state_of(service).running.contains(&task.id));
+    if !running.is_empty() {
+        return running;
+    }
+    let cut_off = worked_and(&|task| was_cut_off_on_eligible_node(task, service, ctx));
+    if !cut_off.is_empty() {
+        return cut_off;
     }
 
-    let mut started: Vec<&Task> = ctx
-        .tasks_of(service)
-        .filter(|task| task.container.is_some() && !never_started(task))
-        .collect();
-    if started
-        .iter()
-        .any(|task| was_cut_off_on_eligible_node(task, service, ctx))
-    {
-        started.retain(|task| was_cut_off_on_eligible_node(task, service, ctx));
+    let last = slots.iter().filter_map(last_working_task);
+    // Other slots are left over from a time with more replicas.
+    if service.replicas == Some(1) {
+        return Vec::from_iter(last.max_by_key(|task| task.created));
     }
+    last.collect()
+}
 
-    let stopped = started
-        .iter()
-        .filter(|task| task.state == TaskState::Shutdown);
-    match stopped.max_by_key(|task| task.created) {
-        Some(last) if service.replicas == Some(1) => vec![last],
-        _ => started,
-    }
+/// A task that has crashed, however late, may have done so because its node lacks the data. So it counts only if no task has
+/// worked on another node.
+fn last_working_task<'a>(slot: &SlotHistory<'a>) -> Option<&'a Task> {
+    let last = slot.worked().next()?;
+    let is_elsewhere = |run: &TaskRun<'_>| run.task.node != last.task.node;
+    let is_in_doubt = last.has_crashed && slot.worked().any(is_elsewhere);
+    (!is_in_doubt).then_some(last.task)
 }
 
 /// A task that was cut off while it ran has the data, if the service is still waiting for its node.

@@ -3,6 +3,7 @@
 pub mod ending;
 pub mod exit_output;
 pub mod health_output;
+pub mod history;
 pub mod last_update;
 pub mod local_data;
 pub mod missing_image;
