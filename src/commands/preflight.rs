@@ -27,8 +27,10 @@ async fn examine_and_report(
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let output = &options.output;
+    // `--all-nodes` draws its own progress, with a line for each node.
+    let shows_progress = output.wants_progress() && !options.fleet.all_nodes;
     let examine = async || {
-        let _progress = Progress::start(output.wants_progress(), "examining the target");
+        let _progress = Progress::start(shows_progress, "examining the target");
         crate::preflight::preflight(options, policy).await
     };
 

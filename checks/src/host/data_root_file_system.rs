@@ -1,4 +1,5 @@
 use swarm_facts::Host;
+use swarm_facts::host::is_network_file_system;
 use swarm_facts::swarm::LocalState;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
@@ -24,17 +25,6 @@ check! {
     for each Host: run
 }
 
-const NETWORK_FILE_SYSTEMS: [&str; 9] = [
-    "nfs",
-    "nfs4",
-    "cifs",
-    "smb3",
-    "9p",
-    "fuse.glusterfs",
-    "fuse.sshfs",
-    "ceph",
-    "afs",
-];
 const MEMORY_FILE_SYSTEMS: [&str; 2] = ["tmpfs", "ramfs"];
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -42,7 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(kind) = disk.file_system.as_deref() else {
         return Ok(());
     };
-    let is_remote = NETWORK_FILE_SYSTEMS.contains(&kind);
+    let is_remote = is_network_file_system(kind);
     if !is_remote && !MEMORY_FILE_SYSTEMS.contains(&kind) {
         return Ok(());
     }

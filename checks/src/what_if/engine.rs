@@ -132,7 +132,7 @@ fn check_next_start(
     for node in prediction.change.nodes(ctx)? {
         if examined_host(node, ctx).is_none() {
             let what = format!(
-                "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
+                "{} was not examined: reach it with --all-nodes over ssh, or pass its facts with --bundle",
                 node.name
             );
             out.inconclusive(

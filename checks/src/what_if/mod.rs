@@ -2,6 +2,7 @@
 //!
 //! Each [`Change`] has a list of hazards, the ways in which it can go wrong. A [`Prediction`] runs one hazard as a check.
 
+mod data;
 mod engine;
 mod order;
 mod services;
@@ -45,7 +46,7 @@ impl Change {
         let hazards: &[&'static Hazard] = match self {
             Self::Drain(_) => &[
                 &services::NO_NODE,
-                &services::DATA,
+                &data::DATA,
                 &services::IMAGE,
                 &services::INTERRUPTION,
             ],
@@ -54,7 +55,7 @@ impl Change {
                 &engine::STAYS_DOWN,
                 &services::CONTAINER,
                 &services::NO_NODE,
-                &services::DATA,
+                &data::DATA,
                 &services::IMAGE,
                 &services::INTERRUPTION,
             ],
@@ -73,7 +74,7 @@ impl Change {
             .collect()
     }
 
-    /// The steps that carry out the change, in a safe order.
+    /// The steps that carry out the change, in a safe order. There are none while it is unknown what a drain would lose.
     pub fn steps(&self, ctx: &CheckContext<'_>) -> Vec<Step> {
         order::steps(self, ctx).unwrap_or_default()
     }
@@ -148,7 +149,7 @@ const fn meta(
 pub fn metas() -> impl Iterator<Item = &'static Meta> {
     [
         &services::NO_NODE,
-        &services::DATA,
+        &data::DATA,
         &services::IMAGE,
         &services::INTERRUPTION,
         &services::CONTAINER,
@@ -174,12 +175,14 @@ impl Check for Prediction<'_> {
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         if let Err(Gap { source, why }) = (self.hazard.run)(self, ctx, out) {
             // Other checks are skipped if a fact does not apply, as on a worker. A prediction has to be inconclusive instead.
-            let why = if why.is_inconclusive() {
-                why
-            } else {
-                GapReason::Undecidable {
+            let why = match why {
+                GapReason::NotApplicable { reason } => GapReason::Undecidable {
+                    what: format!("{reason}; add --all-nodes to ask a manager over ssh"),
+                },
+                why if why.is_inconclusive() => why,
+                why => GapReason::Undecidable {
                     what: why.to_string(),
-                }
+                },
             };
             out.inconclusive(Subject::Cluster, Gap { source, why });
         }

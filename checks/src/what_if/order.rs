@@ -1,6 +1,7 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
+use super::data::ensure_tasks_seen;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
@@ -19,11 +20,11 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
     };
 
     Ok(match change {
-        Change::Drain(_) => vec![step_to_drain(node, ctx)?],
+        Change::Drain(_) => vec![step_to_drain(change, node, ctx)?],
         Change::Reboot(_) => {
             let needs_unlock = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
             let mut steps = vec![
-                step_to_drain(node, ctx)?,
+                step_to_drain(change, node, ctx)?,
                 step!("what-if/reboot", &node.name),
             ];
             if needs_unlock {
@@ -74,7 +75,9 @@ fn restore_availability(node: &Node) -> Option<Step> {
     }
 }
 
-fn step_to_drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
+fn step_to_drain(change: &Change, node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
+    ensure_tasks_seen(change, node, ctx)?;
+
     let runs_here =
         |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
     let services = ctx.snapshot.services.get()?.iter();

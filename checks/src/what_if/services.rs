@@ -8,7 +8,7 @@ use swarm_facts::swarm::Node;
 use swarm_forecast::{Loss, LossKind, Obstacle, Rescheduling, SimulatedState, fates};
 use swarm_model::ServiceChange;
 use swarm_model::UpdateOption;
-use swarm_model::tasks::local_data::LocalData;
+use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
 };
@@ -33,35 +33,6 @@ pub(super) static NO_NODE: Hazard = Hazard {
             out,
             Some(LossKind::Task),
             advise_on_placement,
-        )
-    },
-};
-
-pub(super) static DATA: Hazard = Hazard {
-    meta: meta(
-        "change/data-left-behind",
-        Severity::Error,
-        [
-            "a task would move away from its data",
-            "no task that moves has data on the node",
-            "A local volume does not move with its task. On the next node the task gets an empty volume of that name, \
-             or an old one, and starts as if nothing had happened.",
-        ],
-    ),
-    run: |prediction, ctx, out| {
-        report_services(
-            prediction,
-            ctx,
-            out,
-            Some(LossKind::LocalData),
-            advise_on_data,
-        )?;
-        report_inventory(
-            prediction,
-            ctx,
-            out,
-            LossKind::AnonymousVolume,
-            remedy_for_anonymous_volume,
         )
     },
 };
@@ -124,7 +95,7 @@ pub(super) static CONTAINER: Hazard = Hazard {
 };
 
 /// Reports the losses that the containers of an examined node show.
-fn report_inventory(
+pub(super) fn report_inventory(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -165,26 +136,21 @@ fn remedy_for_start(loss: &Loss, _: &Node) -> Remedy {
     )
 }
 
-fn remedy_for_anonymous_volume(loss: &Loss, node: &Node) -> Remedy {
-    remedy!("what-if/name-volume", &node.name, name = loss.object)
-        .with_commands(loss.commands.clone())
-}
-
 /// What the change would do to one service, and the remedy that prevents that.
-struct Advice {
-    summary: String,
+pub(super) struct Advice {
+    pub(super) summary: String,
     /// If false, the finding is only a warning. Otherwise it has the severity of its hazard.
-    is_severe: bool,
-    remedy: Remedy,
+    pub(super) is_severe: bool,
+    pub(super) remedy: Remedy,
 }
 
 /// Reports each service whose tasks stop. With a `required_loss`, only those for which the forecast has such a loss.
-fn report_services(
+pub(super) fn report_services(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
     required_loss: Option<LossKind>,
-    advise: fn(&Rescheduling<'_>, &Node) -> Option<Advice>,
+    advise: for<'a> fn(&Rescheduling<'a>, &Node, &CheckContext<'a>) -> Option<Advice>,
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     // Without the services the forecast is empty, which must not pass for a safe change.
@@ -207,7 +173,7 @@ fn report_services(
                 summary,
                 is_severe,
                 remedy,
-            }) = advise(&fate, node)
+            }) = advise(&fate, node, ctx)
             else {
                 continue;
             };
@@ -231,7 +197,7 @@ fn report_services(
     Ok(())
 }
 
-fn update_step(
+pub(super) fn update_step(
     fate: &Rescheduling<'_>,
     text: &str,
     changes: impl IntoIterator<Item = ServiceChange>,
@@ -239,7 +205,11 @@ fn update_step(
     Step::update_by_hand(&fate.service.name, text, changes)
 }
 
-fn advise_on_placement(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_placement<'a>(
+    fate: &Rescheduling<'a>,
+    node: &Node,
+    ctx: &CheckContext<'a>,
+) -> Option<Advice> {
     let service = fate.service;
     // `stranded` has one obstacle for each task that finds no node. The advice is about the first one.
     let obstacle = fate.stranded.first()?;
@@ -273,8 +243,10 @@ fn advise_on_placement(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
         }
         Obstacle::HostPort(_) => make_room("add a node", None),
         Obstacle::Reservations => make_room("reserve less, or add a node", None),
-        Obstacle::NotRestarted => allow_restart(fate, node, ServiceChange::RestartAny),
-        Obstacle::AttemptsUsedUp => allow_restart(fate, node, ServiceChange::AttemptsUnlimited),
+        Obstacle::NotRestarted => allow_restart(fate, node, ServiceChange::RestartAny, ctx),
+        Obstacle::AttemptsUsedUp => {
+            allow_restart(fate, node, ServiceChange::AttemptsUnlimited, ctx)
+        }
         Obstacle::Global => make_room("let it run on a second node", None),
     };
     Some(fewer_tasks(fate, node, &obstacle.reason(service), remedy))
@@ -296,8 +268,16 @@ fn fewer_tasks(fate: &Rescheduling<'_>, node: &Node, reason: &str, remedy: Remed
 }
 
 /// Changing the restart policy replaces the tasks, so a service with local data has to be pinned in the same update.
-fn allow_restart(fate: &Rescheduling<'_>, node: &Node, change: ServiceChange) -> Remedy {
-    let (text, options) = match (LocalData::used_by(fate.service), pin_option(fate, node)) {
+fn allow_restart<'a>(
+    fate: &Rescheduling<'a>,
+    node: &Node,
+    change: ServiceChange,
+    ctx: &CheckContext<'a>,
+) -> Remedy {
+    let (text, options) = match (
+        LocalData::used_by(fate.service),
+        pin_option(fate, node, ctx),
+    ) {
         (None, _) => ("change the restart policy before the drain", vec![change]),
         (Some(_), Some(pin)) => (
             "change the restart policy, and keep the service with its data",
@@ -318,50 +298,20 @@ fn allow_restart(fate: &Rescheduling<'_>, node: &Node, change: ServiceChange) ->
     .then([update_step(fate, text, options)])
 }
 
-/// The option that pins the service to this node. A constraint holds for all replicas, so it is offered only if all of
-/// them are on the node already.
-fn pin_option(fate: &Rescheduling<'_>, node: &Node) -> Option<ServiceChange> {
+/// The option that pins the service to this node, if its data is there. A constraint holds for all replicas, so it is offered
+/// only if all of them are on the node already.
+pub(super) fn pin_option<'a>(
+    fate: &Rescheduling<'a>,
+    node: &Node,
+    ctx: &CheckContext<'a>,
+) -> Option<ServiceChange> {
     let on_node = (fate.moved.len() + fate.stranded.len()) as u64;
-    let constraint = format!("node.hostname=={}", node.name);
-    (fate.service.replicas == Some(on_node)).then_some(ServiceChange::Constraint(constraint))
+    let has_data = matches!(data_holders(fate.service, ctx)[..], [holder] if holder.id == node.id);
+    let constraint = ServiceChange::Constraint(format!("node.hostname=={}", node.name));
+    (has_data && fate.service.replicas == Some(on_node)).then_some(constraint)
 }
 
-fn advise_on_data(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
-    let name = &fate.service.name;
-    let from = &node.name;
-    let to = &fate.moved.first()?.name;
-    let data = LocalData::used_by(fate.service)?;
-    let summary = match data {
-        LocalData::Volume(volume) => {
-            format!("{name} would move to {to}, and its local volume {volume} would stay on {from}")
-        }
-        LocalData::Path(path) => {
-            format!("{name} would move to {to}, which needs the same content in {path} as {from}")
-        }
-    };
-
-    let pin = pin_option(fate, node);
-    let (remedy, text) = match pin {
-        Some(_) => (
-            remedy!("what-if/pin-to-data", Target::AnyManager, name, from),
-            format!("move the data to shared storage, or pin the service to {from}"),
-        ),
-        None => (
-            remedy!("what-if/replicate-data", Target::AnyManager, name, from),
-            "make sure that a new replica gets its data from the others, or move the data to shared storage"
-                .into(),
-        ),
-    };
-    Some(Advice {
-        summary,
-        // Only a volume without a replica elsewhere is severe: a path may be shared storage, and replicas may copy their data
-        // from each other.
-        is_severe: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
-        remedy: remedy.then([update_step(fate, &text, pin)]),
-    })
-}
-
-fn advise_on_image(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_image(fate: &Rescheduling<'_>, node: &Node, _: &CheckContext<'_>) -> Option<Advice> {
     let service = fate.service;
     // `may_lack_image` is the node that a task would move to without being sure to get its image.
     let to = &fate.may_lack_image?.name;
@@ -383,7 +333,11 @@ fn advise_on_image(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
     })
 }
 
-fn advise_on_interruption(fate: &Rescheduling<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_interruption(
+    fate: &Rescheduling<'_>,
+    node: &Node,
+    _: &CheckContext<'_>,
+) -> Option<Advice> {
     let name = &fate.service.name;
     let from = &node.name;
     let to = &fate.moved.first()?.name;

@@ -82,10 +82,14 @@ fn parse_change(
     })
 }
 
-/// The node with this hostname or id. Without a node list, returns an empty id: every prediction is then unknown anyway.
+/// The node with this hostname or id. Without a node list, only an examined host is known, and any other name gives an empty id.
 fn resolve_node(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
     let Ok(nodes) = snapshot.nodes.get() else {
-        return Ok(NodeId::default());
+        let own_id = snapshot.hosts.iter().find_map(|host| {
+            let id = host.own_id()?;
+            (host.name.as_str() == name || id.as_str() == name).then_some(id)
+        });
+        return Ok(own_id.unwrap_or_default());
     };
     let named: Vec<_> = nodes
         .iter()

@@ -162,7 +162,9 @@ pub fn all_nodes(
     Ok((snapshot, diagnosis))
 }
 
-fn no_node_examined_error(missing: &[fleet::Missing]) -> ExpectedError {
+/// The error of a run that has reached none of the nodes.
+#[doc(hidden)]
+pub fn no_node_examined_error(missing: &[fleet::Missing]) -> ExpectedError {
     let reasons: Vec<String> = missing
         .iter()
         .take(MAX_LISTED)

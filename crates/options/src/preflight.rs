@@ -1,6 +1,6 @@
 //! Arguments of `preflight`.
 
-use super::{Fixing, Gate, Level, Output, Source, values};
+use super::{Fixing, Fleet, Gate, Level, Output, Source, values};
 use clap::{Arg, Args};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,6 +9,11 @@ use std::time::Duration;
 #[derive(Clone, Debug, Args)]
 #[command(mut_args = hide_fix_option)]
 #[command(mut_arg("api_only", |option| option.conflicts_with_all(["join", "offline"])))]
+#[command(mut_arg("all_nodes", |option| {
+    option
+        .requires("change")
+        .conflicts_with_all(["api_only", "bundle", "join", "stack"])
+}))]
 pub struct Preflight {
     /// The change to predict.
     #[command(flatten)]
@@ -25,6 +30,9 @@ pub struct Preflight {
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
+    /// Which other nodes are examined for a change.
+    #[command(flatten)]
+    pub fleet: Fleet,
     /// Examine a bundle that --save wrote (repeatable)
     #[arg(
         long,

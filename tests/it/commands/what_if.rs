@@ -13,6 +13,7 @@ use swarm_doctor::exit::{ExitCode, FailOn};
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::what_if::predict;
+use swarm_facts::inventory::{DataMount, Inventory, MountKind, TaskContainer};
 use swarm_facts::service::{Mount, RestartCondition, Service, Task};
 use swarm_facts::{Availability, Fact, NodeId, Snapshot, TaskState, Timestamp};
 
@@ -23,6 +24,24 @@ fn predicted(base: &str, change: &Change, edit: impl FnOnce(&mut Snapshot)) -> D
     let mut members = read_hosts(&[path]).unwrap();
     edit(&mut members[0].snapshot);
     predict(change, members, &Policy::default()).unwrap()
+}
+
+/// Lets the examined host see a container with these mounts for each task.
+fn show_containers(snapshot: &mut Snapshot, mounts: &[DataMount]) {
+    let tasks = seen(&mut snapshot.tasks).iter().filter_map(|task| {
+        Some(TaskContainer {
+            id: task.container.clone()?,
+            service: "db".into(),
+            mounts: mounts.to_vec(),
+            ..TaskContainer::default()
+        })
+    });
+    let inventory = Inventory {
+        tasks: tasks.collect(),
+        ..Inventory::default()
+    };
+    let host = &mut snapshot.hosts[0];
+    host.inventory = host.info.clone().map(|_| inventory);
 }
 
 fn lines(diagnosis: &Diagnosis) -> String {
@@ -55,6 +74,7 @@ fn drained(edit: impl FnOnce(&mut Service)) -> Diagnosis {
                     .find(|service| service.name == "shop_db")
                     .unwrap(),
             );
+            show_containers(snapshot, &[]);
         },
     )
 }
@@ -229,6 +249,8 @@ struct Swarm {
     services: Vec<Service>,
     tasks: Vec<Task>,
     node2: NodeId,
+    /// What node1 sees of the mounts of each task. `None` if its containers were not listed.
+    seen_mounts: Option<Vec<DataMount>>,
 }
 
 impl Swarm {
@@ -303,10 +325,14 @@ fn without_node1(edit: impl FnOnce(&mut Swarm)) -> Diagnosis {
                 services: vec![service],
                 tasks: vec![task],
                 node2: nodes[1].id.clone(),
+                seen_mounts: None,
             };
             edit(&mut swarm);
             (*seen(&mut snapshot.services), *seen(&mut snapshot.tasks)) =
                 (swarm.services, swarm.tasks);
+            if let Some(mounts) = swarm.seen_mounts {
+                show_containers(snapshot, &mounts);
+            }
         },
     )
 }
@@ -395,6 +421,59 @@ fn a_folder_or_a_disk_behind_a_volume_stays_on_its_node() {
     }
 }
 
+fn seen_mount(kind: MountKind, is_shared: bool) -> DataMount {
+    DataMount {
+        kind,
+        source: "/srv/data".into(),
+        target: "/data".into(),
+        is_shared,
+    }
+}
+
+fn assert_verdict(diagnosis: &Diagnosis, expected: ExitCode) {
+    let found = lines(diagnosis);
+    let exit_code = diagnosis.exit_code(FailOn::Error, false);
+    assert_eq!(exit_code, expected, "{found}");
+    let has_steps = !diagnosis.next.is_empty();
+    assert_eq!(has_steps, expected == ExitCode::Healthy, "{found}");
+}
+
+#[test]
+fn a_drain_passes_only_after_the_containers_were_seen() {
+    let anonymous = seen_mount(MountKind::Anonymous, false);
+    for (mounts, expected) in [
+        (None, ExitCode::Unknown),
+        (Some(vec![]), ExitCode::Healthy),
+        (Some(vec![anonymous]), ExitCode::Errors),
+    ] {
+        assert_verdict(&without_node1(|swarm| swarm.seen_mounts = mounts), expected);
+    }
+
+    let is_idle = |swarm: &mut Swarm| swarm.tasks[0].node = Some(swarm.node2.clone());
+    assert_verdict(&without_node1(is_idle), ExitCode::Healthy);
+}
+
+#[test]
+fn a_written_folder_stops_a_drain_unless_it_is_on_shared_storage() {
+    for (read_only, is_shared, expected) in [
+        (false, false, ExitCode::Errors),
+        (false, true, ExitCode::Healthy),
+        (true, false, ExitCode::Healthy),
+    ] {
+        let diagnosis = without_node1(|swarm| {
+            swarm.services[0].mounts.push(Mount {
+                kind: "bind".into(),
+                source: "/srv/data".into(),
+                target: "/data".into(),
+                read_only,
+                ..Mount::default()
+            });
+            swarm.seen_mounts = Some(vec![seen_mount(MountKind::Bind, is_shared)]);
+        });
+        assert_verdict(&diagnosis, expected);
+    }
+}
+
 #[test]
 fn a_service_with_replicas_elsewhere_is_not_pinned() {
     let alone = without_node1(|swarm| swarm.services[0].mounts.push(volume(&[])));
@@ -474,6 +553,7 @@ fn a_reboot_ends_with_the_availability_of_before() {
                 .iter_mut()
                 .find(|node| node.name.as_str() == "node1");
             node1.unwrap().availability = availability;
+            show_containers(snapshot, &[]);
         });
         assert!(
             diagnosis.next.last().unwrap().commands()[0].contains(last),

@@ -84,6 +84,9 @@ pub struct DataMount {
     pub source: String,
     /// The path in the container.
     pub target: String,
+    /// Whether its files were seen to be on a network file system.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shared: bool,
 }
 
 /// What is behind a mount.

@@ -437,6 +437,28 @@ pub struct Clock {
     pub service: Option<String>,
 }
 
+/// Whether a file system of this type keeps its files on a server.
+#[doc(hidden)]
+pub fn is_network_file_system(kind: &str) -> bool {
+    const KINDS: [&str; 14] = [
+        "9p",
+        "afs",
+        "ceph",
+        "cifs",
+        "fuse.ceph-fuse",
+        "fuse.glusterfs",
+        "fuse.juicefs",
+        "fuse.sshfs",
+        "gfs2",
+        "lustre",
+        "nfs",
+        "nfs4",
+        "ocfs2",
+        "smb3",
+    ];
+    KINDS.contains(&kind)
+}
+
 /// Free space on a file system.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Disk {

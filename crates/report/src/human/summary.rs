@@ -134,12 +134,7 @@ pub(super) fn suggest_all_nodes(
     } else {
         count(nodes.len(), "other node")
     };
-    let how = match diagnosis.change {
-        // `preflight` has no such option.
-        Some(_) => "save them with `collect --all-nodes`, and pass that file with --bundle",
-        None => "run with --all-nodes",
-    };
-    let text = format!("Tasks on {nodes} were not examined: {how}.");
+    let text = format!("Tasks on {nodes} were not examined: run with --all-nodes.");
     writer.flow(Indent(0, 2), &[Span::plain(text)])
 }
 

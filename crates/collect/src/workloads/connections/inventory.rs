@@ -128,6 +128,7 @@ async fn data_mounts(session: &Session, container: &RunningContainer) -> Vec<Dat
                 kind,
                 source: source.clone(),
                 target: mount.destination.clone(),
+                is_shared: super::shared_storage::is_shared(session, &mount.source).await,
             });
         }
     }

@@ -15,6 +15,7 @@ mod proxy;
 pub(crate) mod published;
 mod remote;
 pub(crate) mod request;
+mod shared_storage;
 pub(crate) mod stopped;
 
 use crate::engine::api::running;
