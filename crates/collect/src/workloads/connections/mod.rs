@@ -18,6 +18,7 @@ mod proxy;
 pub(crate) mod published;
 mod remote;
 pub(crate) mod request;
+mod shared_storage;
 pub(crate) mod stopped;
 
 use crate::engine::api::running;
