@@ -69,6 +69,7 @@ Environment:
   SWARM_DOCTOR_REQUIRE_SWARM                                gate options
   SWARM_DOCTOR_STATE_DIR                                    receipts of fixes
   SWARM_DOCTOR_NOTIFY                                       notifications
+  SWARM_DOCTOR_TOKEN                                        reports of serve
   NO_COLOR, CLICOLOR_FORCE, FORCE_COLOR, COLUMNS, PAGER"
 );
 

@@ -21,7 +21,13 @@ pub(super) fn execute(show: &Show) -> Result<ExitCode, ExpectedError> {
             notice(&format!("{node} was not examined: {}", gap.why));
         }
 
-        let sheet = swarm_diagnosis::show::show(show.name.as_deref(), &examination)?;
+        let name = show.name.as_deref();
+        let sheet = match show.format {
+            SheetFormat::Markdown => swarm_diagnosis::show::show_matched_words(name, &examination)?,
+            SheetFormat::Table | SheetFormat::Json => {
+                swarm_diagnosis::show::show(name, &examination)?
+            }
+        };
         print(|out| match show.format {
             SheetFormat::Table => report::show(&sheet, Terminal::stdout(show.color), out),
             SheetFormat::Json => report::show_json(&sheet, out),

@@ -1,12 +1,14 @@
 //! Routes a request, and builds the response.
 
 use super::cache::Cache;
+use super::token::Token;
 use crate::report::{Format, Html, Json, Prometheus};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use std::future::Future;
+use std::rc::Rc;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_model::Subject;
@@ -23,9 +25,17 @@ const PATHS: &str = "/healthz      ok while this server runs
 /// The shortest interval at which a browser reloads the report.
 const MIN_REFRESH_SECONDS: u64 = 5;
 
+/// Who may read what.
+#[derive(Clone)]
+pub(super) struct Access {
+    pub(super) clients: Clients,
+    /// If it is set, reports need it. Only a client that has it gets text from the log of an application.
+    pub(super) token: Option<Token>,
+}
+
 /// Who may request a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum Clients {
     /// Clients on this host that use `localhost` or an address. A page of another site could resolve its own name to this
     /// host and read the report through a browser (DNS rebinding).
     Here,
@@ -42,14 +52,14 @@ enum Representation {
 
 pub(super) async fn answer_request<B, Examine, F>(
     request: &Request<B>,
-    access: Access,
+    access: &Access,
     cache: &Cache<Examine>,
 ) -> Response<Full<Bytes>>
 where
     Examine: Fn() -> F,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    if access == Access::Here && !names_this_host(request.headers()) {
+    if access.clients == Clients::Here && !names_this_host(request.headers()) {
         let text = "this server answers on this host only; use localhost or its address\n";
         return text_response(StatusCode::MISDIRECTED_REQUEST, text);
     }
@@ -66,9 +76,22 @@ where
         );
     }
 
+    let token = access.token.as_ref();
+    let has_token = token.is_some_and(|token| token.is_in(request.headers()));
+    // Every page is made from this diagnosis.
+    let readable_diagnosis = async || {
+        let (whole, age) = cache.diagnosis().await?;
+        let readable = if has_token {
+            whole
+        } else {
+            Rc::new(public_copy(&whole))
+        };
+        Ok::<_, String>((readable, age))
+    };
+
     let path = request.uri().path();
     if let Some(service) = path.strip_prefix("/health/") {
-        let (status, text) = match cache.diagnosis().await {
+        let (status, text) = match readable_diagnosis().await {
             Ok((diagnosis, _)) => service_health(&diagnosis, service),
             Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
         };
@@ -82,7 +105,11 @@ where
         ("/report", Some(accepted)) => accepted,
         (_, accepted) => return static_response(path, accepted),
     };
-    let (diagnosis, age) = match cache.diagnosis().await {
+    let is_report = !matches!(representation, Representation::Metrics);
+    if is_report && token.is_some() && !has_token {
+        return login_response();
+    }
+    let (diagnosis, age) = match readable_diagnosis().await {
         Ok(cached) => cached,
         Err(why) => return text_response(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
     };
@@ -93,6 +120,23 @@ where
         response = with_header(response, header::REFRESH, refresh_seconds.into());
     }
     with_header(response, header::AGE, age.as_secs().into())
+}
+
+fn public_copy(diagnosis: &Diagnosis) -> Diagnosis {
+    const NOTE: &str = "this report quotes no log of an application. For the details, run `sudo swarm-doctor run`, \
+        or start the server with SWARM_DOCTOR_TOKEN";
+    let mut public = diagnosis.without_output();
+    public.notes.push(NOTE.to_owned());
+    public
+}
+
+fn login_response() -> Response<Full<Bytes>> {
+    let text = "this report needs the server's token; send it as a bearer token, or as the password of any user\n";
+    with_header(
+        text_response(StatusCode::UNAUTHORIZED, text),
+        header::WWW_AUTHENTICATE,
+        HeaderValue::from_static("Basic realm=\"swarm-doctor\""),
+    )
 }
 
 /// The responses that need no diagnosis.

@@ -2,9 +2,10 @@
 
 mod answer;
 mod cache;
+mod token;
 
 use crate::cli::Serve;
-use answer::{Access, answer_request};
+use answer::{Access, Clients, answer_request};
 use cache::Cache;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -20,6 +21,7 @@ use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::{self, Login, Wanted};
 use swarm_examine::request::{self, ExtraFacts};
 use swarm_terminal::error::ExpectedError;
+use token::Token;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
@@ -38,6 +40,7 @@ pub async fn serve(
     serve: &Serve,
     ready: impl FnOnce(SocketAddr),
 ) -> Result<Infallible, ExpectedError> {
+    let token = Token::from_environment()?;
     let failed =
         |error| ExpectedError::usage(format!("cannot listen on {}: {error}", serve.address));
     let listener = TcpListener::bind(serve.address).await.map_err(failed)?;
@@ -64,11 +67,12 @@ pub async fn serve(
                 .map_err(|error| error.to_string())
         }
     };
-    let access = if bound.ip().is_loopback() {
-        Access::Here
+    let clients = if bound.ip().is_loopback() {
+        Clients::Here
     } else {
-        Access::Anywhere
+        Clients::Anywhere
     };
+    let access = Access { clients, token };
     let cache = Rc::new(Cache::new(serve.fresh, examine));
 
     // Notifications need regular runs, even if no client asks.
@@ -128,9 +132,9 @@ where
                 continue;
             };
 
-            let cache = Rc::clone(&cache);
+            let (access, cache) = (access.clone(), Rc::clone(&cache));
             tokio::task::spawn_local(async move {
-                serve_connection(stream, access, &cache).await;
+                serve_connection(stream, &access, &cache).await;
                 drop(permit);
             });
         }
@@ -138,7 +142,7 @@ where
     LocalSet::new().run_until(accept).await
 }
 
-async fn serve_connection<Examine, F>(stream: TcpStream, access: Access, cache: &Cache<Examine>)
+async fn serve_connection<Examine, F>(stream: TcpStream, access: &Access, cache: &Cache<Examine>)
 where
     Examine: Fn() -> F,
     F: Future<Output = Result<Diagnosis, String>>,

@@ -39,8 +39,12 @@ async fn with_server<T, F: Future<Output = T>>(
     let counter = Rc::clone(&diagnoses);
     let cache = Cache::new(cache_time, move || Rc::clone(&counter).run_one());
 
+    let access = Access {
+        clients: Clients::Here,
+        token: None,
+    };
     tokio::select! {
-        never = listen(listener, Access::Here, Rc::new(cache)) => match never {},
+        never = listen(listener, access, Rc::new(cache)) => match never {},
         outcome = test(address, diagnoses) => outcome,
     }
 }
@@ -217,4 +221,63 @@ async fn silent_clients_do_not_block_other_clients() {
         drop(silent);
     })
     .await;
+}
+
+const TOKEN: &str = "0123456789abcdef";
+
+/// The answers to a request for each page, from a server whose swarm has a service that logs `FLAVOUR`.
+async fn pages(token: Option<&str>, authorization: &str) -> [String; 5] {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let crashing = swarm_support::Scenario::named("service/crash-loop/fires-last-error");
+    let cache = Cache::new(Duration::from_secs(60), move || async move {
+        Ok(swarm_examine::diagnose(&crashing.bundle))
+    });
+    let access = Access {
+        clients: Clients::Here,
+        token: token.map(|token| Token::new(token).unwrap()),
+    };
+
+    let paths = [
+        "/report",
+        "/report.json",
+        "/report.html",
+        "/health/app",
+        "/metrics",
+    ];
+    let requests = paths.map(|path| async move {
+        let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n{authorization}\r\n");
+        send_request(address, &request).await
+    });
+    tokio::select! {
+        never = listen(listener, access, Rc::new(cache)) => match never {},
+        answers = futures_util::future::join_all(requests) => answers.try_into().unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn only_a_client_with_the_token_reads_what_an_application_logs() {
+    let bearer = format!("Authorization: Bearer {TOKEN}\r\n");
+    let basic = "Authorization: Basic YW5uOjAxMjM0NTY3ODlhYmNkZWY=\r\n";
+    let wrong = "Authorization: Bearer 0123456789abcdeg\r\n";
+    for (token, authorization, report_status, is_quoted) in [
+        (None, "", "200", false),
+        (None, bearer.as_str(), "200", false),
+        (Some(TOKEN), "", "401", false),
+        (Some(TOKEN), wrong, "401", false),
+        (Some(TOKEN), bearer.as_str(), "200", true),
+        (Some(TOKEN), basic, "200", true),
+    ] {
+        let answers = pages(token, authorization).await;
+        assert_eq!(
+            answers.each_ref().map(|answer| &answer[9..12]),
+            [report_status, report_status, report_status, "503", "200"]
+        );
+        assert_eq!(
+            answers.each_ref().map(|answer| answer.contains("FLAVOUR")),
+            [is_quoted, is_quoted, is_quoted, is_quoted, false],
+            "{token:?} {authorization}"
+        );
+    }
+    assert!(Token::new("short").is_err());
 }

@@ -105,7 +105,9 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
         );
     }
     assert!(
-        slack.contains("&lt;!channel&gt;") && discord.matches("```").count() == 2,
+        [&slack, &discord]
+            .iter()
+            .all(|text| !text.contains("everyone")),
         "{slack} {discord}"
     );
     assert_eq!(

@@ -125,10 +125,10 @@ fn written(node: &Node) -> BTreeMap<String, Vec<u8>> {
         "/root/stack.tar.zst",
     ]);
     written.insert("script".into(), node.read_file("/root/script").unwrap());
-    let serve = "setsid --fork swarm-doctor serve < /dev/null > /root/output 2>&1; until [ -s /root/output ]; do sleep 0.1; done";
+    let serve = "SWARM_DOCTOR_TOKEN=0123456789abcdef setsid --fork swarm-doctor serve < /dev/null > /root/output 2>&1; until [ -s /root/output ]; do sleep 0.1; done";
     node.shell(serve, &[]).unwrap();
     for path in ["/metrics", "/report.json", "/report.html"] {
-        let ask = "exec 3<> /dev/tcp/127.0.0.1/9787; printf 'GET %s HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n' \"$1\" >&3; cat <&3";
+        let ask = "exec 3<> /dev/tcp/127.0.0.1/9787; printf 'GET %s HTTP/1.1\\r\\nHost: localhost\\r\\nAuthorization: Bearer 0123456789abcdef\\r\\n\\r\\n' \"$1\" >&3; cat <&3";
         let answer = node
             .exec(&["bash", "-euc", ask, "bash", path])
             .unwrap()

@@ -261,7 +261,7 @@ fn find_api_error(app: &App) -> Option<Symptom> {
     };
 
     let first_line = reply.body.lines().next().unwrap_or_default();
-    let text: String = first_line.chars().take(MAX_QUOTED_CHARS).collect();
+    let text = swarm_facts::redact::shorten(first_line, MAX_QUOTED_CHARS);
     Some(Symptom {
         problem: problem.into(),
         evidence: format!("GET {}: {} {text}", probe.url, reply.status),

@@ -64,7 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             error.cause()
         );
         let body = Vec::from_iter(reply.body.lines().map(str::trim)).join(" ");
-        let quote: String = body.chars().take(MAX_QUOTED_CHARS).collect();
+        let quote = swarm_facts::redact::shorten(&body, MAX_QUOTED_CHARS);
         let finding = out.report(
             member.subject(),
             summary,

@@ -1,6 +1,6 @@
 //! Checks a hosts file on its own, without a running swarm.
 
-use super::{File, quote, subject};
+use super::{File, subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::container::HostsLine;
@@ -32,9 +32,9 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
                 } else {
                     first
                 };
-                let finding = out.report(subject(file), summary, quote(file, wrong.number));
+                let finding = out.report(subject(file), summary, quote_entry(file, wrong.number));
                 if wrong.number != line.number {
-                    finding.with(quote(file, line.number));
+                    finding.with(quote_entry(file, line.number));
                 }
                 finding.remedy(edit!(
                     "stack/correct-setting",
@@ -109,4 +109,11 @@ fn describe_fault(name: &str, line: &HostsLine, first: &HostsLine) -> Option<Str
 /// Overlay networks get their addresses from 10.0.0.0/8, unless the swarm has another pool.
 fn is_in_default_pool(addr: IpAddr) -> bool {
     matches!(addr, IpAddr::V4(addr) if addr.octets()[0] == 10)
+}
+
+/// Quotes a line without its comment, in which people note logins.
+fn quote_entry(file: &File, line: u32) -> swarm_model::Evidence {
+    let entry = file.line(line).unwrap_or_default().split('#').next();
+    let entry = entry.unwrap_or_default().trim().replace('\t', " ");
+    swarm_model::Evidence::line(file, line, entry)
 }

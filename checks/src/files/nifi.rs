@@ -1,6 +1,6 @@
 //! Checks a nifi.properties file on its own, without a running swarm.
 
-use super::{File, quote, subject};
+use super::{File, subject};
 use crate::apps::{
     advertises_loopback, advertises_wildcard, binds_foreign_address, binds_loopback,
     changing_hostname, setting_malformed,
@@ -146,7 +146,9 @@ fn report<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut swarm_model::Finding {
     let evidence = match setting.origin {
-        Origin::File { line, .. } => quote(file, line),
+        Origin::File { line, .. } => {
+            Evidence::line(file, line, format!("{}={}", setting.name, setting.value))
+        }
         _ => Evidence::absent(file, format!("no line sets {}", setting.name)),
     };
     out.report(subject(file), summary, evidence).remedy(edit!(

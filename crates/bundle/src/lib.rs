@@ -24,6 +24,8 @@ pub use merge::merge;
 pub use read::{each, each_from, embedded, read, read_from, skim};
 pub use upgrade::{is_format_1, upgrade};
 pub use withhold::withheld;
+#[doc(hidden)]
+pub use withhold::{common_words_of_route, names_of_swarm, without_secrets};
 pub use withhold::{harmless, leave_unknown, withheld_words};
 pub use write::send_to;
 pub use write::{Writer, write, write_to};

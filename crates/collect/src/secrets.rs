@@ -78,6 +78,10 @@ impl KnownSecrets {
         for secrets in self.by_owner().values() {
             combined.extend(secrets);
         }
+        // A check program may print the secret of any service, even a plain word.
+        if let Some(runs) = bundle.artifacts.get_mut(artifact::Programs::PATH) {
+            messages::edit_under(&messages::OF_PROGRAMS, runs, &|text| combined.mask(text));
+        }
         // A plain word could appear in another service's messages by chance.
         combined.forget_plain_words(|_| true);
 

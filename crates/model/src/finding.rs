@@ -86,6 +86,8 @@ pub struct Finding {
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
     pub(crate) sentence: sentence::Sentence,
+    /// Whether its texts may have values of any length, and so are cut once they are masked.
+    pub(crate) has_long_values: bool,
     /// What the library has put into `summary`, which tells whether a program has changed that.
     own_summary: String,
     /// Whether the cause of the subject's failure was searched for.

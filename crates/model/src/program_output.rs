@@ -117,7 +117,7 @@ pub fn matched_words(full_line: &str, is_public: &dyn Fn(&str) -> bool) -> Strin
 }
 
 /// The byte ranges of the words. A name or an address, with its dots and dashes, is one word.
-fn word_ranges(line: &str) -> Vec<Range<usize>> {
+pub fn word_ranges(line: &str) -> Vec<Range<usize>> {
     let mut words: Vec<Range<usize>> = Vec::new();
     for (start, char) in line
         .char_indices()

@@ -7,16 +7,33 @@ use swarm_facts::hidden::Withheld;
 use swarm_facts::service::Service;
 use swarm_facts::{GapReason, Snapshot};
 
+/// The most characters of a text with long values.
+const MAX_TEXT_CHARS: usize = 400;
+
 impl Finding {
+    /// Has its texts cut after they are masked. A check must not cut them itself, or the stump of a secret would stay.
+    #[doc(hidden)]
+    pub fn cut_after_masking(&mut self) -> &mut Self {
+        self.has_long_values = true;
+        self
+    }
+
     /// Masks the withheld words in all texts. The values that `--fix` writes stay intact.
     #[doc(hidden)]
     pub fn mask_secrets(&mut self, withheld: &Withheld, snapshot: &Snapshot) {
-        let mask = |text: &mut String| *text = withheld.mask(text);
+        let has_long_values = self.has_long_values;
+        let mask = |text: &mut String| {
+            *text = withheld.mask(text);
+            if has_long_values && let Some((end, _)) = text.char_indices().nth(MAX_TEXT_CHARS) {
+                text.replace_range(end.., "...");
+            }
+        };
 
         self.mask_sentence(mask);
-        if let Some(suspicion) = &mut self.suspicion {
-            mask(suspicion);
-        }
+        self.suspicion
+            .iter_mut()
+            .chain(&mut self.gist)
+            .for_each(mask);
         for piece in &mut self.evidence {
             match piece {
                 Evidence::Line { text, .. } => mask(text),
@@ -31,7 +48,9 @@ impl Finding {
         let Some(remedy) = &mut self.remedy else {
             return;
         };
-        remedy.title = withheld.mask(&remedy.title).into();
+        let mut title = remedy.title.to_string();
+        mask(&mut title);
+        remedy.title = title.into();
         remedy.impact = withheld.mask(&remedy.impact).into();
         for loss in &mut remedy.losses {
             mask(&mut loss.summary);

@@ -23,6 +23,9 @@ struct State {
     format: u32,
     causes: Tracker,
     waiting: Vec<Event>,
+    /// Whether no event quotes the log of an application. Up to release 1.3.0, any could.
+    #[serde(default)]
+    is_without_quotes: bool,
     /// Whether the last attempt to write the file failed.
     #[serde(skip)]
     is_unsaved: bool,
@@ -34,8 +37,18 @@ impl State {
             format: FORMAT,
             causes: Tracker::default(),
             waiting: Vec::new(),
+            is_without_quotes: true,
             is_unsaved: false,
         }
+    }
+
+    fn without_quotes(mut self) -> Self {
+        if !self.is_without_quotes {
+            let events = self.waiting.iter_mut().chain(self.causes.events_mut());
+            events.for_each(Event::drop_quotes);
+            self.is_without_quotes = true;
+        }
+        self
     }
 }
 
@@ -62,7 +75,7 @@ impl Outbox {
 
         let outbox = Self {
             path,
-            state: Mutex::new(stored.unwrap_or_else(State::empty)),
+            state: Mutex::new(stored.map_or_else(State::empty, State::without_quotes)),
             has_mail: Condvar::new(),
         };
         outbox.save(&mut outbox.lock_state());

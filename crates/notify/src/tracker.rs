@@ -32,6 +32,17 @@ pub(crate) struct Event {
     pub(crate) next: String,
 }
 
+impl Event {
+    /// Drops the texts that may quote a log, which earlier releases have stored.
+    pub(crate) fn drop_quotes(&mut self) {
+        self.summary = format!("{} has found a problem", self.check);
+        if !self.resolved {
+            let host = shell_quote(&self.host);
+            self.next = format!("For the commands, run on {host}: sudo swarm-doctor run");
+        }
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct Tracked {
     /// The cause as it was first seen.
@@ -123,8 +134,10 @@ fn seconds_between(earlier: Timestamp, later: Timestamp) -> i64 {
 impl Tracker {
     /// Returns the changes that are worth a message.
     pub(crate) fn observe(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
-        let mut events = self.announce_new(diagnosis, rules);
-        events.extend(self.resolve_gone(diagnosis, rules));
+        // A channel has more readers than the logs of applications have.
+        let public = diagnosis.without_output();
+        let mut events = self.announce_new(&public, rules);
+        events.extend(self.resolve_gone(&public, diagnosis, rules));
 
         let now = diagnosis.header.taken;
         self.0.retain(|_, tracked| {
@@ -132,6 +145,10 @@ impl Tracker {
                 || seconds_between(tracked.last_seen, now) < MAX_RESOLVED_AGE.as_secs()
         });
         events
+    }
+
+    pub(crate) fn events_mut(&mut self) -> impl Iterator<Item = &mut Event> {
+        self.0.values_mut().map(|tracked| &mut tracked.event)
     }
 
     fn announce_new(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
@@ -153,12 +170,19 @@ impl Tracker {
         events
     }
 
-    fn resolve_gone(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
+    /// The keys are those of the `public` copy. Only the whole `diagnosis` tells where a finding was seen, and which gaps hide it.
+    fn resolve_gone(
+        &mut self,
+        public: &Diagnosis,
+        diagnosis: &Diagnosis,
+        rules: Rules,
+    ) -> Vec<Event> {
         let now = diagnosis.header.taken;
         // All findings count, because a cause that has become the consequence of another is not gone.
-        let found = diagnosis
+        let found = public
             .all_findings()
-            .map(|finding| (tracking_key(&finding.check, &finding.subject), finding))
+            .map(|finding| tracking_key(&finding.check, &finding.subject))
+            .zip(diagnosis.all_findings())
             .collect::<BTreeMap<_, _>>();
         let missing = diagnosis
             .not_examined()
@@ -208,20 +232,6 @@ fn shorten(summary: &str) -> String {
     swarm_terminal::text::cut_end(summary, MAX_SUMMARY_COLUMNS, false).into_owned()
 }
 
-/// Describes a finding only by the title of its check, so that nothing from the swarm is quoted.
-fn describe_without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
-    let verdict = diagnosis
-        .verdicts
-        .iter()
-        .find(|verdict| verdict.check == finding.check);
-    let title = verdict.map_or(&finding.check, |verdict| &verdict.title);
-    let known = finding
-        .known_error
-        .map(|id| format!(" (known error {id})"))
-        .unwrap_or_default();
-    format!("{title}{known}. The details are left out because they may contain a mounted secret.")
-}
-
 fn describe_remedy(finding: &Finding) -> String {
     let Some(remedy) = &finding.remedy else {
         return String::new();
@@ -236,11 +246,6 @@ fn describe_remedy(finding: &Finding) -> String {
 
 fn event_for_finding(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     let host = diagnosis.header.host.to_string();
-    let (summary, remedy) = if diagnosis.secrets.may_be_quoted_in(finding) {
-        (describe_without_quotes(finding, diagnosis), String::new())
-    } else {
-        (shorten(&finding.summary), describe_remedy(finding))
-    };
 
     // A message may be cut or read late, so the commands are left to a new run.
     let is_single_node_run = diagnosis.header.members.is_empty();
@@ -251,7 +256,7 @@ fn event_for_finding(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     };
     let next = format!(
         "{}For the commands, run on {}: sudo swarm-doctor run{nodes}",
-        remedy,
+        describe_remedy(finding),
         shell_quote(&host)
     );
 
@@ -261,7 +266,7 @@ fn event_for_finding(finding: &Finding, diagnosis: &Diagnosis) -> Event {
         host,
         check: finding.check.to_string(),
         subject: finding.subject.to_string(),
-        summary,
+        summary: shorten(&finding.summary),
         next,
     }
 }

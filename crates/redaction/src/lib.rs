@@ -16,9 +16,11 @@ mod marks;
 mod names;
 mod output;
 mod redact;
+mod repetitions;
 mod scan;
 mod search;
 mod secrets;
+mod shorten;
 mod suspects;
 mod tokens;
 mod withheld;
@@ -28,4 +30,6 @@ pub use names::is_secret;
 pub use output::{redact_output, redact_tokens};
 pub use redact::redact;
 pub use secrets::Secrets;
+#[doc(hidden)]
+pub use shorten::shorten;
 pub use withheld::Withheld;

@@ -1,10 +1,23 @@
 //! Redacts the output of programs. It has no structure, so secrets can only be recognized word by word.
 
 use crate::harmless::is_random;
+use crate::marks::replace_ranges;
+use crate::repetitions::{find_repetitions, find_spoken_passwords};
 use std::borrow::Cow;
 
-/// Applies [`crate::redact`], and also replaces each word that looks generated. IDs and digests have no capitals, so they stay.
+/// Applies [`crate::redact`], and also replaces the repetitions of those secrets and each word that looks generated. IDs and
+/// digests have no capitals, so they stay.
 pub fn redact_output(text: &str) -> Cow<'_, str> {
+    let mut unnamed = find_repetitions(text);
+    unnamed.extend(find_spoken_passwords(text));
+    if unnamed.is_empty() {
+        return redact_named_and_generated(text);
+    }
+    let text = replace_ranges(text, unnamed, "***");
+    Cow::Owned(redact_named_and_generated(&text).into_owned())
+}
+
+fn redact_named_and_generated(text: &str) -> Cow<'_, str> {
     match crate::redact(text) {
         Cow::Borrowed(text) => mask_runs(text, looks_generated),
         Cow::Owned(text) => Cow::Owned(mask_runs(&text, looks_generated).into_owned()),

@@ -48,8 +48,29 @@ fn redact_once(text: &str) -> Cow<'_, str> {
 
 /// Redacts the secrets that begin in `parts`. These must be in order, and start at a line or at the end of the previous part.
 fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_, str> {
+    let places = find_secrets(text, parts);
+    if places.is_empty() {
+        return Cow::Borrowed(text);
+    }
+
     let mut clean = String::new();
     let mut copied = 0;
+    for place in places {
+        clean.push_str(&text[copied..place.start]);
+        clean.push_str(MARK);
+        copied = place.end;
+    }
+    clean.push_str(&text[copied..]);
+    Cow::Owned(clean)
+}
+
+/// The places of the secrets in a text, in order.
+pub(crate) fn secret_places(text: &str) -> Vec<Range<usize>> {
+    find_secrets(text, Suspects::new(text))
+}
+
+fn find_secrets(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Vec<Range<usize>> {
+    let mut places = Vec::new();
     let mut cursor = Cursor::new(text, 0);
     for part in parts {
         if part.start > cursor.pos {
@@ -67,19 +88,10 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
             if is_harmless_value(&text[secret.clone()]) {
                 continue;
             }
-            for hidden in parts_to_hide(text, secret) {
-                clean.push_str(&text[copied..hidden.start]);
-                clean.push_str(MARK);
-                copied = hidden.end;
-            }
+            places.extend(parts_to_hide(text, secret));
         }
     }
-
-    if copied == 0 {
-        return Cow::Borrowed(text);
-    }
-    clean.push_str(&text[copied..]);
-    Cow::Owned(clean)
+    places
 }
 
 /// The parts of a secret to replace. A URL loses only its login and its path, because checks need the server.

@@ -39,6 +39,13 @@ impl Secrets {
                 self.add_with_encodings(credential);
             }
 
+            // The engine's error about a template quotes a single field or function of it.
+            if line.contains("{{") {
+                for run in crate::withheld::runs(line) {
+                    self.add_with_encodings(&line[run]);
+                }
+            }
+
             // A URL parser ends the password at one of these characters, and quotes the start of it as an invalid port.
             if let Some((start, _)) = credential.unwrap_or(line).split_once(['#', '/', '?'])
                 && is_distinctive(start)

@@ -25,6 +25,8 @@ pub struct Withheld {
     beginnings: BTreeSet<String>,
     /// Values of one word with nothing before them. They form a phrase with the argument that follows.
     single_words: BTreeSet<String>,
+    /// Whether it has the words of whole lines, in which neighbours share one mark.
+    has_lines: bool,
 }
 
 impl Withheld {
@@ -66,7 +68,34 @@ impl Withheld {
 
     /// Replaces the withheld words in a text with [`WITHHELD`].
     pub fn mask(&self, text: &str) -> String {
-        replace_ranges(text, self.places(text), WITHHELD)
+        let mut places = self.places(text);
+        if self.has_lines {
+            join_neighbours(&mut places, text);
+        }
+        replace_ranges(text, places, WITHHELD)
+    }
+
+    /// Learns the words of a line of output that are missing in `kept`, so that a text that quotes any part of it loses them.
+    #[doc(hidden)]
+    pub fn learn_line(&mut self, line: &str, kept: &str) {
+        /// A check may quote only a few words of a line.
+        const QUOTE_LENGTH: usize = 3;
+
+        self.has_lines = true;
+        let kept: BTreeSet<&str> = runs(kept).into_iter().map(|run| &kept[run]).collect();
+        let words: Vec<&str> = runs(line).into_iter().map(|run| &line[run]).collect();
+        if let [only] = words[..]
+            && !kept.contains(only)
+            && !crate::is_ordinary(only)
+        {
+            self.words.texts_mut().insert(only.to_owned());
+        }
+        for window in words.windows(words.len().clamp(2, QUOTE_LENGTH)) {
+            let withheld = Vec::from_iter(window.iter().map(|word| !kept.contains(word)));
+            if withheld.contains(&true) {
+                self.add_phrase(window.join(" "), withheld);
+            }
+        }
     }
 
     /// Finds the withheld words in a text. The ranges may overlap.
@@ -215,13 +244,28 @@ impl fmt::Debug for Withheld {
     }
 }
 
+/// Extends each place to the next one, if only blanks and punctuation lie between them.
+fn join_neighbours(places: &mut [Range<usize>], text: &str) {
+    places.sort_by_key(|place| place.start);
+    for index in 1..places.len() {
+        let between = places[index - 1].end..places[index].start;
+        let next_start = between.end;
+        if text
+            .get(between)
+            .is_some_and(|between| !between.contains(char::is_alphanumeric))
+        {
+            places[index - 1].end = next_start;
+        }
+    }
+}
+
 /// Quotes end a word as blanks do, because each program escapes them in its own way.
-fn ends_word(char: char) -> bool {
+pub(crate) fn ends_word(char: char) -> bool {
     char.is_whitespace() || "\"'\\".contains(char)
 }
 
 /// The places of the runs of letters and digits, without escapes such as `\n`.
-fn runs(text: &str) -> Vec<Range<usize>> {
+pub(crate) fn runs(text: &str) -> Vec<Range<usize>> {
     let mut runs: Vec<Range<usize>> = Vec::new();
     for (pos, char) in text
         .char_indices()
@@ -259,6 +303,25 @@ mod tests {
             ("a tulip is no daisy", "a tulip is no daisy"),
         ] {
             assert_eq!(harmless.withheld().mask(text), masked);
+        }
+    }
+
+    #[test]
+    fn a_quoted_line_keeps_only_its_kept_words() {
+        let mut withheld = super::Withheld::default();
+        withheld.learn_line("10:07 ERROR no card 41 11 for ann", "**** ERROR ****");
+        withheld.learn_line("tulip", "****");
+        for (text, masked) in [
+            (
+                "it logs: ERROR no card 41 11 for ann",
+                "it logs: ERROR ****",
+            ),
+            (
+                "its last line: tulip; no card",
+                "its last line: ****; no card",
+            ),
+        ] {
+            assert_eq!(withheld.mask(text), masked);
         }
     }
 }

@@ -26,7 +26,9 @@ pub struct Markdown;
 
 impl Format for Markdown {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let diagnosis = &*names::with_node_names(diagnosis);
+        // A ticket has more readers than the logs of applications have.
+        let shared = diagnosis.with_matched_words();
+        let diagnosis = &*names::with_node_names(&shared);
         let header = &diagnosis.header;
         let headline = headline(diagnosis);
         writeln!(

@@ -210,7 +210,7 @@ fn describe_error(error: &ExecutionError) -> String {
         ExecutionError::ValuesNotComparable(..) | ExecutionError::UnsupportedBinaryOperator(..) => {
             "these values cannot be compared or calculated with".to_owned()
         }
-        error => error.to_string().chars().take(MAX_MESSAGE_CHARS).collect(),
+        error => swarm_redaction::shorten(&error.to_string(), MAX_MESSAGE_CHARS),
     }
 }
 

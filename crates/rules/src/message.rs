@@ -5,8 +5,8 @@ use super::schema::Shape;
 use cel::{Context, Value};
 use std::collections::BTreeMap;
 
-/// The most characters of one value in a text.
-const MAX_VALUE_CHARS: usize = 200;
+/// The most characters of one value in a text. The diagnosis cuts the text much shorter, once it has masked the secrets.
+const MAX_VALUE_CHARS: usize = 4096;
 
 /// A text with expressions in braces; `{{` and `}}` stand for braces.
 pub(super) struct Message {
@@ -118,14 +118,14 @@ fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Formats a value for people, cut to [`MAX_VALUE_CHARS`].
+/// Formats a value for people, in whole words up to [`MAX_VALUE_CHARS`].
 pub(super) fn format_value(value: &Value) -> String {
     let mut text = String::new();
     write_value(value, &mut text);
-    match text.char_indices().nth(MAX_VALUE_CHARS) {
-        Some((at, _)) => format!("{}...", text.get(..at).unwrap_or_default()),
-        None => text,
+    if text.chars().nth(MAX_VALUE_CHARS).is_none() {
+        return text;
     }
+    format!("{}...", swarm_redaction::shorten(&text, MAX_VALUE_CHARS))
 }
 
 fn write_value(value: &Value, out: &mut String) {

@@ -168,7 +168,10 @@ impl Rule {
         let message = self.message.render(&context, str::to_owned);
         let headline = read_headline(&message, &case.subject);
         let finding = out.report(case.subject, headline, first);
-        finding.may_omit_subject().on_nodes(case.nodes);
+        finding
+            .may_omit_subject()
+            .cut_after_masking()
+            .on_nodes(case.nodes);
         for piece in evidence {
             finding.with(piece);
         }

@@ -214,7 +214,7 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
 }
 
 #[test]
-fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
+fn the_output_of_a_service_stays_out_of_messages() {
     let ExaminedHost {
         mut snapshot,
         manifest,
@@ -229,10 +229,10 @@ fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
         .for_each(|service| service.secrets.push(("key".into(), "key".into())));
     let with = swarm_diagnosis::diagnose_snapshot(&snapshot, &manifest, &Policy::default());
     for (run, has_secret) in [(without, false), (with, true)] {
-        assert_eq!(
-            events(CRASH, &[&run])[0].to_string().contains("FLAVOUR"),
-            !has_secret
-        );
+        assert!(run.findings[0].finding.summary.contains("FLAVOUR"));
+        let event = &events(CRASH, &[&run])[0];
+        assert_eq!(event["subject"], "service app");
+        assert!(!event.to_string().contains("FLAVOUR"), "{event}");
         assert_eq!(
             run.notes.concat().contains("may contain mounted secrets"),
             has_secret
@@ -242,6 +242,29 @@ fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
             .note
             .unwrap_or_default();
         assert_eq!(note.contains("may contain mounted secrets"), has_secret);
+    }
+}
+
+#[test]
+fn a_quotation_that_an_earlier_release_has_stored_is_not_sent() {
+    let (folder, (url, bodies)) = (tempfile::tempdir().unwrap(), receiver(200));
+    let file = folder
+        .path()
+        .join(format!("notified-{:.16}.json", swarm_os::sha256::of(&url)));
+    let at = "2026-01-01T00:00:00Z";
+    let event = serde_json::json!({"resolved": false, "at": at, "host": "node1", "check": CRASH,
+        "subject": "service app", "summary": "its last error: tulip", "next": "Set tulip"});
+    let tracked = serde_json::json!({"event": event, "last_seen": at, "is_announced": true, "resolutions": 0});
+    let state = serde_json::json!({"format": 1, "causes": {"key": tracked}, "waiting": [event]});
+    std::fs::write(&file, state.to_string()).unwrap();
+
+    let _notifier = notifier(&url, folder.path());
+    let sent = bodies.recv_timeout(PATIENCE).unwrap();
+    for text in [sent, std::fs::read_to_string(file).unwrap()] {
+        assert!(
+            text.contains("service app") && !text.contains("tulip"),
+            "{text}"
+        );
     }
 }
 

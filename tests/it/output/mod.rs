@@ -3,5 +3,7 @@
 mod anonymous;
 mod debug_log;
 mod formats;
+mod logged_text;
 mod screen;
+mod secrets_in_files;
 mod withheld;

@@ -283,7 +283,7 @@ fn withholding_costs_no_live_remedy_its_commands() {
 }
 
 #[test]
-fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
+fn only_the_matched_words_of_usable_lines_are_stored() {
     let mut bundle = manager();
     let lines = [
         "unused at the start",
@@ -306,6 +306,10 @@ fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
     let client = swarm_facts::connection::Client {
         repeated: vec!["ERROR daisy".into()],
         errors: vec!["ERROR unused once".into()],
+        requests: vec![swarm_facts::connection::access::Requests {
+            route: "/api/tulip".into(),
+            ..Default::default()
+        }],
         ..Default::default()
     };
     put(
@@ -324,11 +328,9 @@ fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
     );
     let (stored, flowers) = (written(&bundle), ["tulip", "crocus", "daisy"]);
     assert_eq!(lines_with(&stored, &["unused "]), [""; 0]);
-    assert_eq!(lines_with(&stored, &flowers).len(), 3);
     let anonymous = written(&Pseudonyms::of(&bundle).bundle(bundle));
-    assert_eq!(lines_with(&anonymous, &flowers), [""; 0]);
-    assert_eq!(
-        lines_with(&anonymous, &[":5432: connection refused"]).len(),
-        1
-    );
+    for stored in [stored, anonymous] {
+        assert_eq!(lines_with(&stored, &flowers), [""; 0]);
+        assert_eq!(lines_with(&stored, &[":5432: connection refused"]).len(), 1);
+    }
 }

@@ -82,8 +82,9 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     for set in tested_sets {
         let mut kept = swarm_release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
-        // The parser does not read this one. `tests/live/one_manager` sets it.
+        // The parser does not read these. `tests/live/one_manager` sets the first.
         kept.insert("variable SWARM_DOCTOR_NOTIFY".to_owned());
+        kept.insert("variable SWARM_DOCTOR_TOKEN".to_owned());
         kept.extend(
             swarm_checks::RENAMED
                 .iter()

@@ -8,16 +8,19 @@ mod common_names;
 mod firewall;
 mod hosts;
 mod names;
-mod output;
 mod replacer;
 
-use super::withhold::note_changes;
+use crate::withhold::{
+    changed_groups, drop_unused_lines, keep_matched_words, note_changes, public_names,
+};
 use addresses::Addresses;
 use names::Names;
 use serde_json::Value;
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
+use swarm_facts::messages::edit_under;
 use swarm_facts::{FactGroup, GapReason, NodeName};
+use swarm_model::program_output::matched_words;
 
 /// The JSON objects under these keys have names as their own keys.
 const KEYED_BY_NAME: [&str; 10] = [
@@ -74,7 +77,7 @@ impl Pseudonyms {
             .entries
             .retain(|entry| entry.artifact != artifact::Details::PATH);
         bundle.artifacts.remove(artifact::Details::PATH);
-        output::keep_matched_words(&mut bundle);
+        reduce_output(&mut bundle);
 
         // Checks of a stack file judge the spelling of names, so pseudonyms may change their results. The original facts are kept
         // to compare the results at the end.
@@ -197,6 +200,30 @@ impl Pseudonyms {
             GapReason::TimedOut { .. } => {}
         }
     }
+}
+
+/// Keeps less of the output of applications than a plain bundle does: no word of a setting, and no path of the user's URLs.
+fn reduce_output(bundle: &mut Bundle) {
+    let original = bundle.clone();
+    let before = swarm_facts::Snapshot::from_bundle(&original);
+    let public = public_names(&original, &before);
+    drop_unused_lines(bundle);
+    keep_matched_words(bundle, &public);
+    for path in [artifact::Request::PATH, artifact::SiteRequests::PATH] {
+        if let Some(content) = bundle.artifacts.get_mut(path) {
+            edit_under(&["route"], content, &|route| {
+                matched_words(route, &|word| public.contains(word))
+            });
+        }
+    }
+
+    let keep_name = str::to_owned;
+    note_changes(
+        &before,
+        &changed_groups(&original, bundle),
+        bundle,
+        &keep_name,
+    );
 }
 
 #[cfg(test)]

@@ -1,48 +1,84 @@
 //! Removes possible secrets before a bundle is written. Variables, labels, arguments and options keep only their harmless parts.
 
 mod lines;
+mod output;
 mod results;
 mod shown;
 mod values;
 
 pub(super) use lines::drop_unused_lines;
+pub use output::{common_words_of_route, names_of_swarm};
+pub(super) use output::{keep_matched_words, public_names};
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
 use std::collections::BTreeSet;
-use swarm_facts::Snapshot;
 use swarm_facts::app::PROGRAMS;
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::json_strings::edit_json;
 use swarm_facts::redact::{edit_text, is_stack_file};
 use swarm_facts::stack::{Compose, MOUNTED_FILES};
+use swarm_facts::{FactGroup, Snapshot};
 use swarm_redaction::{Harmless, Withheld};
 use values::Values;
 
-/// The bundle as it is written: without the values that may be secrets, and with a note on each result that depends on one.
+/// What stays of the output of applications.
+#[derive(PartialEq)]
+enum Output {
+    MatchedWords,
+    UsableLines,
+}
+
+/// The bundle as it is written: without the values that may be secrets, with only the matched words of the output of
+/// applications, and with a note on each result that depends on what is gone.
 pub fn withheld(bundle: &Bundle) -> Bundle {
+    withhold(bundle, &Output::MatchedWords)
+}
+
+/// Like [`withheld`], but lines of output stay whole. This suits a service log, whose readers can read those lines anyway.
+#[doc(hidden)]
+pub fn without_secrets(bundle: &Bundle) -> Bundle {
+    withhold(bundle, &Output::UsableLines)
+}
+
+fn withhold(bundle: &Bundle, output: &Output) -> Bundle {
     let before = Snapshot::from_bundle(bundle);
     let mut stored = bundle.clone();
 
     let Values {
         harmless, shown, ..
     } = withhold_values(&mut stored, &before);
+    let mut public = output::words_in(shown.strings());
     let words = shown.remaining(harmless.withheld().clone());
     // If there is any word to mask, every artifact with messages is edited, whatever its text is.
     let needs_masking = |_artifact_text: &str| !words.is_empty();
     swarm_facts::messages::edit_all(&mut stored, &needs_masking, &|text| words.mask(text));
     drop_unused_lines(&mut stored);
+    if *output == Output::MatchedWords {
+        public.extend(names_of_swarm(&before));
+        keep_matched_words(&mut stored, &public);
+    }
 
+    let keep_name = str::to_owned;
+    note_changes(
+        &before,
+        &changed_groups(bundle, &stored),
+        &mut stored,
+        &keep_name,
+    );
+    stored
+}
+
+/// The groups with an artifact that differs.
+pub(super) fn changed_groups(old: &Bundle, new: &Bundle) -> BTreeSet<FactGroup> {
     let mut changed = BTreeSet::new();
-    for entry in &bundle.manifest.entries {
-        if bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact) {
+    for entry in &old.manifest.entries {
+        if old.artifacts.get(&entry.artifact) != new.artifacts.get(&entry.artifact) {
             changed.insert(entry.need);
         }
     }
-    let keep_name = str::to_owned;
-    note_changes(&before, &changed, &mut stored, &keep_name);
-    stored
+    changed
 }
 
 /// Returns the words that [`withheld`] would remove from this bundle and its messages.

@@ -52,6 +52,11 @@ impl Shown {
         }
     }
 
+    /// The strings other than the output of programs.
+    pub(super) fn strings(&self) -> impl Iterator<Item = &String> {
+        self.strings.iter()
+    }
+
     /// Returns the withheld words that are not shown anyway, and so must be masked in messages and reports.
     pub(super) fn remaining(self, mut withheld: Withheld) -> Withheld {
         // `Withheld` stores phrases and single words separately, so each needs its own pass. A phrase counts as shown only if one

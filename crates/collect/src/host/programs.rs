@@ -14,9 +14,10 @@ use std::time::Duration;
 use swarm_facts::program::{HOST, Program};
 use swarm_facts::program::{ProgramEnd, ProgramRun};
 use swarm_facts::{
-    Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact,
+    Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact, messages,
 };
 use swarm_os::process_group::ProcessGroup;
+use swarm_redaction::{Secrets, redact, redact_output, redact_tokens};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
@@ -159,9 +160,48 @@ async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, GapReason>
         .map_err(|error| io_gap(&error, &format!("start {}", executable_name(program))))?;
     let ended = tokio::time::timeout(program.timeout, communicate(&mut running, input)).await;
     running.kill_rest();
-    ended.map_err(|_| GapReason::TimedOut {
+    let mut end = ended.map_err(|_| GapReason::TimedOut {
         after_ms: millis(program.timeout),
-    })?
+    })??;
+
+    if let ProgramEnd::Exited { output, errors, .. } = &mut end {
+        *output = without_secrets(output, program);
+        *errors = without_secrets(errors, program);
+    }
+    Ok(end)
+}
+
+/// Masks what a program printed as the output of any application, and also the secrets among its own arguments.
+fn without_secrets(printed: &str, program: &Program) -> String {
+    let arguments = Value::from(program.command.clone()).to_string();
+    let mut secrets = Secrets::default();
+    secrets.add_removed(&arguments, &redact(&arguments));
+    for pair in program.command.windows(2) {
+        if let [option, value] = pair
+            && is_login_of_plugin(option, value)
+        {
+            secrets.add(value);
+        }
+    }
+    let mask = |text: &str| redact_tokens(&redact_output(&secrets.mask(text))).into_owned();
+
+    if serde_json::from_str::<Map<String, Value>>(printed).is_err() {
+        return mask(printed);
+    }
+    // The escapes of JSON would hide a secret, so each string is masked on its own.
+    let mut answer = printed.as_bytes().to_vec();
+    let text_keys = ["summary", "service", "evidence", "unknown"];
+    messages::edit_under(&text_keys, &mut answer, &mask);
+    String::from_utf8_lossy(&answer).into_owned()
+}
+
+/// Nagios plugins take a password after `-p` or `-P`, and a login after `-a`. `check_disk` takes a path after `-p`.
+fn is_login_of_plugin(option: &str, value: &str) -> bool {
+    match option {
+        "-p" | "-P" => !value.starts_with('/'),
+        "-a" => value.contains(':'),
+        _ => false,
+    }
 }
 
 /// Writes the input and reads the output until the program ends.
@@ -338,6 +378,42 @@ mod tests {
         match runtime.block_on(run(program, input.to_vec()))? {
             ProgramEnd::Exited { status, output, .. } => Ok((status, output)),
             ProgramEnd::Failed { why } => Err(why),
+        }
+    }
+
+    #[test]
+    fn a_printed_password_is_masked() {
+        for (script, masked) in [
+            (
+                "echo \"CRITICAL: $2 is refused\"",
+                "CRITICAL: *** is refused\n",
+            ),
+            (
+                "echo 'no login with password plum41tart'",
+                "no login with password ***\n",
+            ),
+            (
+                r#"printf %s '{"findings": [{"summary": "TOKEN=\"crocus\": bad crocus"}]}'"#,
+                r#"{"findings": [{"summary": "TOKEN=\"***\": bad ***"}]}"#,
+            ),
+        ] {
+            let (_folder, mut program) = written(script);
+            program.command = ["check", "--password", "tulip"].map(str::to_owned).into();
+            assert_eq!(answered(&program, b""), Ok((0, masked.to_owned())));
+        }
+    }
+
+    #[test]
+    fn the_short_options_of_plugins_are_masked_unless_they_name_a_port_or_a_path() {
+        for (option, value, printed) in [
+            ("-p", "tulip", "bad ***\n"),
+            ("-a", "ann:tulip", "bad ***\n"),
+            ("-p", "5432", "bad 5432\n"),
+            ("-p", "/srv/data", "bad /srv/data\n"),
+        ] {
+            let (_folder, mut program) = written("echo \"bad $2\"");
+            program.command = ["check", option, value].map(str::to_owned).into();
+            assert_eq!(answered(&program, b""), Ok((0, printed.to_owned())));
         }
     }
 

@@ -59,11 +59,31 @@ pub fn judge_text(
         arrange_like(&explained.answers, &mut diagnosis.findings);
         diagnosis.extent = Extent::Files(vec![name.to_owned()]);
         diagnosis.notes.extend(notes_on_unread(&explained, name));
+        diagnosis
+            .output
+            .add_pasted(quoted_output(&paste, &explained.answers));
     }
     Ok(JudgedText {
         explained,
         diagnosis,
     })
+}
+
+/// The messages of applications that the answers are about.
+fn quoted_output<'a>(paste: &'a Paste, answers: &[ExplainedError]) -> Vec<&'a String> {
+    let mut quoted = Vec::new();
+    for entry in &paste.entries {
+        let is_of_application =
+            entry.is_foreign || (entry.service.is_some() && !entry.is_task_error);
+        if is_of_application
+            && answers
+                .iter()
+                .any(|answer| entry.numbers.contains(&answer.line))
+        {
+            quoted.push(&entry.quote);
+        }
+    }
+    quoted
 }
 
 fn read(content: &Content) -> Result<(Paste, Vec<PastedLog>), ExpectedError> {

@@ -38,6 +38,7 @@ pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
         .sort_by_key(|cause| std::cmp::Reverse(cause.severity()));
     combined.ignored.extend(next.ignored);
     combined.collected.extend(next.collected);
+    combined.output.extend(next.output);
     combined
 }
 

@@ -9,8 +9,8 @@ use super::open_questions::{find_outage_elsewhere, note_open_questions};
 use super::runner::TimedFindings;
 use super::selected::keep_selected;
 use super::{
-    Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict,
-    too_early,
+    ApplicationOutput, Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap,
+    Status, Verdict, too_early,
 };
 use crate::policy::{IgnoreReason, Policy};
 use std::collections::BTreeMap;
@@ -173,6 +173,8 @@ pub(super) fn conclude(
 
     let is_root = !manifest.unprivileged;
     let secrets = MountedSecrets::new(ctx, &vitals, is_root);
+    let mut output = ApplicationOutput::new(snapshot, &checks, &secret_words);
+    output.quoting_note.clone_from(&outside_selection);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(outside_selection);
     if header.vantage == Vantage::Api {
@@ -213,6 +215,7 @@ pub(super) fn conclude(
         ignored: ignored_findings(found, ignore_reasons),
         notes,
         secrets,
+        output,
         collected: collection_times(manifest),
         next: Vec::new(),
         open_steps: Vec::new(),

@@ -2,20 +2,13 @@
 //!
 //! The doctor can take a secret out only if it reads the file: as root, on the node, while the container runs.
 
+use super::output::WITH_OUTPUT;
 use super::sighting::sources;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::TaskState;
 use swarm_facts::service::{Changed, Service, Task};
-use swarm_facts::{FactGroup, TaskState};
 use swarm_model::vitals::{Component, Vitals};
 use swarm_model::{CheckContext, Finding, Subject};
-
-/// The kinds of facts that have the output of programs and of their health checks.
-const WITH_OUTPUT: [FactGroup; 4] = [
-    FactGroup::Apps,
-    FactGroup::Connections,
-    FactGroup::Containers,
-    FactGroup::Programs,
-];
 
 /// What is known about the secrets of each service.
 #[derive(Clone, Debug, Default)]

@@ -1,6 +1,6 @@
 //! The result of a run: its root causes, and the verdict of each check.
 
-use super::{Header, Map, MountedSecrets, Requested, ServiceMap};
+use super::{ApplicationOutput, Header, Map, MountedSecrets, Requested, ServiceMap};
 use crate::policy::IgnoreReason;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,6 +42,9 @@ pub struct Diagnosis {
     pub notes: Vec<String>,
     /// Which services may have written a secret into their output.
     pub secrets: MountedSecrets,
+    /// What applications have written.
+    #[doc(hidden)]
+    pub output: ApplicationOutput,
     /// The outcomes of the URLs in the configuration.
     pub requested: Vec<Requested>,
     /// How long each kind of artifact took to collect.

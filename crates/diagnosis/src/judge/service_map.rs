@@ -212,7 +212,7 @@ impl ServiceMap {
 }
 
 /// The summary of the first error about each subject.
-fn first_error_by_subject<'a>(found: &[&'a Finding]) -> BTreeMap<&'a Subject, &'a str> {
+pub(super) fn first_error_by_subject<'a>(found: &[&'a Finding]) -> BTreeMap<&'a Subject, &'a str> {
     let mut errors = BTreeMap::new();
     for finding in found {
         if finding.severity == Severity::Error {

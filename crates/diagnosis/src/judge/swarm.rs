@@ -8,6 +8,7 @@
 use super::conclude::conclude;
 use super::gather::Gathered;
 use super::map::{HostMeasurements, PathsTo, observe_host};
+use super::output::WITH_OUTPUT;
 use super::runner::run_check;
 use super::scattered::note_scattered_causes;
 use super::{Diagnosis, Header, Map, header};
@@ -156,7 +157,8 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         let checks: Vec<&dyn Check> = checks.into_iter().filter(judges).collect();
         let of_swarm = checks.iter().filter(|check| !check.each_host());
         let needs = of_swarm.flat_map(|check| check.meta().needs.iter().copied());
-        let kept = needs.chain(ALWAYS_KEPT).collect::<BTreeSet<_>>();
+        // Markdown can leave out the words of a log only if it knows them, also in a run with few checks.
+        let kept = needs.chain(ALWAYS_KEPT).chain(WITH_OUTPUT).collect();
         Self {
             checks,
             gathered,

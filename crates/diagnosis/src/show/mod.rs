@@ -13,6 +13,7 @@ pub use sheet::{FactSheet, Row, Section};
 use crate::Examination;
 use sheet::{join_present, row};
 use std::collections::BTreeSet;
+use swarm_facts::hidden::Withheld;
 use swarm_facts::{Host, Timestamp};
 use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::{CheckContext, Subject};
@@ -36,6 +37,8 @@ struct SheetBuilder<'a> {
     ctx: CheckContext<'a>,
     /// The services and plain containers, each with the servers that it connects to.
     client_services: Vec<RunningWorkload<'a>>,
+    /// The words of applications that the sheet leaves out.
+    unmatched_words: Withheld,
 }
 
 /// The sheet of the object with this name, or that of the swarm. `volume/data` says which kind is meant.
@@ -43,7 +46,26 @@ struct SheetBuilder<'a> {
 /// # Errors
 /// If nothing has that name.
 pub fn show(name: Option<&str>, examination: &Examination) -> Result<FactSheet, ExpectedError> {
-    let builder = SheetBuilder::new(examination);
+    build_sheet(name, &SheetBuilder::new(examination))
+}
+
+/// Like [`show`], with only those words of applications that a bundle keeps.
+///
+/// # Errors
+/// If nothing has that name.
+#[doc(hidden)]
+pub fn show_matched_words(
+    name: Option<&str>,
+    examination: &Examination,
+) -> Result<FactSheet, ExpectedError> {
+    let builder = SheetBuilder {
+        unmatched_words: examination.diagnosis.output.unmatched_words(),
+        ..SheetBuilder::new(examination)
+    };
+    build_sheet(name, &builder)
+}
+
+fn build_sheet(name: Option<&str>, builder: &SheetBuilder<'_>) -> Result<FactSheet, ExpectedError> {
     let Some(typed) = name else {
         return Ok(builder.sheet(Heading::Swarm, String::new(), builder.swarm()));
     };
@@ -148,6 +170,7 @@ impl<'a> SheetBuilder<'a> {
         Self {
             examination,
             client_services: running_workloads(&ctx, |_, _| ()),
+            unmatched_words: Withheld::default(),
             ctx,
         }
     }
@@ -249,7 +272,8 @@ impl<'a> SheetBuilder<'a> {
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
             for text in [&mut row.key, &mut row.value] {
                 let ascii_only = false;
-                *text = cut_end(&withheld.mask(text), MAX_VALUE_COLUMNS, ascii_only).into_owned();
+                let masked = self.unmatched_words.mask(&withheld.mask(text));
+                *text = cut_end(&masked, MAX_VALUE_COLUMNS, ascii_only).into_owned();
             }
         }
         FactSheet {

@@ -266,7 +266,7 @@ pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedErr
     let mut packed = Vec::new();
     let failed =
         |error: io::Error| ExpectedError::usage(format!("cannot write the bundle: {error}"));
-    swarm_bundle::write_to(&bundle, &mut packed).map_err(failed)?;
+    swarm_bundle::send_to(&swarm_bundle::without_secrets(&bundle), &mut packed).map_err(failed)?;
     lines::write(&packed, &mut io::stdout().lock()).map_err(failed)?;
     Ok(ExitCode::Healthy)
 }

@@ -4,6 +4,7 @@ use super::program::{
     Config, Endpoint, HostCheck, HostSetting, Malformed, Program, Version, host_of,
 };
 use super::settings::{Origin, Setting, Settings};
+use swarm_redaction::WITHHELD;
 
 pub(super) const NIFI: Program = Program {
     name: "nifi",
@@ -361,17 +362,13 @@ fn describe_malformed(setting: &Setting) -> Malformed {
         .value
         .split_once('#')
         .unwrap_or((&setting.value, ""));
-    let meant = value
-        .trim_matches(['=', ' ', '/'])
-        .rsplit("//")
-        .next()
-        .unwrap_or_default();
+    let meant = without_scheme(value).trim_end_matches(['=', ' ', '/']);
     let name = &setting.name;
     let guess = Setting {
         value: meant.to_owned(),
         ..setting.clone()
     };
-    let (advice, meant) = if !is_malformed(&guess) {
+    let (advice, meant) = if !is_malformed(&guess) && quotable(meant) == meant {
         (format!("write {name}={meant}"), Some(guess.value))
     } else if name.ends_with(".port") {
         // NiFi does not expand `${PORT:8080}`, but its number is what was meant.
@@ -380,18 +377,70 @@ fn describe_malformed(setting: &Setting) -> Malformed {
         let port = port.map_or("PORT".to_owned(), |port| port.to_string());
         (format!("write a plain number: {name}={port}"), None)
     } else {
-        let host = meant.split([' ', '=', '/']).next().unwrap_or_default();
+        let host = meant.split(|char| !is_in_host(char)).next();
+        let host = host.filter(|host| !host.is_empty()).unwrap_or("HOST");
         (
             format!("write {name}={host}, and give anything else a line of its own"),
             None,
         )
     };
+
+    let shown = if name.ends_with(".port") {
+        quotable_port(&setting.value)
+    } else {
+        quotable(&setting.value)
+    };
     Malformed {
-        setting: setting.clone(),
-        why: format!("takes {:?} for {name}", setting.value),
+        why: format!("takes {shown:?} for {name}"),
+        setting: Setting {
+            value: shown,
+            ..setting.clone()
+        },
         advice,
         meant,
     }
+}
+
+fn is_in_host(char: char) -> bool {
+    char.is_ascii_alphanumeric() || "-._".contains(char)
+}
+
+/// The value from where its host should begin.
+fn without_scheme(value: &str) -> &str {
+    let value = value.trim_start_matches(['=', ' ', '/']);
+    match value.split_once("://") {
+        Some((scheme, rest)) if scheme.chars().all(|char| char.is_ascii_alphabetic()) => rest,
+        _ => value,
+    }
+}
+
+/// A host up to its first wrong character. What follows may be anything, such as a login.
+fn quotable(value: &str) -> String {
+    mask_from(value, without_scheme(value).trim_start_matches(is_in_host))
+}
+
+/// A port up to its first wrong character.
+fn quotable_port(value: &str) -> String {
+    let rest = value.trim_start_matches(['=', ' ']);
+    let rest = rest.trim_start_matches(|char: char| char.is_ascii_digit());
+    mask_from(value, rest)
+}
+
+/// Masks `rest`, the end of the value, unless it is only a port, a variable, an IPv6 address or punctuation.
+fn mask_from(value: &str, rest: &str) -> String {
+    let core = rest.trim_matches(|char: char| !char.is_alphanumeric());
+    let is_variable = rest.starts_with("${") && rest.find([' ', '}']) == Some(rest.len() - 1);
+    let is_address = value
+        .trim_matches(['=', ' ', '/'])
+        .parse::<std::net::IpAddr>()
+        .is_ok();
+    if core.is_empty() || core.parse::<u16>().is_ok() || is_variable || is_address {
+        return value.to_owned();
+    }
+
+    let wrong = rest.chars().next().filter(|char| !char.is_alphanumeric());
+    let start = &value[..value.len() - rest.len()];
+    format!("{start}{}{WITHHELD}", String::from_iter(wrong))
 }
 
 /// Detects a port that is not a number, and a host with a stray character, such as from a doubled `=`.
@@ -409,6 +458,29 @@ fn is_malformed(setting: &Setting) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_malformed_value_is_quoted_up_to_its_first_wrong_character() {
+        for (name, value, shown) in [
+            ("a.host", "edge2 (admin / tulip)", "edge2 ****"),
+            ("a.host", "edge2 # tulip", "edge2 ****"),
+            ("a.host", "=ann:tulip@edge2", "=ann:****"),
+            ("a.host", "edge2 //tulip", "edge2 ****"),
+            ("a.host", "http://edge2/tulip", "http://edge2/****"),
+            ("a.host", "http://edge2:8080/", "http://edge2:8080/"),
+            ("a.host", "=edge2", "=edge2"),
+            ("a.port", "8080 tulip", "8080 ****"),
+            ("a.port", "tulip", "****"),
+            ("a.port", "${PORT:8080}", "${PORT:8080}"),
+        ] {
+            let malformed = describe_malformed(&Setting {
+                value: value.into(),
+                ..Setting::unset(name)
+            });
+            assert_eq!(malformed.setting.value, shown);
+            assert!(!format!("{malformed:?}").contains("tulip"), "{malformed:?}");
+        }
+    }
 
     #[test]
     fn only_the_proxy_hosts_may_be_a_list() {

@@ -97,7 +97,7 @@ impl<'a> Line<'a> {
 
     /// The text, trimmed and cut to the length that is stored.
     pub fn kept(self) -> String {
-        self.text.trim().chars().take(MAX_CHARS).collect()
+        swarm_redaction::shorten(self.text.trim(), MAX_CHARS)
     }
 }
 

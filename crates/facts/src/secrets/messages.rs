@@ -8,7 +8,7 @@ use crate::util::json_strings::{Editor, edit_json};
 /// The JSON keys that hold messages of the engine.
 pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];
 /// The JSON keys that hold the output of programs and their health checks.
-pub const OF_PROGRAMS: [&str; 12] = [
+pub const OF_PROGRAMS: [&str; 11] = [
     "Output",
     "body",
     "errors",
@@ -17,10 +17,9 @@ pub const OF_PROGRAMS: [&str; 12] = [
     "lines",
     "log",
     "meanwhile",
+    "output",
     "repeated",
     "route",
-    "stderr",
-    "stdout",
 ];
 /// The groups whose JSON artifacts have such keys.
 const WITH_MESSAGES: [FactGroup; 6] = [

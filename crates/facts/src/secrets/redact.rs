@@ -4,6 +4,9 @@ use crate::artifact::{self, Artifact as _};
 use crate::cluster::hidden::Hidden;
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use swarm_redaction::shorten;
+
 /// The artifact without the known secrets in it.
 pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
     // In these artifacts, each word that looks generated is masked as well.

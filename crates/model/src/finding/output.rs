@@ -69,6 +69,7 @@ impl<'a> Findings<'a> {
             working: Vec::new(),
             suspicion: None,
             sentence: Sentence::new(headline),
+            has_long_values: false,
             is_searched: false,
             hops: Vec::new(),
         });

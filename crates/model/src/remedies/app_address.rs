@@ -65,6 +65,10 @@ pub fn edit_mounted(
         "in {}, line {line}, set {}={host}",
         mount.source, setting.name
     );
+    // The edit has to know the whole line that it replaces.
+    if setting.value.contains("***") {
+        return Some(Step::manual(node, Effect::Configures, text, [command]));
+    }
     let repair = Repair::EditFile {
         path: mount.source.clone(),
         edit: LineEdit {

@@ -176,6 +176,35 @@ impl Vitals {
         })
     }
 
+    /// Puts a fixed text in place of the evidence of some vitals.
+    #[doc(hidden)]
+    pub fn replace_evidence(&mut self, is_affected: impl Fn(&Vital) -> bool, text: &str) {
+        for vital in self.all.iter_mut().filter(|vital| is_affected(vital)) {
+            text.clone_into(&mut vital.evidence);
+            for hop in &mut vital.hops {
+                text.clone_into(&mut hop.evidence);
+            }
+        }
+    }
+
+    /// Masks the hosts of some connections.
+    #[doc(hidden)]
+    pub fn mask_hosts(&mut self, is_affected: impl Fn(&str) -> bool) {
+        const MARK: &str = "****";
+        for vital in &mut self.all {
+            if let Component::Route(to) | Component::Dependency(to) = &mut vital.part
+                && is_affected(&to.host)
+            {
+                if to.server == to.host {
+                    to.server = MARK.to_owned();
+                }
+                (to.host, to.target, to.port) = (MARK.to_owned(), MARK.to_owned(), None);
+                vital.hops.clear();
+            }
+        }
+        self.all.sort_by(|left, right| left.part.cmp(&right.part));
+    }
+
     /// Takes withheld words out of all evidence.
     pub fn withhold(&mut self, withheld: &swarm_facts::hidden::Withheld) {
         for vital in &mut self.all {

@@ -208,7 +208,7 @@ impl Health {
                 .filter(|other| other.output == check.output)
                 .count()
         })?;
-        Some(usual.output.trim().chars().take(MAX_OUTPUT).collect())
+        Some(swarm_redaction::shorten(usual.output.trim(), MAX_OUTPUT))
     }
 }
 

@@ -117,5 +117,5 @@ async fn read_log(
 }
 
 fn shorten(line: &str, max_chars: usize) -> String {
-    line.trim().chars().take(max_chars).collect()
+    swarm_redaction::shorten(line.trim(), max_chars)
 }

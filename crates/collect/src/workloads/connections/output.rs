@@ -98,7 +98,7 @@ pub(super) fn last_line(output: &str) -> Option<String> {
         .lines()
         .map(str::trim)
         .rfind(|line| !line.is_empty())?;
-    Some(line.chars().take(MAX_CHARS).collect())
+    Some(swarm_redaction::shorten(line, MAX_CHARS))
 }
 
 /// The recent lines about failed connections, the newest first.

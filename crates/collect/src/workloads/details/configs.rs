@@ -123,7 +123,7 @@ fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
 fn quote_line(text: &str, index: Option<usize>) -> Option<String> {
     const MAX_CHARS: usize = 160;
     let line = text.lines().nth(index?)?;
-    Some(line.trim().chars().take(MAX_CHARS).collect())
+    Some(swarm_redaction::shorten(line.trim(), MAX_CHARS))
 }
 
 /// Reads the settings files that are mounted from the node. Files that swarm mounts are skipped, because they may be secrets.

@@ -12,6 +12,7 @@ mod golden;
 mod ignored;
 mod interpolate;
 mod merge;
+mod properties;
 mod redact;
 mod refused;
 mod refused_resources;

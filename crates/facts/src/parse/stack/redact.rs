@@ -9,6 +9,7 @@
 use super::MARK;
 use super::cut;
 use super::dollars::{IsSet, masked, restore_dollars};
+use super::properties::{Anchors, mask_properties};
 use super::rewrite::{Level, rewrite_values};
 use super::yaml::{normalise_whitespace, parse as parse_yaml};
 use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
@@ -34,7 +35,8 @@ fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
     let value = |levels: &[Level], value: &str| redact_value(levels.last(), value, is_set);
     let comment = |comment: &str| redact_text(comment).into_owned();
     let without_cut_secrets = cut::without_secrets(text);
-    match rewrite_values(&without_cut_secrets, value, comment) {
+    let without_properties = mask_properties(&without_cut_secrets, Anchors::Unused);
+    match rewrite_values(&without_properties, value, comment) {
         Some(clean) if clean == text => Cow::Borrowed(text),
         Some(clean) => Cow::Owned(clean.into_owned()),
         None => redact_by_line(text),

@@ -154,7 +154,12 @@ fn redact_key(key: &str) -> Option<String> {
 /// The offset at which a value begins: after any anchor and tag, and at the `|` or `>` of a block.
 ///
 /// `start` is the offset that the parser reports. For a block, that is after the `|` or `>`, which is searched back to `previous_end`.
-fn value_start(text: &str, previous_end: usize, start: usize, style: ScalarStyle) -> usize {
+pub(super) fn value_start(
+    text: &str,
+    previous_end: usize,
+    start: usize,
+    style: ScalarStyle,
+) -> usize {
     if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
         let header = text
             .get(previous_end..start)

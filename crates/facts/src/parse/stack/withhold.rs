@@ -1,5 +1,6 @@
 //! Masks every value of a compose file that might be a secret, and keeps the file's structure.
 
+use super::properties::{Anchors, mask_properties};
 use super::rewrite::{Level, rewrite_values};
 use super::yaml::normalise_whitespace;
 use swarm_redaction::{Harmless, WITHHELD};
@@ -17,9 +18,9 @@ const STRUCTURAL_KEYS: &str = "aliases attachable build cap_add cap_drop cgroup_
     start_interval start_period stop_grace_period stop_signal subnet subpath target template_driver timeout tmpfs type uid ulimits \
     user userns_mode version volumes volumes_from window working_dir";
 
-/// Masks all possible secrets and empties all comments. Lines keep their numbers.
+/// Masks all possible secrets, renames anchors and empties all comments. Lines keep their numbers.
 pub fn withhold(text: &str, harmless: &mut Harmless) -> String {
-    let text = normalise_whitespace(text);
+    let text = mask_properties(&normalise_whitespace(text), Anchors::All);
     let mask_if_needed = |levels: &[Level], value: &str| {
         mask_value(harmless, levels, value).filter(|masked| masked != value)
     };
