@@ -24,7 +24,8 @@ pub(super) static DATA: Hazard = Hazard {
             "no task that moves has data on the node",
             "A local volume does not move with its task. On the next node the task gets an empty volume of that name, \
              or an old one, and starts as if nothing had happened. The same goes for a mounted folder, unless it is on \
-             shared storage. No new task gets the files of an anonymous volume, which only the node itself can see.",
+             shared storage. No new task gets the files of an anonymous volume or of the container itself, which only the \
+             node can see.",
         ],
     ),
     run: check_data,
@@ -48,9 +49,41 @@ fn check_data(
     )?;
 
     for node in prediction.change.nodes(ctx)? {
+        report_holdings(prediction.change, node, ctx, out)?;
         if let Err(gap) = ensure_tasks_seen(prediction.change, node, ctx) {
             out.inconclusive(Subject::Node(node.name.clone()), gap);
         }
+    }
+    Ok(())
+}
+
+/// Reports what the tasks of a node hold outside any volume.
+fn report_holdings(
+    change: &Change,
+    node: &Node,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let tasks = ctx.snapshot.tasks.get()?;
+    for loss in change.losses(node, ctx) {
+        let name = &loss.object;
+        let (remedy, severity) = match loss.kind {
+            _ if loss.is_unknown => continue,
+            LossKind::OwnFiles => (
+                remedy!("what-if/copy-files", &node.name, name).with_commands(loss.commands),
+                Severity::Error,
+            ),
+            // A cache may lose its keys, and a server with a volume saves them when it is stopped.
+            LossKind::Memory => (
+                remedy!("what-if/save-memory", &node.name, name),
+                Severity::Warning,
+            ),
+            _ => continue,
+        };
+        let shown = Evidence::value(tasks, format!("{name} runs on {}", node.name));
+        out.report(Subject::workload(name), loss.summary, shown)
+            .severity(severity)
+            .remedy(remedy);
     }
     Ok(())
 }
@@ -68,8 +101,10 @@ pub(super) fn ensure_tasks_seen(
     let outlook = SimulatedState::new(&plan, ctx);
     let fates = fates(&outlook);
     let mut stopped = fates.iter().flat_map(|fate| &fate.stopped);
-    let is_unseen =
-        |task: &&Task| task.state == TaskState::Running && container(task, node, ctx).is_none();
+    let is_unseen = |task: &&Task| {
+        task.state == TaskState::Running
+            && container(task, node, ctx).is_none_or(|seen| seen.own_files.is_none())
+    };
     if !stopped.any(is_unseen) {
         return Ok(());
     }
@@ -77,6 +112,9 @@ pub(super) fn ensure_tasks_seen(
     let name = &node.name;
     let how = match examined_host(node, ctx).map(|host| host.inventory.get()) {
         None => format!("examine {name} too, with --all-nodes over ssh or with --bundle"),
+        Some(Ok(seen)) if seen.tasks.iter().any(|task| task.own_files.is_none()) => {
+            "their own files could not be listed. That needs root on the node, and overlay storage".into()
+        }
         Some(Ok(_)) => "a task has started since the containers were listed, so try again".into(),
         Some(Err(gap)) if matches!(gap.why, GapReason::NotAsked { .. }) => {
             format!("collect all facts of {name}, without --api-only and with this release")

@@ -44,7 +44,7 @@ fn possibly_replaced(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
     let summary = format!(
         "if the managers have given {node} up, swarm stops the task of {name} there as soon as {node} is back. That task holds {held}"
     );
-    Some(Loss::unknown(LossKind::Holdings, name, summary))
+    Some(Loss::unknown(LossKind::ReplacedTask, name, summary))
 }
 
 fn lost_with_container(task: &TaskContainer, site: &Site<'_>) -> Option<String> {
@@ -111,12 +111,12 @@ fn replaced(
             let summary = format!(
                 "{event}. It may hold files outside its volumes. Add --all-nodes to look there"
             );
-            return Some(Loss::unknown(LossKind::Holdings, name, summary));
+            return Some(Loss::unknown(LossKind::ReplacedTask, name, summary));
         }
         None => return None,
     };
     Some(Loss::new(
-        LossKind::Holdings,
+        LossKind::ReplacedTask,
         name,
         format!("{event}. It holds {held}"),
     ))

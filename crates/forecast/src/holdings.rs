@@ -135,13 +135,9 @@ fn add_stopped_task(
         || container
             .zip(site.host)
             .is_some_and(|(own, host)| holds_memory_store(own, host));
-    let is_named_with_node = outlook
-        .emptied_sites()
-        .iter()
-        .any(|other| other.name == site.name);
-    if is_store && !is_named_with_node {
+    if is_store {
         let summary = format!("{name} keeps its data in memory, and loses what it has not saved");
-        forecast.add(Loss::new(LossKind::Holdings, name, summary));
+        forecast.add(Loss::new(LossKind::Memory, name, summary));
     }
 
     if let Some(container) = container {
@@ -152,7 +148,7 @@ fn add_stopped_task(
             "{name} may have written files outside its volumes on {}, which was not examined. Add --all-nodes to look there",
             site.name
         );
-        forecast.add(Loss::unknown(LossKind::Holdings, name, summary));
+        forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary));
     }
 }
 
@@ -162,7 +158,7 @@ fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
         let summary = format!(
             "{name} may have written files outside its volumes on {node}, and they could not be listed"
         );
-        return Some(Loss::unknown(LossKind::Holdings, name, summary));
+        return Some(Loss::unknown(LossKind::OwnFiles, name, summary));
     };
 
     let summary = format!(
@@ -177,7 +173,7 @@ fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
         )
     };
     let commands = Vec::from_iter(files.iter().map(copy));
-    (!files.is_empty()).then(|| Loss::new(LossKind::Holdings, name, summary).avoided_by(commands))
+    (!files.is_empty()).then(|| Loss::new(LossKind::OwnFiles, name, summary).avoided_by(commands))
 }
 
 fn changed_file(name: &str, path: Option<&String>, site: &Site<'_>) -> Option<Loss> {

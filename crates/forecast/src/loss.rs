@@ -40,8 +40,12 @@ pub enum LossKind {
     AnonymousVolume,
     /// Something that works is stopped.
     Stop,
-    /// A task loses what it holds in memory, or in files outside its volumes.
-    Holdings,
+    /// A server loses the data that it holds in memory.
+    Memory,
+    /// A task loses the files that it has written outside its volumes.
+    OwnFiles,
+    /// Swarm stops a task that it has replaced, when the node of that task is back.
+    ReplacedTask,
     /// Work that is meant to run once runs again.
     Rerun,
     /// A container starts with a mounted file that the running one has not read.

@@ -154,6 +154,7 @@ impl Remedy {
     /// Says that only the operator knows whether this value is meant.
     #[doc(hidden)]
     pub fn guessing(mut self, value: impl ToString, doubt: String) -> Self {
+        self.warn(&format!("This is a guess: {doubt}."));
         let value = value.to_string();
         self.basis = Basis::Guess { value, doubt };
         self

@@ -12,6 +12,7 @@ use crate::show;
 use swarm_facts::{NodeId, Snapshot};
 use swarm_forecast::Forecast;
 use swarm_model::members::stranded::successor_of_lost_swarm;
+use swarm_model::remedy::Basis;
 use swarm_model::remedies::trade_offs::trade_offs;
 use swarm_model::{CheckContext, Effect, Remedy, Risk, Step, Target};
 use swarm_options::Level;
@@ -303,6 +304,8 @@ impl Conversation<'_> {
         // A loss outweighs what the remedy says of itself.
         let line = if has_loss && proposal.level < Level::Destructive {
             format!("Risk: your decision, because of the loss above.{undo}")
+        } else if matches!(remedy.basis, Basis::Guess { .. }) {
+            format!("Risk: your decision, because the value is a guess.{undo}")
         } else {
             format!(
                 "Risk: {}. {}{undo}",
