@@ -39,10 +39,10 @@ jobs:
   minimum-rust:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: rust:1.88.0-bookworm
+    container: rust:1.100.0-bookworm
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: Swatinem/rust-cache@v2
-      - run: cargo +1.88.0 build --locked
+      - run: cargo +1.100.0 build --locked

@@ -10,7 +10,6 @@ use cache::Cache;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -36,10 +35,7 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_BUFFER_BYTES: usize = 16 * 1024;
 
 /// Serves until it is interrupted. `ready` gets the address.
-pub async fn serve(
-    serve: &Serve,
-    ready: impl FnOnce(SocketAddr),
-) -> Result<Infallible, ExpectedError> {
+pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<!, ExpectedError> {
     let token = Token::from_environment()?;
     let failed =
         |error| ExpectedError::usage(format!("cannot listen on {}: {error}", serve.address));
@@ -85,10 +81,10 @@ pub async fn serve(
             tokio::time::sleep(serve.fresh.max(Duration::from_secs(1))).await;
         }
     };
-    Ok(tokio::select! {
+    tokio::select! {
         never = listen(listener, access, Rc::clone(&cache)) => never,
         never = watch, if notifier.is_active() => never,
-    })
+    }
 }
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
@@ -113,11 +109,7 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
     Ok(diagnosis)
 }
 
-async fn listen<Examine, F>(
-    listener: TcpListener,
-    access: Access,
-    cache: Rc<Cache<Examine>>,
-) -> Infallible
+async fn listen<Examine, F>(listener: TcpListener, access: Access, cache: Rc<Cache<Examine>>) -> !
 where
     Examine: Fn() -> F + 'static,
     F: Future<Output = Result<Diagnosis, String>>,
@@ -147,9 +139,10 @@ where
     Examine: Fn() -> F,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    let service = service_fn(|request| async move {
-        Ok::<_, Infallible>(answer_request(&request, access, cache).await)
-    });
+    let service =
+        service_fn(
+            |request| async move { Ok::<_, !>(answer_request(&request, access, cache).await) },
+        );
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)

@@ -1,12 +1,6 @@
 //! The doctor on real engines. If no engine can run here, each test prints why it is skipped.
 
 #![expect(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "a failed lab must fail the test"
-)]
-#![expect(
     clippy::print_stdout,
     reason = "a test prints what it skips and its progress"
 )]

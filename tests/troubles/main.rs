@@ -7,7 +7,6 @@
 //! `cargo xtask troubles` runs the stories in a guest with IPVS. `--record` writes the recordings of `demo`, or those of
 //! all nodes, which the laws judge.
 
-#![expect(clippy::unwrap_used, reason = "a failed lab must fail the story")]
 #![expect(clippy::print_stdout, reason = "a story prints what the operator sees")]
 
 mod story;

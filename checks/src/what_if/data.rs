@@ -113,7 +113,8 @@ pub(super) fn ensure_tasks_seen(
     let how = match examined_host(node, ctx).map(|host| host.inventory.get()) {
         None => format!("examine {name} too, with --all-nodes over ssh or with --bundle"),
         Some(Ok(seen)) if seen.tasks.iter().any(|task| task.own_files.is_none()) => {
-            "their own files could not be listed. That needs root on the node, and overlay storage".into()
+            "their own files could not be listed. That needs root on the node, and overlay storage"
+                .into()
         }
         Some(Ok(_)) => "a task has started since the containers were listed, so try again".into(),
         Some(Err(gap)) if matches!(gap.why, GapReason::NotAsked { .. }) => {

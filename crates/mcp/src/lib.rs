@@ -81,7 +81,7 @@ impl Server {
 
 /// Reports progress each second until this future is dropped. It ends early if the client has not asked for progress, or is
 /// gone. The result is always `None`, so that the `select!` in `call_tool` keeps waiting for the answer.
-async fn report_progress(context: &RequestContext<RoleServer>) -> Option<std::convert::Infallible> {
+async fn report_progress(context: &RequestContext<RoleServer>) -> Option<!> {
     let token = context.meta.get_progress_token()?;
     for seconds in 1u32.. {
         tokio::time::sleep(PROGRESS_EVERY).await;

@@ -1,9 +1,9 @@
 //! Values with some unknown bits.
 
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// The registers of the kernel fit without an allocation.
-type Bytes = SmallVec<[u8; 96]>;
+type Bytes = SmallVec<u8, 96>;
 
 /// The result of a test on such values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,24 +64,24 @@ pub(super) struct Bits {
 
 impl Bits {
     pub(super) fn known(value: impl AsRef<[u8]>) -> Self {
-        let value = Bytes::from_slice(value.as_ref());
+        let value = Bytes::from(value.as_ref());
         Self {
-            known: smallvec![0xff; value.len()],
+            known: std::iter::repeat_n(0xff, value.len()).collect(),
             value,
         }
     }
 
     pub(super) fn unknown(length: usize) -> Self {
         Self {
-            value: smallvec![0; length],
-            known: smallvec![0; length],
+            value: std::iter::repeat_n(0, length).collect(),
+            known: std::iter::repeat_n(0, length).collect(),
         }
     }
 
     /// Only the bits that are set in `mask` are known.
     pub(super) fn partly_known(value: impl AsRef<[u8]>, mask: impl AsRef<[u8]>) -> Self {
-        let mut value = Bytes::from_slice(value.as_ref());
-        let known = Bytes::from_slice(mask.as_ref());
+        let mut value = Bytes::from(value.as_ref());
+        let known = Bytes::from(mask.as_ref());
         for (byte, known) in value.iter_mut().zip(&known) {
             *byte &= known;
         }
@@ -193,7 +193,7 @@ impl Bits {
 
 fn padded_slice(bytes: &[u8], offset: usize, length: usize) -> Bytes {
     let rest = bytes.get(offset..).unwrap_or_default();
-    let mut slice = Bytes::from_slice(&rest[..length.min(rest.len())]);
+    let mut slice = Bytes::from(&rest[..length.min(rest.len())]);
     slice.resize(length, 0);
     slice
 }

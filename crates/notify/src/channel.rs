@@ -229,6 +229,10 @@ fn describe_event(event: &Event) -> String {
 fn build_client() -> Result<Client, Box<dyn std::error::Error>> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    #[expect(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but keeps the static binary small"
+    )]
     let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
         rustls::crypto::ring::default_provider(),
     ));

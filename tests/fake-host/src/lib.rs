@@ -1,5 +1,4 @@
 //! Runs the real fixer on a host in memory, where any durable act can fail or end the process.
-#![expect(clippy::unwrap_used, reason = "a broken case has to stop the test")]
 
 mod service_diff;
 mod system;

@@ -29,7 +29,6 @@ const MOST_MEMORY: u64 = 3 << 30;
 ///
 /// # Panics
 /// If the reader panics or takes too much memory. The input is saved in `target/fuzz`.
-#[expect(clippy::panic, reason = "this is how a test fails")]
 pub fn fuzz<S: AsRef<[u8]>>(target: &str, count: usize, seeds: &[S], read: impl Fn(&[u8])) {
     let count = swarm_harness::sweep::rounds(count);
     for (runs, input) in inputs(target, seeds, count).enumerate() {

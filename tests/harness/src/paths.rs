@@ -1,7 +1,5 @@
 //! Where tests find the checkout and what was built from it.
 
-#![expect(clippy::expect_used, reason = "no test can run without its files")]
-
 use std::path::{Path, PathBuf};
 
 /// The root of the checkout.

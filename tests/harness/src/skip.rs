@@ -10,7 +10,6 @@ pub const SKIPS: &str = "SWARM_DOCTOR_SKIPS";
 ///
 /// # Panics
 /// If the skip cannot be noted: it would pass in silence.
-#[expect(clippy::expect_used, reason = "a skip is never silent")]
 pub fn skip(reason: &str) {
     let thread = std::thread::current();
     let line = format!(

@@ -1,11 +1,6 @@
 //! A sweep is a test that tries one property on many inputs. `cargo test` gives it a seeded sample
 //! of them, and `cargo xtask test` gives it the full set.
 
-#![expect(
-    clippy::panic,
-    reason = "a mistyped setting must not shrink a test in silence"
-)]
-
 use std::env;
 
 /// The variable that chooses the [`Breadth`] by its name.

@@ -1,7 +1,5 @@
 //! `demo`: each recording names its trouble, and its repair ends as the real one did.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::doctor;
 use serde_json::Value;
 use std::process::{Output, Stdio};

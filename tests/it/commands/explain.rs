@@ -1,10 +1,5 @@
 //! `explain` for texts: each form of input, the order of causes, and nothing that the text does not say.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a text that is refused has to stop the test"
-)]
-
 use crate::support::isolated::doctor;
 use regex::Regex;
 use std::io::Write as _;

@@ -1,7 +1,5 @@
 //! Files as users bring them, each with its right answer.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use super::files::{doctor_in, expect};
 use std::fs;
 use std::io::Write as _;

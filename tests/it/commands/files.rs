@@ -1,7 +1,5 @@
 //! `run FILE` examines the user's own files, however they were saved.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use std::fs;
 use std::path::Path;
 use swarm_support::fixtures;

@@ -1,7 +1,5 @@
 //! What notifications and `--watch` say about a series of runs.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use serde_json::Value;
 use std::cell::RefCell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

@@ -1,5 +1,4 @@
 //! What ignores, baselines, selections and broken rules do to a diagnosis.
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,10 +1,5 @@
 //! A preflight on a host that is no node.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a file that cannot be written has to stop the test"
-)]
-
 use crate::support::isolated::{doctor, isolated};
 use serde_json::Value;
 

@@ -1,7 +1,5 @@
 //! `show` for each kind of object of the recorded site.
 
-#![expect(clippy::unwrap_used, reason = "a failed command has to stop the test")]
-
 use crate::support::isolated::doctor;
 use swarm_support::fixtures;
 

@@ -1,7 +1,5 @@
 //! `timeline`: recorded incidents, logs that a lab cannot write, and times as people type them.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::doctor;
 use jiff::tz::{TimeZone, offset};
 use serde_json::Value;

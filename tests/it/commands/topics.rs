@@ -1,7 +1,5 @@
 //! A topic fails if its trouble is there, and a narrowed run passes only what it has seen.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use std::path::Path;
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::{Diagnosis, Outcome};

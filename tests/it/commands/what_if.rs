@@ -1,11 +1,5 @@
 //! `preflight --drain`, `--reboot` and `--upgrade` on recorded swarms.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a wrong fixture must fail the test"
-)]
-
 use std::path::Path;
 use swarm_doctor::cli::Change;
 use swarm_doctor::examine::read_hosts;

@@ -1,7 +1,5 @@
 //! The hops of `why` on recorded load balancers and applications.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::why::State;
 use swarm_doctor::bundle::read;

@@ -1,7 +1,5 @@
 //! Public reports, made again on real engines: each gives its true cause first. `fixtures/field/README.md` names the sources.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use regex::Regex;
 use swarm_diagnosis::why::State;
 use swarm_doctor::examine::offline;

@@ -1,7 +1,5 @@
 //! What hosts write that a lab cannot: kernel logs, BusyBox's syslog, and the errors of an old runc.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::doctor;
 use serde_json::Value;
 use swarm_support::fixtures;

@@ -1,7 +1,5 @@
 //! A failure is followed to its setting. `fixtures/inquiry/README.md` says what is broken in each bundle.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use swarm_diagnosis::why::State;
 use swarm_doctor::examine::offline;
 use swarm_doctor::judge::Diagnosis;

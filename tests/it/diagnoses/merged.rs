@@ -1,7 +1,5 @@
 //! Notes about unusual bundles in a merge.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use serde_json::{Value, json};
 use std::time::Duration;
 use swarm_doctor::judge::{ExaminedHost, judge_swarm};

@@ -1,7 +1,5 @@
 //! Recordings of a swarm with the nftables backend, each with one fault on the node that was examined.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use swarm_doctor::judge::{Diagnosis, Outcome};
 use swarm_doctor::report::{Format as _, Human, Page};
 use swarm_model::Severity;

@@ -1,7 +1,5 @@
 //! The seven troubles, asked on a node that has only a part of the facts.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use swarm_doctor::judge::{Diagnosis, Outcome};
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_facts::{Fact, SignedDuration};

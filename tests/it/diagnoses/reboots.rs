@@ -1,7 +1,5 @@
 //! The life of a server with systemd, on bundles that were recorded there.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use swarm_checks::what_if::Change;
 use swarm_diagnosis::diagnose_snapshot;
 use swarm_doctor::judge::Diagnosis;

@@ -1,7 +1,5 @@
 //! What a service is meant to do, and when its deployment is complete.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::diagnoses::stories::{errors, judged, path, seen};
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;

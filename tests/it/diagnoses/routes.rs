@@ -1,7 +1,5 @@
 //! The routes of proxies, as they are declared and as real proxies have loaded them.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use std::collections::BTreeMap;
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::routes::{

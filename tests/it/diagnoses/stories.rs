@@ -1,7 +1,5 @@
 //! Faults that invite a wrong explanation. `fixtures/field/README.md` names the sources.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::doctor;
 use regex::Regex;
 use swarm_doctor::bundle::{read, write};

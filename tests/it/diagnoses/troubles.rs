@@ -1,7 +1,5 @@
 //! Recordings of the seven troubles on which an answer was once wrong. `tests/troubles` makes the troubles themselves.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::fixes::harm::seen;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_doctor::policy::Policy;

@@ -1,8 +1,6 @@
 //! A worker reports failing tasks as a problem of its node. They follow only from what concerns their own service, and do not
 //! count against a later release.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::diagnoses::merged::edited;
 use crate::diagnoses::stories::path;
 use swarm_doctor::examine::{diagnose_hosts, offline};

@@ -1,7 +1,5 @@
 //! A service is pinned or moved only to a node on which it has worked.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::fixes::harm::seen;
 use swarm_checks::BUILT_IN;
 use swarm_facts::TaskState::{self, Failed, Running, Shutdown};

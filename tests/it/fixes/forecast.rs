@@ -1,7 +1,5 @@
 //! The forecast on recorded swarms. The live tests in `costs` make the changes themselves.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::fixes::harm::seen;
 use swarm_checks::BUILT_IN;
 use swarm_facts::TaskState;

@@ -2,7 +2,6 @@
 //! at whichever durable act, the host is in the old or the new state afterwards and the engine runs.
 
 #![expect(
-    clippy::unwrap_used,
     clippy::print_stdout,
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]

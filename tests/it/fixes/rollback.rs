@@ -1,7 +1,5 @@
 //! When `docker service rollback` is offered for a paused update, and what is said about it.
 
-#![expect(clippy::unwrap_used, reason = "a wrong fixture must fail the test")]
-
 use serde_json::{Value, json};
 use swarm_diagnosis::policy::Policy;
 use swarm_doctor::examine::offline;

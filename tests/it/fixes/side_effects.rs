@@ -4,7 +4,6 @@
 //! on real engines with `--fix`.
 
 #![expect(
-    clippy::unwrap_used,
     clippy::print_stdout,
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]

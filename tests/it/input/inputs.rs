@@ -2,8 +2,6 @@
 //!
 //! Pastes are also read in another letter case. In the other files it has a meaning, for Docker as well.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::doctor;
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -1,7 +1,5 @@
 //! Input past its limit gets a clear answer, and a signal ends a run that is busy.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::support::isolated::{doctor, isolated};
 use serde_json::Value;
 use std::io::Write as _;

@@ -3,8 +3,6 @@
 //! Each fixture is judged whole, again with one kind of fact hidden, and again with a request whose answer the seed picks.
 //! `SWARM_DOCTOR_SEED` sets another seed.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_diagnosis::judge::Diagnosis;

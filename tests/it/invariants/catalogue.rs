@@ -1,7 +1,5 @@
 //! The catalogue of known errors: each row by its samples, the matcher, the templates, and the rows of a user.
 
-#![expect(clippy::unwrap_used, reason = "a broken row has to stop the test")]
-
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;

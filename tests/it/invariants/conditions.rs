@@ -1,8 +1,4 @@
 //! Which findings follow from which.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a check that does not exist has to stop the test"
-)]
 
 use swarm_checks::built_in;
 use swarm_model::CheckContext;

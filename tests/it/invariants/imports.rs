@@ -1,8 +1,4 @@
 //! The parts of a crate import each other in one direction. Between crates, the manifests enforce that.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a source that cannot be read has to stop the test"
-)]
 
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};

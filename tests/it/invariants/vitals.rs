@@ -1,7 +1,5 @@
 //! Verdicts follow the vitals. `SWARM_DOCTOR_SEED` picks other fixtures and other damage.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::diagnoses::stories::path;
 use crate::invariants::agreement::{recordings, seeded};
 use crate::support::isolated::doctor;

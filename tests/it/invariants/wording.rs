@@ -1,8 +1,6 @@
 //! Plain language: no user-facing text has a word that `docs/dev/wording.md` bans. Titles, summaries, remedies and impacts
 //! come from the reports of all fixtures; explanations, help and pages are read as they are.
 
-#![expect(clippy::unwrap_used, reason = "a broken page has to stop the test")]
-
 use clap::CommandFactory;
 use regex::Regex;
 use serde_json::Value;

@@ -81,7 +81,6 @@ fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
 }
 
 /// The names of the machines and their addresses are gone, be they text or the bytes of a rule.
-#[expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 fn assert_nothing_is_left(at: &str, bundle: &Bundle, pseudonyms: &Pseudonyms) {
     let mut telling: Vec<&str> = ["node1", "node2", "node3", "lab/busybox"].into();
     telling.retain(|name| pseudonyms.text(name) != *name);

@@ -1,11 +1,5 @@
 //! What holds for every format. `tests/validators` gives the reports to the programs that read them.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "an unreadable report has to stop the test"
-)]
-
 use clap::{Parser, ValueEnum};
 use std::collections::BTreeSet;
 use std::path::Path;

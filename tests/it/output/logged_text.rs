@@ -1,7 +1,5 @@
 //! What a visitor has typed into the log of an application reaches no bundle, ticket, notification or open report.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::commands::files::doctor_in;
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,7 +1,5 @@
 //! A secret stays hidden where a text is cut, repeats it, or takes it for something else.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::commands::files::doctor_in;
 use serde_json::{Value, json};
 use std::fs;

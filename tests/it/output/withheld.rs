@@ -1,7 +1,5 @@
 //! A bundle that is written has no secret, and gives the same results or none.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
 use swarm_doctor::examine::{diagnose, diagnose_hosts};

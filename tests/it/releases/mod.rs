@@ -1,8 +1,6 @@
 //! What was written against a release keeps working, and what a release stored opens: `docs/compatibility.md`. The sets are in
 //! `fixtures/releases/`; what needs an engine is in `tests/live/one_manager`.
 
-#![expect(clippy::unwrap_used, reason = "a broken set has to stop the test")]
-
 mod formats;
 mod library;
 mod programs;

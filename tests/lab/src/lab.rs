@@ -89,10 +89,6 @@ impl Lab {
     #[track_caller]
     pub fn node(&self, name: &str) -> &Node {
         let node = self.nodes.iter().find(|node| node.name() == name);
-        #[expect(
-            clippy::panic,
-            reason = "a name that the caller made up cannot be handled"
-        )]
         node.unwrap_or_else(|| panic!("lab {} has no {name}", self.name()))
     }
 

@@ -1,7 +1,5 @@
 //! The recorded sets in `fixtures/releases`.
 
-#![expect(clippy::unwrap_used, reason = "a broken set has to stop the test")]
-
 use crate::Interface;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,11 +1,6 @@
 //! The inputs that tests share: the bundles and scenarios in `fixtures/`, and scripted diagnoses.
 //!
 //! `cargo scenarios` builds this crate, so it must not depend on the collectors or the fixes.
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a broken fixture has to stop the test"
-)]
 
 mod bundles;
 mod diagnoses;

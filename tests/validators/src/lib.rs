@@ -5,10 +5,6 @@
     clippy::disallowed_methods,
     reason = "the readers of reports are programs"
 )]
-#![expect(
-    clippy::unwrap_used,
-    reason = "a broken validator has to stop the test"
-)]
 
 mod consumer;
 pub mod mcp;

@@ -3,11 +3,11 @@
 
 use crate::kernel::netlink;
 use crate::{Endpoint, engine};
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::unix::nlas::{Nla, UnixDiagName};
 use netlink_packet_sock_diag::unix::{ShowFlags, StateFlags, UnixRequest, UnixResponse};
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, UnixAddr, connect, getsockopt, socket,
     sockopt::PeerCredentials,

@@ -121,7 +121,8 @@ fn measure_sizes(
 
         for file in files {
             let bytes = file
-                .metadata()
+                .path()
+                .symlink_metadata()
                 .map_or(0, |metadata| metadata.blocks() * STAT_BLOCK_BYTES);
             let is_large = bytes >= min_bytes;
             let path = if is_large {
@@ -155,7 +156,7 @@ impl WalkFilter<'_> {
         if entry.depth() > 0 && self.other_mounts.iter().any(|mount| mount == entry.path()) {
             return false;
         }
-        let Ok(id) = entry.metadata().map(FileId::from) else {
+        let Ok(id) = entry.path().symlink_metadata().map(FileId::from) else {
             return false;
         };
 

@@ -1,6 +1,7 @@
 //! The driver and the offload features of network interfaces, from sysfs and over ethtool netlink.
 
-use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_GENERIC};
+use libc::NETLINK_GENERIC;
+use netlink_sys::{Socket, SocketAddr};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
 use std::io;
 use std::ops::Range;

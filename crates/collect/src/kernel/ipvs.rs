@@ -4,8 +4,8 @@
 
 use crate::kernel::firewall::attributes::{Attributes, encode};
 use crate::kernel::netlink::dump;
+use libc::NETLINK_GENERIC;
 use netlink_packet_core::{DecodeError, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
-use netlink_sys::protocols::NETLINK_GENERIC;
 use std::io;
 use std::net::Ipv4Addr;
 use swarm_facts::balancer::Backend;

@@ -2,12 +2,12 @@
 
 use crate::kernel::netlink;
 use crate::{Artifact, Session, io_gap};
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{
     ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags,
 };
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;

@@ -2,11 +2,11 @@
 
 use crate::kernel::netlink;
 use crate::{Artifact, Session};
+use libc::NETLINK_ROUTE;
 use netlink_packet_route::RouteNetlinkMessage;
 use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
 };
-use netlink_sys::protocols::NETLINK_ROUTE;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;

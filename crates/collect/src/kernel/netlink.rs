@@ -5,6 +5,7 @@
 
 use crate::kernel::ethtool;
 use crate::{Artifact, Session, io_gap};
+use libc::NETLINK_ROUTE;
 use netlink_packet_core::{
     DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader,
     NetlinkMessage, NetlinkPayload, NetlinkSerializable, NlasIterator,
@@ -19,7 +20,7 @@ use netlink_packet_route::route::{
 };
 use netlink_packet_route::rule::{RuleAction, RuleAttribute, RuleFlags, RuleHeader, RuleMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
-use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
+use netlink_sys::{Socket, SocketAddr};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
 use std::collections::BTreeMap;
 use std::io;
@@ -456,7 +457,7 @@ fn to_ip_addr(addr: &RouteAddress) -> Option<IpAddr> {
 }
 
 /// All messages that the kernel returns for one request.
-pub(crate) fn dump<T>(protocol: isize, request: T) -> io::Result<Vec<T>>
+pub(crate) fn dump<T>(protocol: i32, request: T) -> io::Result<Vec<T>>
 where
     T: NetlinkSerializable + NetlinkDeserializable,
 {
@@ -465,7 +466,7 @@ where
 
 /// Like [`dump`], but parses the replies as a different type than the request.
 pub(crate) fn dump_as<T: NetlinkDeserializable>(
-    protocol: isize,
+    protocol: i32,
     request: impl NetlinkSerializable,
 ) -> io::Result<Vec<T>> {
     exchange(protocol, request, NLM_F_DUMP)
@@ -477,7 +478,7 @@ pub(crate) fn query(request: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlink
 }
 
 fn exchange<T: NetlinkDeserializable>(
-    protocol: isize,
+    protocol: i32,
     request: impl NetlinkSerializable,
     flags: u16,
 ) -> io::Result<Vec<T>> {

@@ -22,6 +22,10 @@ pub(crate) fn accepting_config() -> Result<ClientConfig, rustls::Error> {
 
 /// Also returns the verifier, which keeps the certificate chain of the first server.
 pub(crate) fn recording_config() -> Result<(ClientConfig, Arc<Unverified>), rustls::Error> {
+    #[expect(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but keeps the static binary small"
+    )]
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()?;

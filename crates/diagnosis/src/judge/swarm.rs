@@ -15,7 +15,6 @@ use super::{Diagnosis, Header, Map, header};
 use super::{ExaminedHost, HostSummary};
 use crate::policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
@@ -51,7 +50,7 @@ pub fn judge_swarm<'a>(
     let profiles = members.iter().map(HostSummary::of).collect();
     let read = |judge: &mut dyn FnMut(ExaminedHost)| {
         members.into_iter().for_each(judge);
-        Ok::<(), Infallible>(())
+        Ok::<(), !>(())
     };
     match judge_each(checks, profiles, read, policy) {
         Ok(judged) => judged,

@@ -15,31 +15,21 @@ pub enum Encoding {
 pub fn decode(bytes: &[u8]) -> (String, Encoding) {
     match bytes {
         // The byte order marks of UTF-16.
-        [0xff, 0xfe, rest @ ..] => (decode_utf16(rest, u16::from_le_bytes), Encoding::Unicode),
-        [0xfe, 0xff, rest @ ..] => (decode_utf16(rest, u16::from_be_bytes), Encoding::Unicode),
+        [0xff, 0xfe, rest @ ..] => (String::from_utf16le_lossy(rest), Encoding::Unicode),
+        [0xfe, 0xff, rest @ ..] => (String::from_utf16be_lossy(rest), Encoding::Unicode),
         // Without a byte order mark, ASCII text in UTF-16 is recognised by its zero bytes.
-        [1..=255, 0, 1..=255, 0, ..] => (
-            decode_utf16(bytes, u16::from_le_bytes),
-            Encoding::UnmarkedUtf16,
-        ),
-        [0, 1..=255, 0, 1..=255, ..] => (
-            decode_utf16(bytes, u16::from_be_bytes),
-            Encoding::UnmarkedUtf16,
-        ),
+        [1..=255, 0, 1..=255, 0, ..] => {
+            (String::from_utf16le_lossy(bytes), Encoding::UnmarkedUtf16)
+        }
+        [0, 1..=255, 0, 1..=255, ..] => {
+            (String::from_utf16be_lossy(bytes), Encoding::UnmarkedUtf16)
+        }
         // UTF-8, with or without its byte order mark.
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => match std::str::from_utf8(rest) {
             Ok(text) => (text.to_owned(), Encoding::Unicode),
             Err(_) => (String::from_utf8_lossy(rest).into_owned(), Encoding::Other),
         },
     }
-}
-
-fn decode_utf16(bytes: &[u8], read_unit: fn([u8; 2]) -> u16) -> String {
-    let units: Vec<u16> = bytes
-        .chunks_exact(2)
-        .map(|pair| read_unit([pair[0], pair[1]]))
-        .collect();
-    String::from_utf16_lossy(&units)
 }
 
 /// The text with the line endings of Unix.

@@ -10,7 +10,7 @@ use super::{RaftKeys, damaged};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD};
 use pem::{EncodeConfig, LineEnding, Pem};
-use pkcs8::EncryptedPrivateKeyInfo;
+use pkcs8::EncryptedPrivateKeyInfoRef;
 use prost::Message;
 use std::io;
 use std::path::Path;
@@ -39,7 +39,7 @@ pub(crate) fn decrypt(file: &[u8], unlock_key: &str) -> Option<String> {
         .decode(unlock_key.trim().strip_prefix("SWMKEY-1-")?)
         .ok()?;
     let locked = pem::parse(file).ok()?;
-    let key = EncryptedPrivateKeyInfo::try_from(locked.contents())
+    let key = EncryptedPrivateKeyInfoRef::try_from(locked.contents())
         .ok()?
         .decrypt(&secret)
         .ok()?;

@@ -286,7 +286,7 @@ impl Node {
         }
 
         let mut entries = Map::new();
-        for pair in self.children.chunks_exact(2) {
+        for pair in self.children.as_chunks::<2>().0 {
             let key = pair[0].value.as_str().unwrap_or_default();
             let value = &pair[1].value;
             if key == "<<" {

@@ -1,7 +1,5 @@
 //! Remedies do no harm. The program never reads its own commands, so these tests do, as a second opinion on what steps declare.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 mod claims;
 mod commands;
 mod effects;

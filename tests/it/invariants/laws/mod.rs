@@ -1,7 +1,5 @@
 //! The laws of `docs/dev/design/model.md`. Each changes the facts or the question of every fixture, and compares the two answers.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 mod asked_trouble;
 mod narrow_view;
 mod newer_engine;

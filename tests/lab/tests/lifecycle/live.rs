@@ -1,5 +1,4 @@
 //! Real labs, brought up and taken down. Needs root and the engine; says why if it is skipped.
-#![expect(clippy::unwrap_used, reason = "these are tests, and what they share")]
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};

@@ -1,9 +1,4 @@
 //! Tests that give our output to other programs. A test whose program is missing says so.
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "an unreadable report has to stop the test"
-)]
 
 mod formats;
 mod mcp;

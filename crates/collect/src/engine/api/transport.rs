@@ -270,6 +270,10 @@ fn malformed(asked: &str, error: &dyn std::fmt::Display) -> GapReason {
 }
 
 fn build_tls_config(tls: &Tls) -> Result<ClientConfig, GapReason> {
+    #[expect(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but keeps the static binary small"
+    )]
     let provider = Arc::new(ring::default_provider());
     let setup_gap = |error: rustls::Error| GapReason::Unreachable {
         what: format!("set up TLS: {error}"),

@@ -6,8 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use swarm_facts::host::{Firewalld, Opening, ZoneOpenings};
 use swarm_facts::{GapReason, artifact};
 use zbus::proxy::{CacheProperties, MethodFlags};
-use zbus::zvariant::OwnedObjectPath;
-use zbus::{Connection, Proxy, connection, proxy};
+use zbus::{Connection, OwnedObjectPath, Proxy, connection, proxy};
 
 const SYSTEM_BUS: &str = "unix:path=/run/dbus/system_bus_socket";
 const NAME: &str = "org.fedoraproject.FirewallD1";
@@ -42,20 +41,20 @@ async fn proxy_of<'a>(
     interface: &'a str,
 ) -> zbus::Result<Proxy<'a>> {
     proxy::Builder::new(bus)
-        .destination(NAME)?
-        .path(object)?
-        .interface(interface)?
+        .destination(NAME)
+        .path(object)
+        .interface(interface)
         .cache_properties(CacheProperties::No)
         .build()
         .await
 }
 
 async fn query_zones() -> zbus::Result<(Connection, Vec<String>)> {
-    let bus = connection::Builder::address(SYSTEM_BUS)?.build().await?;
+    let bus = connection::Builder::address(SYSTEM_BUS).build().await?;
     let firewalld = proxy_of(&bus, OBJECT, ZONE_INTERFACE).await?;
 
     // Without this flag, the bus would start a firewalld that is installed and stopped.
-    let flags = MethodFlags::NoAutoStart.into();
+    let flags = MethodFlags::NO_AUTO_START;
     let zones = firewalld.call_with_flags("getZones", flags, &()).await?;
     Ok((bus, zones.unwrap_or_default()))
 }

@@ -5,7 +5,7 @@ use super::message::Message;
 use super::uapi::*;
 use crate::kernel::netlink::dump;
 use ipnet::IpNet;
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use libc::NETLINK_NETFILTER;
 use std::io;
 use swarm_facts::firewall::{Expr, IpSet, Member, Part, Reach, Table, Xt};
 

@@ -6,7 +6,7 @@ use super::message::Message;
 use super::sets::decode_set;
 use super::uapi::*;
 use crate::kernel::netlink::dump;
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use libc::NETLINK_NETFILTER;
 use std::io;
 use swarm_facts::firewall::{Base, Chain, Family, Hook, Rule, Table};
 

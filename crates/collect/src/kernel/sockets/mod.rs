@@ -4,13 +4,13 @@ mod unaccepted;
 
 use crate::kernel::netlink;
 use crate::{Artifact, Session, io_gap};
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{
     ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags,
 };
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
@@ -375,9 +375,9 @@ fn parse_hex_address(digits: &str) -> Option<IpAddr> {
         8 => Some(Ipv4Addr::from(u32::from_str_radix(digits, 16).ok()?.to_ne_bytes()).into()),
         32 => {
             let mut bytes = [0; 16];
-            for (index, word) in bytes.chunks_exact_mut(4).enumerate() {
+            for (index, word) in bytes.as_chunks_mut::<4>().0.iter_mut().enumerate() {
                 let digits = digits.get(index * 8..index * 8 + 8)?;
-                word.copy_from_slice(&u32::from_str_radix(digits, 16).ok()?.to_ne_bytes());
+                *word = u32::from_str_radix(digits, 16).ok()?.to_ne_bytes();
             }
             Some(Ipv6Addr::from(bytes).into())
         }

@@ -1,12 +1,12 @@
 //! The TCP connections that the kernel has completed, and that no process has accepted.
 
 use crate::kernel::netlink;
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{
     ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags,
 };
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::io;
 
 /// The offset of `tcpi_last_data_recv` in `struct tcp_info`. The crate's own reader refuses the shorter struct of older kernels.

@@ -1,12 +1,12 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::kernel::netlink::{dump, link_messages};
+use libc::NETLINK_ROUTE;
 use netlink_packet_route::link::{
     InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage,
 };
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -83,7 +83,7 @@ pub(super) async fn read_clients(
     let mut candidates = relevant_tasks(tasks, nodes, session.taken);
     candidates.retain(|task| services.contains_key(&task.service));
 
-    let this_node = Some(&info.swarm.node_id).filter(|_| !session.is_api_only());
+    let this_node = (!session.is_api_only()).then_some(&info.swarm.node_id);
     let mut best_tasks = Vec::new();
     let mut extra_replicas = Vec::new();
     for mut replicas in candidates.chunk_by(|task, next| task.service == next.service) {

@@ -29,7 +29,8 @@ pub(super) enum ServiceFault {
 }
 
 pub(super) fn draw_all(random: &mut Random) -> [ServiceFault; 4] {
-    let data = Some(*random.pick(&Data::ALL)).filter(|_| !random.one_in(4));
+    let data = *random.pick(&Data::ALL);
+    let data = (!random.one_in(4)).then_some(data);
     [
         ServiceFault::ServerNotDeployed,
         ServiceFault::TargetPortClosed,

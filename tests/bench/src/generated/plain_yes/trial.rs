@@ -100,7 +100,7 @@ impl Trial {
 
         let grade = self.run_on(&stage, &mut transcript)?;
         // A new lab is ready sooner than gossip recovers from a stopped engine.
-        *kept = Some(stage).filter(|_| !self.fault.stops_engine());
+        *kept = (!self.fault.stops_engine()).then_some(stage);
         Ok(grade)
     }
 
