@@ -6,14 +6,15 @@ use crate::moved::restart_with;
 use crate::needs_a_lab;
 use crate::terminal::Session;
 use std::time::Duration;
+use swarm_bench::printed_confirmation;
 use swarm_lab::{Lab, Node};
 
 const LIMIT: Duration = Duration::from_secs(300);
 const DOCTOR: &str = "swarm-doctor run --timeout 10s";
 const UNATTENDED: &str = "--fix=disruptive --yes";
 
-/// The remedy for this fault is a restart of dockerd.
-const FLUSH_NAT: &str = "iptables -t nat -F";
+/// Only a restart of dockerd brings its chains back.
+const FLUSH_NAT: &str = "iptables -t nat -F; iptables -t nat -X";
 
 /// What people do on a node beside the swarm, and a restart of dockerd would undo.
 const CHANGES_BY_HAND: &str = "\
@@ -112,6 +113,19 @@ fn expect_refusal(node: &Node, options: &str, words: &str) -> String {
     said
 }
 
+/// Runs the fix twice: to get the value of `--confirm`, and with that value.
+#[track_caller]
+fn decide(node: &Node, options: &str, exit: i32, words: &str) -> String {
+    let (_, said) = doctor(node, &format!("{UNATTENDED} {options}"));
+    let value = printed_confirmation(&said).expect(&said);
+    expect(
+        node,
+        &format!("--fix --yes --confirm {value} {options}"),
+        exit,
+        words,
+    )
+}
+
 #[track_caller]
 fn wait_for_report(lab: &Lab, node: &Node, words: &str) {
     let mut report = String::new();
@@ -167,26 +181,20 @@ fn a_restart_brings_back_the_key_the_containers_and_the_data() {
         "docker node update --label-rm swarm-doctor.no-auto-fix node1",
     );
 
-    expect(
+    expect_refusal(
         manager,
-        &format!("{UNATTENDED} {with_key}"),
-        0,
-        "Fixed 1, 0 left",
+        with_key,
+        "this stops import, orders and wiki on node1",
     );
+    decide(manager, with_key, 0, "Fixed 1, 0 left");
     shell(manager, "docker exec wiki true; docker node ls");
     assert!(has_row(manager, "orders"));
 
     // The pin is no reason to end a later drain.
     shell(manager, "docker node update --availability drain node1");
     wait_for_report(&lab, manager, "--availability active");
-    let said = expect_refusal(manager, "", "--confirm service/unschedulable=node1");
-    assert!(said.contains("An earlier fix has pinned orders"));
-    expect(
-        manager,
-        "--fix=destructive --yes --confirm service/unschedulable=node1",
-        0,
-        "Fixed: ",
-    );
+    expect_refusal(manager, "", "An earlier fix has pinned orders");
+    decide(manager, "", 0, "Fixed: ");
 }
 
 #[test]
@@ -216,7 +224,7 @@ fn data_that_no_pin_protects_needs_a_decision() {
         .take(3);
     shell(manager, &commands.collect::<Vec<_>>().join("\n"));
     wait_for_report(&lab, manager, "--publish-add");
-    expect(manager, UNATTENDED, 0, "Fixed: ");
+    decide(manager, "", 0, "Fixed: ");
     assert!(has_row(manager, "orders"));
 
     shell(
@@ -402,7 +410,7 @@ fn a_script_does_not_repeat_a_fix_that_has_failed() {
         ),
     );
     wait_for_report(&lab, manager, "--publish-add");
-    expect(manager, UNATTENDED, 5, "rolled back");
+    decide(manager, "", 5, "rolled back");
 
     shell(
         manager,
@@ -413,5 +421,68 @@ fn a_script_does_not_repeat_a_fix_that_has_failed() {
         manager,
         "service/target-port-closed",
         "the same change has just failed",
+    );
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_confirmation_fits_only_the_change_that_it_was_printed_for() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let manager = lab.node("node1");
+    start_database(
+        &lab,
+        "node1",
+        "first",
+        "--mount src=first,dst=/data -p mode=host,published=8001,target=1",
+    );
+    wait_for_report(&lab, manager, "--publish-add");
+    let value = printed_confirmation(&expect_refusal(manager, "", "only you know")).unwrap();
+
+    start_database(
+        &lab,
+        "node1",
+        "other",
+        "--mount dst=/data -p mode=host,published=8002,target=1",
+    );
+    wait_for_report(&lab, manager, "other keeps /data in an anonymous volume");
+    expect(
+        manager,
+        &format!("--fix --yes --confirm {value}"),
+        5,
+        "Fixed 1",
+    );
+    assert!(has_row(manager, "first") && has_row(manager, "other"));
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn dockerd_restarts_last_and_each_server_saves_first() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let manager = lab.node("node1");
+    // dockerd would kill it after 10 s, and the shell in front of it passes no signal on.
+    let server = "trap 'sleep 12; echo saved >> /data/log; exit' TERM; httpd -p 80; while sleep 1; do :; done";
+    manager.write_file("/srv/server", server).unwrap();
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name slow --network app --stop-grace-period 30s -p mode=host,published=8000,target=80 --mount src=log,dst=/data \
+             --mount type=bind,src=/srv/server,dst=/server,ro lab/busybox:1 sh -c 'sh /server; echo ended'"
+        ),
+    );
+
+    let state = || shell(manager, "docker ps -q; iptables -t nat -S | sort -u");
+    let before = state();
+    shell(manager, "iptables -t nat -F");
+    expect(manager, UNATTENDED, 0, "Fixed 1");
+    assert_eq!(state(), before);
+
+    shell(manager, FLUSH_NAT);
+    expect_refusal(manager, "", "this stops slow on node1");
+    decide(manager, "", 0, "Fixed 1");
+    shell(
+        manager,
+        "docker run --rm -v log:/data lab/busybox:1 grep saved /data/log",
     );
 }

@@ -1,19 +1,21 @@
 //! A fix asks the installed dockerd before and after it changes daemon.json.
 
 use crate::doctor::install;
-use crate::needs_a_lab;
+use crate::{harm, needs_a_lab};
 use std::path::Path;
 use swarm_lab::{Engine, Lab, Node};
 
 const FILE: &str = "/etc/docker/daemon.json";
 
-/// Writes the file and runs the fix; returns the output in one line, and the file afterwards.
+/// Writes the file and runs the fix, with the confirmation that it may ask for. Returns the output in one line, and the file afterwards.
 fn fix(node: &Node, text: &str) -> (String, String) {
+    const CHECK: &str = "engine/daemon-json-refused";
     node.write_file(FILE, text).unwrap();
-    let output = node
-        .exec(&["swarm-doctor", "fix", "engine/daemon-json-refused", "--yes"])
-        .unwrap();
-    let said = format!("{} {}", output.stdout, output.stderr);
+    let mut said = harm::fix(node, "disruptive", CHECK);
+    if let Some(value) = swarm_bench::printed_confirmation(&said) {
+        assert_eq!(node.read_file(FILE).unwrap(), text.as_bytes());
+        said = harm::fix(node, "disruptive", &format!("{CHECK} --confirm {value}"));
+    }
     let file = String::from_utf8(node.read_file(FILE).unwrap()).unwrap();
     (said.split_whitespace().collect::<Vec<_>>().join(" "), file)
 }
@@ -31,7 +33,7 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
         .unwrap();
     node.start_engine(&[]).unwrap();
 
-    let valid_and_wrong = r#"{"ip-forward-no-drop": true, "nosuch-option": 1}"#;
+    let valid_and_wrong = r#"{"ip-forward-no-drop": true, "nosuch-option": ""}"#;
     let (said, file) = fix(node, valid_and_wrong);
     assert!(
         said.contains(r#"dockerd --validate accepts "ip-forward-no-drop""#),
@@ -40,7 +42,7 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     assert_eq!(file, valid_and_wrong);
 
     // Only dockerd knows what a filter has to look like.
-    let twice_wrong = r#"{"builder": {"gc": {"policy": [{"filter": "x"}]}}, "nosuch-option": 1}"#;
+    let twice_wrong = r#"{"builder": {"gc": {"policy": [{"filter": "x"}]}}, "nosuch-option": ""}"#;
     let (said, file) = fix(node, twice_wrong);
     assert!(
         said.contains("dockerd --validate rejects the changed file")
@@ -49,24 +51,21 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     );
     assert_eq!(file, twice_wrong);
 
-    let (said, file) = fix(node, r#"{"log-level": "warn", "nosuch-option": 1}"#);
+    let (said, file) = fix(node, r#"{"log-level": "warn", "nosuch-option": ""}"#);
     assert!(said.contains("Fixed: "), "{said}");
     assert_eq!(file, r#"{"log-level": "warn"}"#);
 
-    // Setting the options that were meant is not safe, but the file is valid without them.
-    let two_typos = r#"{"log-level": "warn", "insecure-registrys": ["a.example"], "mtuu": 1400}"#;
+    let two_typos = r#"{"insecure-registrys": ["a.example"], "mtuu": 1400}"#;
     let (said, file) = fix(node, two_typos);
-    assert_eq!(file, r#"{"log-level": "warn"}"#, "{said}");
+    assert!(
+        file.contains("insecure-registries") && file.contains(r#""mtu": 1400"#),
+        "{said}"
+    );
 
-    // Without these keys, the engine would refuse the log options, or start without its data.
-    for relied_on in [
-        r#"{"mtuu": 1400, "log-drivr": "syslog", "log-opts": {"syslog-facility": "daemon"}}"#,
-        r#"{"graph": "/srv/docker"}"#,
-    ] {
-        let (said, file) = fix(node, relied_on);
-        assert!(said.contains("--fix=disruptive"), "{said}");
-        assert_eq!(file, relied_on);
-    }
+    // Without this key, the engine would start without its data.
+    let relied_on = r#"{"root-dir": "/srv/docker"}"#;
+    let (said, file) = fix(node, relied_on);
+    assert_eq!(file, relied_on, "{said}");
 }
 
 /// Options with values that are right, and with values that people get wrong.

@@ -69,6 +69,13 @@ pub(super) fn fix(node: &Node, level: &str, checks: &str) -> String {
     .unwrap()
 }
 
+/// Applies a fix with the `--confirm` that its refusal prints.
+pub(super) fn decide(node: &Node, checks: &str) -> String {
+    let refusal = fix(node, "disruptive", checks);
+    let value = swarm_bench::printed_confirmation(&refusal).expect(&refusal);
+    fix(node, "disruptive", &format!("{checks} --confirm {value}"))
+}
+
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn no_unattended_fix_opens_a_port_to_a_stranger() {
@@ -184,7 +191,7 @@ fn a_repaired_service_stays_with_its_volume() {
     lab.wait("the wrong target port", Duration::from_secs(120), is_found)
         .unwrap();
 
-    let said = fix(manager, "disruptive", "");
+    let said = decide(manager, "");
     assert!(
         said.contains("db keeps its volume data on node1") && said.contains("Fixed: "),
         "{said}"

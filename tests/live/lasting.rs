@@ -80,7 +80,7 @@ fn a_disabled_engine_is_started_and_enabled() {
     ] {
         node.shell(&format!("{fail_to_start}; {then}"), &[options])
             .unwrap();
-        let said = fix(node, "destructive", "--confirm engine/not-enabled=node1");
+        let said = crate::harm::decide(node, "");
         assert!(
             said.contains("Fixed: ") && node.shell("systemctl is-enabled docker", &[]).is_ok(),
             "{said}"

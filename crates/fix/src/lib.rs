@@ -54,6 +54,7 @@ pub mod stack_file;
 mod stop_servers;
 mod success_criteria;
 pub mod system;
+mod task_database;
 mod temporary;
 mod undo;
 mod unsettled;

@@ -6,6 +6,7 @@ use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
 use serde_json::Value;
 use std::path::Path;
+use swarm_forecast::Impact;
 
 /// A container that has outlived dockerd, after a crash or with live restore. The next start of dockerd stops it.
 pub(crate) struct Orphan {
@@ -50,4 +51,22 @@ pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan
     }
     running.sort_by(|(one, _), (other, _)| one.cmp(other));
     Ok(running.into_iter().map(|(_, orphan)| orphan).collect())
+}
+
+/// A dockerd that starts stops the containers that have outlived the last one.
+pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
+    let mut impacts = vec![Impact::Configure];
+    if context.system.engine_pid().is_some() {
+        return impacts;
+    }
+    match orphaned_containers(context) {
+        Ok(orphans) => impacts.extend(orphans.into_iter().map(|orphan| Impact::StopOrphan {
+            name: orphan.name,
+            is_deleted: orphan.is_auto_removed,
+        })),
+        Err(error) => impacts.push(Impact::Unknown(format!(
+            "the start of dockerd may stop containers that still run ({error})"
+        ))),
+    }
+    impacts
 }

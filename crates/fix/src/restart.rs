@@ -1,19 +1,16 @@
 //! Finds the impacts of restarting dockerd that only this host knows. They take too long to read in an ordinary run.
 
 use crate::after_restart::read_node_key;
-use crate::api::{items, path_segment, swarm_state, text};
+use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
 use crate::engine_unit;
 use crate::error::Result;
-use crate::ops::TASK_DATABASE;
-use crate::orphans::orphaned_containers;
+use crate::orphans::impacts_of_start;
 use crate::raft::{is_always_restarted, node_key};
+use crate::task_database::read_task_database;
 use serde_json::Value;
 use swarm_facts::Timestamp;
 use swarm_forecast::Impact;
-
-/// A worker's database of tasks can grow to gigabytes.
-const MAX_DATABASE_BYTES: u64 = 256 << 20;
 
 /// The most stopped containers that are inspected, the newest first.
 const MAX_STOPPED: usize = 500;
@@ -57,24 +54,6 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 }
 
-/// A dockerd that starts stops the containers that have outlived the last one.
-pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
-    let mut impacts = vec![Impact::Configure];
-    if context.system.engine_pid().is_some() {
-        return impacts;
-    }
-    match orphaned_containers(context) {
-        Ok(orphans) => impacts.extend(orphans.into_iter().map(|orphan| Impact::StopOrphan {
-            name: orphan.name,
-            is_deleted: orphan.is_auto_removed,
-        })),
-        Err(error) => impacts.push(Impact::Unknown(format!(
-            "the start of dockerd may stop containers that still run ({error})"
-        ))),
-    }
-    impacts
-}
-
 /// Whether dockerd starts this stopped container when it starts. `always` and `on-failure` do so even after a manual stop,
 /// which only the policy `unless-stopped` remembers.
 ///
@@ -112,14 +91,6 @@ async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
         }
     }
     Ok(impacts)
-}
-
-pub(crate) async fn read_task_database(context: &FixContext<'_>) -> Option<Vec<u8>> {
-    let path = &swarm_state(&context.get("/info").await.ok()?).join(TASK_DATABASE);
-    if context.system.size(path)? > MAX_DATABASE_BYTES {
-        return None;
-    }
-    context.system.read(path).ok()?
 }
 
 /// The names of the plain containers that started after `since`, and have exited successfully.

@@ -1,8 +1,7 @@
 //! Finds passwords on the command lines of programs such as `mysql`, `redis-cli` and `curl`.
 
 use super::scan::{
-    Cursor, Quote, bare_next_item, begins, floor_char_boundary, is_name_char, quoted_next_item,
-    skip_while, word_value,
+    Cursor, Quote, bare_next_item, begins, is_name_char, quoted_next_item, skip_while, word_value,
 };
 use std::ops::Range;
 
@@ -166,7 +165,7 @@ fn htpasswd_password(text: &str, pos: usize) -> Option<Range<usize>> {
 
 /// Splits a text after its first shell command. Returns `None` if that does not end within [`REACH`].
 fn split_off_command(text: &str) -> Option<(&str, &str)> {
-    let near = &text[..floor_char_boundary(text, REACH)];
+    let near = &text[..text.floor_char_boundary(REACH)];
     match near.find(['\n', '"', '\\', '|', ';', '&', '>']) {
         Some(end) => Some(near.split_at(end)),
         None if near.len() == text.len() => Some((near, "")),
@@ -196,7 +195,7 @@ fn unknown_program_password(cursor: &Cursor<'_>, end: usize) -> Option<Range<usi
     ];
 
     let text = cursor.text;
-    let reach = floor_char_boundary(text, end + REACH);
+    let reach = text.floor_char_boundary(end + REACH);
     let line_end = text[end..reach]
         .find('\n')
         .map_or(reach, |length| end + length);

@@ -65,7 +65,7 @@ fn find_nearby(words: &BTreeSet<&str>, text: &str, secret: &Range<usize>) -> Vec
         return Vec::new();
     }
 
-    let floor = |pos| crate::scan::floor_char_boundary(text, pos);
+    let floor = |pos| text.floor_char_boundary(pos);
     let (from, to) = (
         floor(secret.start.saturating_sub(REACH)),
         floor(secret.end + REACH),
@@ -135,8 +135,8 @@ mod tests {
             ),
             ("A_TOKEN=tulip\na tulip", "A_TOKEN=***\na tulip"),
             (
-                "login with password plum41tart, or password 'tulip' failed",
-                "login with password ***, or password '***' failed",
+                "a try with password plum41tart, or password 'tulip' failed",
+                "a try with password ***, or password '***' failed",
             ),
         ] {
             assert_eq!(redact_output(text), masked);

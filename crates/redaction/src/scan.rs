@@ -93,7 +93,7 @@ impl<'t> Cursor<'t> {
     pub(crate) fn is_list_item(&self) -> bool {
         const MAX_INDENT: usize = 200;
         let line = &self.text
-            [self.line_start..floor_char_boundary(self.text, self.line_start + MAX_INDENT)];
+            [self.line_start..self.text.floor_char_boundary(self.line_start + MAX_INDENT)];
         line.trim_start_matches([' ', '\t']).starts_with("- ")
     }
 }
@@ -101,14 +101,6 @@ impl<'t> Cursor<'t> {
 /// Converts the depth of a quote, which is the number of backslashes that escape it (0, 1, 3, 7), to its level (0, 1, 2, 3).
 fn nesting_level(depth: usize) -> usize {
     ((depth + 1).trailing_zeros() as usize).min(DEPTHS - 1)
-}
-
-/// The last character boundary at or before a position.
-pub(crate) fn floor_char_boundary(text: &str, pos: usize) -> usize {
-    (0..=pos.min(text.len()))
-        .rev()
-        .find(|pos| text.is_char_boundary(*pos))
-        .unwrap_or(0)
 }
 
 /// Finds the start of a list's next item: after a comma, or after `- ` on the next line.

@@ -313,7 +313,7 @@ mod tests {
         let shown = shown(PLAIN, &swarm_diagnosis::demo::diagnosis().unwrap());
         assert!(shown.lines().count() <= SCREEN_ROWS, "{shown}");
         assert!(
-            shown.contains("iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 7946 -j ACCEPT\n"),
+            shown.contains("iptables -I INPUT -s 192.0.2.2 -p udp --dport 7946 -j ACCEPT\n"),
             "{shown}"
         );
     }

@@ -261,6 +261,9 @@ impl Expect {
 pub struct Fix {
     /// Required level (`--fix=LEVEL`).
     pub level: String,
+    /// The first run must change nothing, and print the `--confirm` with which a second one applies the fix.
+    #[serde(default)]
+    pub decision: bool,
     /// Further options.
     #[serde(default)]
     pub flags: Vec<String>,

@@ -93,7 +93,13 @@ impl Fix {
         node.remove_file("/var/lib/swarm-doctor")?;
         let before = state(node)?;
         let began = Instant::now();
-        let output = self.run(node, variables)?;
+        let mut output = self.run(node, variables, &[])?;
+        if self.decision {
+            let value = printed_confirmation(&output)
+                .with_context(|| format!("the fix asks for no decision: {output}"))?;
+            same(&before, &state(node)?)?;
+            output = self.run(node, variables, &["--confirm", &value])?;
+        }
         let seconds = began.elapsed().as_secs_f64();
         let fixed = |undone| Fixed {
             level: self.level.clone(),
@@ -188,7 +194,7 @@ impl Fix {
         Ok(fixed(Undone::ToTheByte))
     }
 
-    fn run(&self, node: &Node, variables: &Variables) -> Result<String> {
+    fn run(&self, node: &Node, variables: &Variables, more: &[&str]) -> Result<String> {
         let level = format!("--fix={}", self.level);
         let mut command = vec!["swarm-doctor", "run", &level, "--yes"];
         let flags: Vec<String> = self
@@ -197,6 +203,7 @@ impl Fix {
             .map(|flag| variables.substitute(flag))
             .collect();
         command.extend(flags.iter().map(String::as_str));
+        command.extend(more);
         let mut command = node.operator(&command)?.timeout(FIXING);
         if let Some(text) = &self.stdin {
             command = command.stdin(variables.substitute(text).into_bytes());
@@ -216,6 +223,15 @@ impl Fix {
             .filter(|lines| !lines.is_empty())
             .unwrap_or(text))
     }
+}
+
+/// The value of the first `--confirm` that a refused decision has printed.
+pub fn printed_confirmation(output: &str) -> Option<String> {
+    let words = Vec::from_iter(output.split_whitespace());
+    let [_, _, value] = words
+        .array_windows()
+        .find(|[before, option, _]| [*before, *option] == ["with:", "--confirm"])?;
+    Some(value.trim_end_matches('.').trim_matches('\'').to_owned())
 }
 
 /// The lines about applied operations, without plans and report.

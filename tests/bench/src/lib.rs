@@ -21,6 +21,7 @@ mod variables;
 
 pub use churn::churn;
 pub use fault::{Fault, Swarm, faults};
+pub use fix::printed_confirmation;
 pub use health::healthy;
 pub use printed::HOST as HOST_COMMANDS;
 pub use report::Report;

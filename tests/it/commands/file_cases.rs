@@ -68,7 +68,11 @@ pub(crate) const CASES: [(&str, i32, &[&str]); 22] = [
         &["write a plain number: nifi.web.http.port=8080"],
     ),
     ("capitals.properties", 1, &["apps/binds-loopback"]),
-    ("joined-lines.properties", 1, &["keystorePasswd=***"]),
+    (
+        "joined-lines.properties",
+        1,
+        &["nifi.web.https.host=flow1 ****"],
+    ),
     (
         "lan.hosts",
         0,

@@ -27,6 +27,7 @@ fn show_containers(snapshot: &mut Snapshot, mounts: &[DataMount]) {
             id: task.container.clone()?,
             service: "db".into(),
             mounts: mounts.to_vec(),
+            own_files: Some(Vec::new()),
             ..TaskContainer::default()
         })
     });

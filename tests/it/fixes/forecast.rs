@@ -5,7 +5,7 @@ use swarm_checks::BUILT_IN;
 use swarm_facts::TaskState;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::engine::DaemonJson;
-use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
+use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer, TaskContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
@@ -85,6 +85,50 @@ fn a_stateless_swarm_loses_nothing() {
     );
 }
 
+/// The swarm, whose examined node has a container with these files for each task.
+fn with_own_files(files: Option<&[&str]>) -> Snapshot {
+    let mut snapshot = swarm();
+    let service = database(&mut snapshot).id.clone();
+    let tasks = seen(&mut snapshot.tasks).iter();
+    let containers = tasks
+        .filter(|task| task.service == service)
+        .filter_map(|task| {
+            Some(TaskContainer {
+                id: task.container.clone()?,
+                service: DATABASE.into(),
+                own_files: files.map(|files| files.iter().map(ToString::to_string).collect()),
+                ..TaskContainer::default()
+            })
+        });
+    let containers = containers.collect();
+    seen(&mut snapshot.hosts[0].inventory).tasks = containers;
+    snapshot
+}
+
+#[test]
+fn a_restart_of_dockerd_names_each_task_that_it_stops() {
+    let found = losses(&with_own_files(Some(&[])), &[Impact::RestartEngine]);
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].kind == LossKind::Stop && found[0].summary.contains(DATABASE));
+}
+
+#[test]
+fn a_replaced_task_loses_its_own_files_and_its_memory() {
+    let replace = [update(ServiceChange::Force)];
+    assert_eq!(kinds(&with_own_files(Some(&[])), &replace), []);
+
+    let written = losses(&with_own_files(Some(&["/app/data.sqlite"])), &replace);
+    assert!(written[0].kind == LossKind::OwnFiles && !written[0].is_unknown);
+    assert!(written[0].commands[0].contains(":/app/data.sqlite"));
+
+    let unlisted = losses(&with_own_files(None), &replace);
+    assert!(unlisted[0].kind == LossKind::OwnFiles && unlisted[0].is_unknown);
+
+    let mut store = with_own_files(Some(&[]));
+    database(&mut store).image = "redis:7".into();
+    assert_eq!(kinds(&store, &replace), [LossKind::Memory]);
+}
+
 #[test]
 fn what_was_not_seen_is_unknown() {
     let blind = Snapshot::empty(swarm().taken);
@@ -124,10 +168,10 @@ fn each_fact_that_could_not_be_read_leaves_its_question_open() {
         (update(ServiceChange::Force), Networks, LossKind::Decision),
     ] {
         let is_open = |bundle: &Bundle| {
-            let found = losses(
-                &Snapshot::from_bundle(bundle),
-                std::slice::from_ref(&impact),
-            );
+            let mut snapshot = Snapshot::from_bundle(bundle);
+            let host = &mut snapshot.hosts[0];
+            host.inventory = host.info.clone().map(|_| Inventory::default());
+            let found = losses(&snapshot, std::slice::from_ref(&impact));
             found
                 .iter()
                 .any(|loss| loss.is_unknown && loss.kind == kind)
@@ -267,10 +311,9 @@ fn a_restart_names_what_would_not_come_back() {
     for (edit, kind) in cases {
         let mut snapshot = swarm();
         edit(&mut snapshot);
-        assert_eq!(
-            kinds(&snapshot, &[Impact::RestartEngine, Impact::StartContainers]),
-            [kind]
-        );
+        let mut found = kinds(&snapshot, &[Impact::RestartEngine, Impact::StartContainers]);
+        found.retain(|found| *found != LossKind::Stop);
+        assert_eq!(found, [kind]);
     }
 }
 

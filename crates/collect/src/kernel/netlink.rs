@@ -514,9 +514,8 @@ fn receive_answer<T: NetlinkDeserializable>(
     let malformed = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
     let mut answer = Vec::new();
     let mut is_consistent = true;
-    let mut datagram = Vec::with_capacity(*buffer_size);
+    let mut datagram = vec![0; *buffer_size];
     loop {
-        datagram.clear();
         // With `MSG_TRUNC`, the kernel returns the full size of a datagram even if the buffer was too small for it.
         let size = socket.recv(&mut datagram, libc::MSG_TRUNC)?;
         if size > datagram.len() {
@@ -524,7 +523,7 @@ fn receive_answer<T: NetlinkDeserializable>(
             return Ok(None);
         }
 
-        let mut rest = datagram.as_slice();
+        let mut rest = &datagram[..size];
         while !rest.is_empty() {
             let message = NetlinkMessage::<T>::deserialize(rest)
                 .map_err(|error| malformed(error.to_string()))?;

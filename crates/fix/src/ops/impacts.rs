@@ -10,7 +10,7 @@ use super::{Operation, module, service, sysctl};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::Result;
-use crate::restart;
+use crate::orphans;
 use crate::spec::ServiceSpec;
 use std::path::Path;
 use swarm_forecast::{Impact, ServiceUpdate, SpecEdit};
@@ -56,7 +56,7 @@ impl Operation {
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Engine(engine) => match engine.action {
                 Action::Reload => vec![Impact::ReloadEngine],
-                Action::Start => restart::impacts_of_start(context),
+                Action::Start => orphans::impacts_of_start(context),
                 Action::Restart | Action::Stop => vec![Impact::RestartEngine],
             },
 

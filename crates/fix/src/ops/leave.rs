@@ -1,12 +1,13 @@
 //! Leaving a swarm.
 
-use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, TASK_DATABASE, local_state};
+use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, local_state};
 use super::state_copy::{live_state_copy, plan_backup, restore};
 use super::{Change, Operation, PlannedOperations, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::stop_servers::{Scope, stop_servers};
+use crate::task_database::TASK_DATABASE;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -13,8 +13,6 @@ use std::time::Duration;
 pub(super) const DOCKER_STATE: &str = "docker-state.json";
 /// The certificate of the node, below the swarm state.
 pub(super) const CERTIFICATE: &str = "certificates/swarm-node.crt";
-/// A database that a worker's engine writes all the time, and creates if it is missing.
-pub(crate) const TASK_DATABASE: &str = "worker/tasks.db";
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The settings that the engine recorded when it created or joined its swarm. Null if there are none.

@@ -50,7 +50,6 @@ mod unversioned;
 pub(super) use address::is_held_by_other_host;
 pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
-pub(super) use membership::TASK_DATABASE;
 pub(super) use new_cluster::settle as settle_new_cluster;
 pub use planned::PlannedOperations;
 pub(super) use revival::RestorePlanner;

@@ -1,10 +1,11 @@
 //! Copying the swarm state beside a receipt, and restoring it from there in a rollback.
 
-use super::membership::{CERTIFICATE, DOCKER_STATE, TASK_DATABASE, local_state};
+use super::membership::{CERTIFICATE, DOCKER_STATE, local_state};
 use super::{Change, Operation, PlannedOperations, Reversal, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::Result;
+use crate::task_database::TASK_DATABASE;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};

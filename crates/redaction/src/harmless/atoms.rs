@@ -5,7 +5,6 @@
 use super::forms::{is_identifier, is_ordinary, runs};
 use super::kind::ValueKind;
 use super::{ATOM, Harmless, Syntax, is_variable};
-use crate::scan::floor_char_boundary;
 
 /// The limit for a template, or for a variable with its default.
 const MAX_ATOM_BYTES: usize = 400;
@@ -59,7 +58,7 @@ impl Harmless {
             return Some(Atom::unchanged(&text[..length]));
         }
 
-        let text = &text[..floor_char_boundary(text, MAX_ATOM_BYTES)];
+        let text = &text[..text.floor_char_boundary(MAX_ATOM_BYTES)];
         if let Some(template) = text.strip_prefix("{{") {
             let (inner, _) = template.split_once("}}")?;
             let is_harmless = !inner.contains('\n')

@@ -2,8 +2,8 @@
 
 use crate::names::is_secret;
 use crate::scan::{
-    Cursor, Quote, bare_end, bare_next_item, floor_char_boundary, is_name_char, name_before,
-    quoted_next_item, skip_while, value, word_value,
+    Cursor, Quote, bare_end, bare_next_item, is_name_char, name_before, quoted_next_item,
+    skip_while, value, word_value,
 };
 use std::ops::Range;
 
@@ -59,7 +59,7 @@ fn is_secret_variable(text: &str, range: Range<usize>, value: &str) -> bool {
 
 fn preceding_text(text: &str, pos: usize) -> &str {
     const REACH: usize = 400;
-    &text[floor_char_boundary(text, pos.saturating_sub(REACH))..pos]
+    &text[text.floor_char_boundary(pos.saturating_sub(REACH))..pos]
 }
 
 /// `user_NAME` in a login module of Kafka or ZooKeeper: its value is the password of that user.
@@ -297,7 +297,7 @@ fn ends_with_secret_attribute(text: &str) -> bool {
         return false;
     };
 
-    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_ATTRIBUTE_BYTES))..];
+    let near = &text[text.floor_char_boundary(text.len().saturating_sub(MAX_ATTRIBUTE_BYTES))..];
     let Some((rest, name)) = near.rsplit_once('"') else {
         return false;
     };

@@ -83,7 +83,7 @@ impl Engine {
                 .and_then(parse_api_version)
                 .map(|theirs| theirs.min(ours));
 
-            let client = build_client(transport.clone(), path_prefix(version))?;
+            let client = build_client(transport.clone(), version)?;
             Ok(Self {
                 transport,
                 client,
@@ -340,23 +340,26 @@ async fn send_request(
 #[error("{0}")]
 struct Unanswered(GapReason);
 
-/// Builds a bollard client that uses our transport. bollard leaves the API version out of the path, so `prefix` adds it.
-fn build_client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason> {
+/// Builds a bollard client that uses our transport. bollard adds the version to each path.
+fn build_client(
+    transport: Arc<Transport>,
+    version: Option<ApiVersion>,
+) -> Result<Docker, GapReason> {
+    let version = version.map_or(*API_DEFAULT_VERSION, |(major_version, minor_version)| {
+        bollard::ClientVersion {
+            major_version,
+            minor_version,
+        }
+    });
     let send = move |request: BollardRequest| {
         let transport = transport.clone();
-        let prefix = prefix.clone();
         async move {
-            let answer = transport.send(request, &prefix).await;
+            let answer = transport.send(request, "").await;
             answer.map_err(|why| io::Error::other(Unanswered(why)).into())
         }
     };
-    Docker::connect_with_custom_transport(
-        send,
-        Some("http://docker"),
-        CLIENT_TIMEOUT,
-        API_DEFAULT_VERSION,
-    )
-    .map_err(client_error_to_gap)
+    Docker::connect_with_custom_transport(send, Some("http://docker"), CLIENT_TIMEOUT, &version)
+        .map_err(client_error_to_gap)
 }
 
 fn client_error_to_gap(error: Error) -> GapReason {
