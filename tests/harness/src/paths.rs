@@ -14,9 +14,10 @@ pub fn checkout() -> &'static Path {
 /// The folder of the running test's profile, such as `target/debug`.
 pub fn build_folder() -> PathBuf {
     let test = std::env::current_exe().expect("cannot find the test program");
+    // Cargo puts it in build/PACKAGE/HASH/out.
     test.ancestors()
-        .nth(2)
-        .expect("the test program is not in deps/")
+        .nth(5)
+        .expect("the test program is not in Cargo's folder")
         .to_owned()
 }
 
