@@ -380,9 +380,7 @@ fn a_fix_and_its_safeguard_both_run_on_a_remote_manager() {
     lab.wait("the stale entry", Duration::from_secs(180), has_stale_entry)
         .unwrap();
 
-    let fix =
-        "swarm-doctor run swarm/node-down --all-nodes --via ssh --fix=disruptive --yes || true";
-    let output = worker.shell(fix, &[]).unwrap();
+    let output = crate::harm::decide(worker, "swarm/node-down --all-nodes --via ssh");
 
     assert!(output.contains("Fixed 1"), "{output}");
     let inspect = ["node", "inspect", "-f", "{{.Spec.Labels.db}}", "node2"];

@@ -184,7 +184,7 @@ fn a_restart_brings_back_the_key_the_containers_and_the_data() {
     expect_refusal(
         manager,
         with_key,
-        "this stops import, orders and wiki on node1",
+        "this stops import, orders, wiki on node1",
     );
     decide(manager, with_key, 0, "Fixed 1, 0 left");
     shell(manager, "docker exec wiki true; docker node ls");
@@ -472,7 +472,13 @@ fn dockerd_restarts_last_and_each_server_saves_first() {
         ),
     );
 
-    let state = || shell(manager, "docker ps -q; iptables -t nat -S | sort -u");
+    // Old engines have a rule for a container's connections to itself, which docker-proxy serves anyway.
+    let state = || {
+        shell(
+            manager,
+            "docker ps -q; iptables -t nat -S | grep -v '/32 .*MASQUERADE' | sort -u",
+        )
+    };
     let before = state();
     shell(manager, "iptables -t nat -F");
     expect(manager, UNATTENDED, 0, "Fixed 1");

@@ -354,9 +354,11 @@ fn a_killed_node_removal_is_completed_by_the_next_fix() {
         Ok(listed()?.contains("node2 Down"))
     })
     .unwrap();
+    let refusal = crate::harm::fix(node, "disruptive", "swarm/node-down");
+    let value = swarm_bench::printed_confirmation(&refusal).expect(&refusal);
     let said = killed_at(
         node,
-        "swarm/node-down --level disruptive",
+        &format!("swarm/node-down --confirm {value}"),
         "node-remove",
         0.0,
     );

@@ -270,7 +270,7 @@ fn all_nodes_come_up_in_another_subnet() {
                 type_steps(lab, &cause, false);
             } else {
                 let fix = format!(
-                    "printf 'y\\nq\\n' | script -qec 'swarm-doctor run --fix {}' /dev/null",
+                    "printf 'node1\\nq\\n' | script -qec 'swarm-doctor run --fix {}' /dev/null",
                     flags.join(" ")
                 );
                 assert!(

@@ -59,8 +59,7 @@ fn a_mistyped_password_is_asked_for_again() {
             session.sees("Value of DB_PASSWORD");
         }
         session.types(&format!("{password}\n"));
-        session.sees("Apply this fix on node1?");
-        session.types("y\n");
+        session.decides("api");
         while session.sees_one_of(&[verdict, "/q"]) != verdict {
             session.types("q\n");
         }
@@ -100,8 +99,7 @@ fn a_lost_connection_leaves_a_receipt_that_knows_of_the_stack_file() {
         "COLUMNS=300 swarm-doctor run --all-nodes --fix --timeout 10s --stack /srv/shop.yml",
     );
     session.sees("is read-only");
-    session.sees("Apply this fix");
-    session.types("y\n");
+    session.decides("8081");
     let is_applied = || {
         Ok(manager
             .docker(&["service", "inspect", "shop_web"])?

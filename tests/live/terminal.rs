@@ -77,6 +77,12 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Waits for the question of a decision, and types the name that it asks for.
+    pub(super) fn decides(&mut self, name: &str) {
+        self.sees(&format!("Type {name} to confirm"));
+        self.types(&format!("{name}\n"));
+    }
+
     pub(super) fn types(&mut self, keys: &str) {
         self.keys.write_all(keys.as_bytes()).unwrap();
         self.keys.flush().unwrap();
@@ -169,7 +175,7 @@ services:
         session.sees("Value of SMTP_HOST");
         session.types("localhost\n");
         session.sees("SMTP_HOST: (none)");
-        session.sees(QUESTION);
+        session.sees("Apply this fix");
         session
     };
     node.write_file("/srv/stack.yml", STACK).unwrap();
@@ -177,12 +183,12 @@ services:
 
     let mut late = answered();
     shell("docker service update -d --label-add team=mail shop_mail");
-    late.types("y\n");
+    late.decides("shop_mail");
     late.sees("was changed by another program");
     assert_eq!((late.exit_code(), file()), (Some(5), STACK.to_owned()));
 
     let mut yes = answered();
-    yes.types("y\n");
+    yes.decides("shop_mail");
     yes.sees("Fixed 1");
     yes.exit_code();
     assert_eq!(
@@ -294,8 +300,7 @@ fn a_hopeless_update_is_explained_and_ends_early() {
     node.shell(create, &[swarm_lab::IMAGE]).unwrap();
     let agree = || {
         let mut fix = Session::of(node, "service/unschedulable");
-        fix.sees(QUESTION);
-        fix.types("y\n");
+        fix.decides("second");
         fix.sees("Waiting for the new tasks of second");
         fix
     };

@@ -142,6 +142,7 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
         "/run/1.tar.zst",
         "--bundle",
         "/run/2.tar.zst",
+        "--fix=disruptive",
         "--emit-script",
         "/run/plan.sh",
     ];

@@ -8,8 +8,10 @@ use super::{Change, Hazard, Prediction, examined_host, meta};
 use swarm_facts::inventory::TaskContainer;
 use swarm_facts::service::{Mount, Task};
 use swarm_facts::swarm::Node;
-use swarm_facts::{Gap, GapReason, NodeName, TaskState};
-use swarm_forecast::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site, fates};
+use swarm_facts::{Gap, GapReason, NodeName};
+use swarm_forecast::{
+    Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site, fates, has_program,
+};
 use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target,
@@ -73,10 +75,9 @@ fn report_holdings(
                 remedy!("what-if/copy-files", &node.name, name).with_commands(loss.commands),
                 Severity::Error,
             ),
-            // A cache may lose its keys, and a server with a volume saves them when it is stopped.
             LossKind::Memory => (
                 remedy!("what-if/save-memory", &node.name, name),
-                Severity::Warning,
+                severity_for_memory(name, ctx),
             ),
             _ => continue,
         };
@@ -86,6 +87,19 @@ fn report_holdings(
             .remedy(remedy);
     }
     Ok(())
+}
+
+/// A store with a writable mount saves its data when it is stopped.
+fn severity_for_memory(name: &str, ctx: &CheckContext<'_>) -> Severity {
+    let mut mounts = ctx
+        .service_named(name)
+        .into_iter()
+        .flat_map(|service| &service.mounts);
+    if mounts.any(|mount| !mount.read_only && mount.kind != "tmpfs") {
+        Severity::Warning
+    } else {
+        Severity::Error
+    }
 }
 
 /// Fails if the change stops a task whose container was not seen.
@@ -102,8 +116,7 @@ pub(super) fn ensure_tasks_seen(
     let fates = fates(&outlook);
     let mut stopped = fates.iter().flat_map(|fate| &fate.stopped);
     let is_unseen = |task: &&Task| {
-        task.state == TaskState::Running
-            && container(task, node, ctx).is_none_or(|seen| seen.own_files.is_none())
+        has_program(task) && container(task, node, ctx).is_none_or(|seen| seen.own_files.is_none())
     };
     if !stopped.any(is_unseen) {
         return Ok(());

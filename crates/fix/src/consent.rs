@@ -91,7 +91,7 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
         Step::SetSysctl { key: name, .. } | Step::LoadModule { module: name, .. } => {
             assuming(&format!("nothing relies on the present state of {name}"))
         }
-        Step::StartEngine { .. } => for_engine_start(situation.host_of(step), assuming),
+        Step::StartEngine { .. } => for_engine_start(step, situation, assuming),
         Step::UpdateService {
             service, changes, ..
         } => for_update(service, changes, situation),
@@ -189,19 +189,35 @@ fn for_option(
     }
 }
 
-fn for_engine_start(host: Option<&Host>, assuming: impl Fn(&str) -> Consent) -> Consent {
+/// A start is restoring only if the plan removes the error that has blocked it, and the node's state is where dockerd looks.
+fn for_engine_start(
+    step: &Step,
+    situation: &Situation<'_>,
+    assuming: impl Fn(&str) -> Consent,
+) -> Consent {
+    let host = situation.host_of(step);
     let engine = host.and_then(|host| host.engine.peek());
     if engine.is_some_and(|engine| engine.running().is_some()) {
-        Consent::Proven
-    } else if host
-        .and_then(|host| host.log.peek())
-        .is_some_and(log_shows_failed_engine)
-    {
-        Consent::Restoring
-    } else {
+        return Consent::Proven;
+    }
+
+    let removes_error = situation.steps.iter().any(|step| {
+        matches!(
+            step,
+            Step::EditJson { .. } | Step::RepairJson { .. } | Step::RemoveLiveRestoreFlag { .. }
+        )
+    });
+    let log = host.and_then(|host| host.log.peek());
+    if !removes_error || !log.is_some_and(log_shows_failed_engine) {
         assuming(
             "nobody has stopped dockerd on purpose, as to restore a volume or to move its data",
         )
+    } else if host.and_then(Host::own_id).is_none() {
+        assuming(
+            "dockerd finds its data. No state of a swarm was seen in its data root, so it may start empty",
+        )
+    } else {
+        Consent::Restoring
     }
 }
 
@@ -250,7 +266,7 @@ fn for_update(service: &str, changes: &[ServiceChange], situation: &Situation<'_
 
 fn is_given_by_facts(change: &ServiceChange, service: &str, ctx: &CheckContext<'_>) -> bool {
     match change {
-        ServiceChange::Force | ServiceChange::StopFirst => true,
+        ServiceChange::Force => true,
         // Stored data may be filed under the hostname.
         ServiceChange::Hostname(_) => ctx
             .service_named(service)

@@ -13,7 +13,7 @@ use crate::ops::PlannedOperations;
 use crate::permission::DIGEST_MARK;
 use serde::{Deserialize, Serialize};
 use swarm_facts::{NodeName, Snapshot};
-use swarm_forecast::{Forecast, Loss, LossKind, Site};
+use swarm_forecast::{Forecast, Loss, LossKind, Pin, Site};
 use swarm_model::{CheckContext, shell_quote};
 use swarm_options::Level;
 
@@ -159,6 +159,16 @@ impl PlanForecast {
     /// Leaves out the losses of a kind that the user has accepted in other words.
     pub(crate) fn without(mut self, kind: LossKind) -> Self {
         self.forecast.losses.retain(|loss| loss.kind != kind);
+        self
+    }
+
+    /// Leaves out the doubt where the data of these services is. Swarm soon forgets the task that has shown it, if later ones crash.
+    pub(crate) fn trusting<'p>(mut self, pins: impl IntoIterator<Item = &'p Pin>) -> Self {
+        for pin in pins {
+            self.forecast.losses.retain(|loss| {
+                !(loss.is_unknown && loss.kind == LossKind::LocalData && loss.object == pin.service)
+            });
+        }
         self
     }
 

@@ -3,7 +3,7 @@
 //! The managers have replaced the tasks of such a node, which knows nothing of that. Its old tasks go on serving until it is back.
 
 use super::data::{pin_constraint, task_containers};
-use super::memory::{holds_memory_store, is_memory_store};
+use super::memory::{holds_memory_store, may_be_server};
 use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
@@ -12,8 +12,6 @@ use swarm_facts::swarm::{MANAGER_PORT, NodeState};
 use swarm_model::ServiceChange;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::LocalData;
-
-const MEMORY: &str = "data in memory";
 
 pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     let reconnects = |impact: &Impact| match impact {
@@ -53,9 +51,9 @@ fn lost_with_container(task: &TaskContainer, site: &Site<'_>) -> Option<String> 
     let file = anonymous
         .map(|mount| &mount.target)
         .or_else(|| task.own_files.as_ref()?.first());
-    let is_store = holds_memory_store(task, site.host?);
+    let has_memory = holds_memory_store(task, site.host?) || may_be_server(task, site.host?);
     file.cloned()
-        .or_else(|| is_store.then(|| MEMORY.to_owned()))
+        .or_else(|| has_memory.then(|| "what is only in its memory".to_owned()))
 }
 
 fn left_by_container(task: &TaskContainer) -> Option<String> {
@@ -105,15 +103,12 @@ fn replaced(
                 &site,
             )?
         }
-        None if is_memory_store(service) => MEMORY.to_owned(),
-        // Replicas stand in for each other, so only a single task can be the one place of a file.
-        None if service.replicas == Some(1) => {
+        None => {
             let summary = format!(
-                "{event}. It may hold files outside its volumes. Add --all-nodes to look there"
+                "{event}. It may hold data in memory or outside its volumes. Add --all-nodes to look there"
             );
             return Some(Loss::unknown(LossKind::ReplacedTask, name, summary));
         }
-        None => return None,
     };
     Some(Loss::new(
         LossKind::ReplacedTask,

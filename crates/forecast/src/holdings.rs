@@ -1,12 +1,12 @@
 //! Lists what a plan stops, and what that holds outside its volumes: memory, files in its own layer, and work that runs again.
 
-use super::data::{runs_steadily, task_containers};
-use super::memory::{holds_memory_store, is_memory_store};
+use super::data::task_containers;
+use super::memory::{holds_memory_store, is_memory_store, may_be_server};
 use super::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site};
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::inventory::TaskContainer;
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 
@@ -27,11 +27,7 @@ pub(crate) fn add_losses(
         let Some(service) = outlook.present_service(&fate.service.name) else {
             continue;
         };
-        for task in fate
-            .stopped
-            .iter()
-            .filter(|task| task.state == TaskState::Running)
-        {
+        for task in fate.stopped.iter().filter(|task| has_program(task)) {
             add_stopped_task(task, service, outlook, forecast);
         }
     }
@@ -43,6 +39,19 @@ pub(crate) fn add_losses(
     for (site, impact) in outlook.plan {
         forecast.add_all(stopped_beside_engine(impact, site));
     }
+}
+
+/// Whether the program of the task runs. That of a starting task does, although its health check has not passed yet.
+pub fn has_program(task: &Task) -> bool {
+    task.state == TaskState::Running
+        || (task.state == TaskState::Starting && task.container.is_some())
+}
+
+/// Such a task loses by itself what it holds. One that has outlived a later task is not among those that crash.
+fn keeps_crashing(task: &Task, service: &Service, outlook: &SimulatedState<'_>) -> bool {
+    let is_outlived =
+        |other: &Task| other.state == TaskState::Failed && other.created > task.created;
+    outlook.ctx.state_of(service).is_crashing() && !outlook.ctx.tasks_of(service).any(is_outlived)
 }
 
 fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
@@ -121,8 +130,7 @@ fn add_stopped_task(
     };
     let site = Site::of_node(node, outlook.ctx);
     let name = &service.name;
-    // A task that keeps crashing loses all this by itself.
-    if !runs_steadily(service, outlook) {
+    if keeps_crashing(task, service, outlook) {
         return;
     }
 
@@ -140,6 +148,18 @@ fn add_stopped_task(
         forecast.add(Loss::new(LossKind::Memory, name, summary));
     }
 
+    // If all tasks of the node stop, one loss lists them.
+    let stops_alone = outlook
+        .emptied_sites()
+        .iter()
+        .all(|other| other.name != site.name);
+    if let Some((container, host)) = container.zip(site.host)
+        && stops_alone
+        && !is_store
+    {
+        forecast.add_all(interrupted(service, may_be_server(container, host)));
+    }
+
     if let Some(container) = container {
         forecast.add_all(own_files(container, &site));
         forecast.add_all(changed_file(name, container.newer_file.as_ref(), &site));
@@ -150,6 +170,18 @@ fn add_stopped_task(
         );
         forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary));
     }
+}
+
+/// Swarm may start a task under the policy `any` again at any time, so a client with that policy has nothing to lose.
+fn interrupted(service: &Service, is_server: bool) -> Option<Loss> {
+    let name = &service.name;
+    if is_server {
+        let summary =
+            format!("this stops {name}, which may be serving. What is only in its memory is lost");
+        return Some(Loss::new(LossKind::Stop, name, summary));
+    }
+    let summary = format!("{name} may be in the middle of work that a new task does again");
+    (service.restart != RestartCondition::Any).then(|| Loss::new(LossKind::Rerun, name, summary))
 }
 
 fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {

@@ -42,6 +42,7 @@ mod unread;
 mod workloads;
 
 pub use control::Votes;
+pub use holdings::has_program;
 pub use impact::{Impact, Site, StrandedData};
 pub use loss::{Loss, LossKind, Pin, Prevention};
 pub use published_ports::denied_ports;

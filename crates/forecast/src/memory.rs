@@ -1,16 +1,15 @@
-//! Recognizes the servers whose data is in memory. They save it only if they are set up to, and are given the time.
+//! Recognizes the tasks that may have data in memory: any server, and above all the stores that are built that way.
 
 use swarm_facts::Host;
 use swarm_facts::inventory::TaskContainer;
 use swarm_facts::service::{Service, base_name};
 
 /// How the names of their images and programs begin.
-const STORES: [&str; 11] = [
+const STORES: [&str; 10] = [
     "activemq",
     "dragonfly",
     "hazelcast",
     "keydb",
-    "memcached",
     "mosquitto",
     "nats",
     "rabbitmq",
@@ -28,9 +27,17 @@ fn is_store(name: &str) -> bool {
 
 fn runs_store<'a>(image: &str, command: impl IntoIterator<Item = &'a String>) -> bool {
     let words = command.into_iter().flat_map(|line| line.split_whitespace());
-    let mut programs = words.filter(|word| !word.contains([':', '=']));
-    is_store(base_name(image))
-        || programs.any(|program| program.ends_with("-server") && is_store(base_name(program)))
+    let programs = Vec::from_iter(
+        words
+            .filter(|word| !word.contains([':', '=']))
+            .map(base_name),
+    );
+    let runs_server = programs
+        .iter()
+        .any(|name| name.ends_with("-server") && is_store(name));
+    // The image of a server is also used for its client.
+    let runs_client = programs.iter().any(|name| name.ends_with("-cli"));
+    runs_server || (is_store(base_name(image)) && !runs_client)
 }
 
 pub(crate) fn is_memory_store(service: &Service) -> bool {
@@ -43,6 +50,17 @@ pub(crate) fn holds_memory_store(task: &TaskContainer, host: &Host) -> bool {
     container.is_some_and(|container| runs_store(&container.image, &container.command))
 }
 
+/// Whether others can connect to the task, so that it may hold what they have sent. If its sockets were not read, it may.
+pub(crate) fn may_be_server(task: &TaskContainer, host: &Host) -> bool {
+    let mut containers = host.containers.items().iter();
+    let container = containers.find(|container| container.id == task.id);
+    let netns = container.and_then(|container| container.netns.peek());
+    netns.is_none_or(|netns| {
+        let mut listeners = netns.listeners.iter();
+        listeners.any(|listener| !listener.addr.to_canonical().is_loopback())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::runs_store;
@@ -52,6 +70,7 @@ mod tests {
         for (image, command, expected) in [
             ("bitnami/redis-cluster:7", "", true),
             ("shop:1", "sh -c /usr/bin/valkey-server --save 1", true),
+            ("redis:7", "sh -c while redis-cli ping", false),
             ("oliver006/redis_exporter", "", false),
             (
                 "shop:1",

@@ -5,10 +5,12 @@
 use super::packets::{is_uplink, sample_packet};
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use std::collections::BTreeSet;
-use swarm_facts::firewall::{Direction, Outcome, Packet, evaluate};
+use std::net::IpAddr;
+use swarm_facts::firewall::{Direction, Field, Outcome, Packet, evaluate};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
 use swarm_model::firewall::engine_rules::{has_bridge_table, jumps};
+use swarm_model::firewall::policy::banned_addresses;
 use swarm_model::links::local_addresses::{OUTSIDE, routable_address};
 use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::phrase::join_names;
@@ -49,7 +51,7 @@ fn reopened_ports(site: &Site<'_>, ctx: &CheckContext<'_>) -> Result<Option<Loss
     Ok((!ports.is_empty()).then(|| Loss::new(LossKind::Opening, &site.name, summary)))
 }
 
-/// The published ports of a host that its own firewall closes to strangers, such as `6379/tcp of cache`. With a `service`,
+/// The published ports of a host that its own firewall closes to strangers or to a banned address, such as `6379/tcp of cache`. With a `service`,
 /// only the ports of that one count.
 ///
 /// # Errors
@@ -77,17 +79,18 @@ pub fn denied_ports(
         .tables
         .retain(|table| table.name != "nat" && !table.name.starts_with("docker"));
 
+    let mut senders = banned_addresses(&rules, &Field::Source);
+    senders.retain(IpAddr::is_ipv4);
+    senders.insert(OUTSIDE);
+
     let mut samples = Vec::new();
-    for interface in host
-        .interfaces
-        .get()?
-        .iter()
-        .filter(|interface| is_uplink(interface))
-    {
-        let local = routable_address(interface).filter(|local| local.addr.is_ipv4());
-        samples.extend(
-            local.map(|local| sample_packet(Direction::In, interface, OUTSIDE, local.addr)),
-        );
+    let interfaces = host.interfaces.get()?.iter();
+    for interface in interfaces.filter(|interface| is_uplink(interface)) {
+        let Some(local) = routable_address(interface).filter(|local| local.addr.is_ipv4()) else {
+            continue;
+        };
+        let from = |sender: &IpAddr| sample_packet(Direction::In, interface, *sender, local.addr);
+        samples.extend(senders.iter().map(from));
     }
     ports.retain(|&(port, protocol, _)| {
         samples.iter().any(|sample| {

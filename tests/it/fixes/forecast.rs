@@ -85,7 +85,7 @@ fn a_stateless_swarm_loses_nothing() {
     );
 }
 
-/// The swarm, whose examined node has a container with these files for each task.
+/// The swarm, whose examined node has a container with these files and no open port for each task.
 fn with_own_files(files: Option<&[&str]>) -> Snapshot {
     let mut snapshot = swarm();
     let service = database(&mut snapshot).id.clone();
@@ -102,6 +102,9 @@ fn with_own_files(files: Option<&[&str]>) -> Snapshot {
         });
     let containers = containers.collect();
     seen(&mut snapshot.hosts[0].inventory).tasks = containers;
+    for container in seen(&mut snapshot.hosts[0].containers) {
+        seen(&mut container.netns).listeners.clear();
+    }
     snapshot
 }
 
@@ -113,9 +116,16 @@ fn a_restart_of_dockerd_names_each_task_that_it_stops() {
 }
 
 #[test]
-fn a_replaced_task_loses_its_own_files_and_its_memory() {
+fn a_replaced_task_loses_its_files_its_memory_and_its_work() {
     let replace = [update(ServiceChange::Force)];
-    assert_eq!(kinds(&with_own_files(Some(&[])), &replace), []);
+    let mut server = with_own_files(Some(&[]));
+    seen(&mut server.hosts[0].containers).clear();
+    assert_eq!(kinds(&server, &replace), [LossKind::Stop]);
+
+    let mut client = with_own_files(Some(&[]));
+    assert_eq!(kinds(&client, &replace), []);
+    database(&mut client).restart = RestartCondition::OnFailure;
+    assert_eq!(kinds(&client, &replace), [LossKind::Rerun]);
 
     let written = losses(&with_own_files(Some(&["/app/data.sqlite"])), &replace);
     assert!(written[0].kind == LossKind::OwnFiles && !written[0].is_unknown);

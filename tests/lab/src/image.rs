@@ -172,7 +172,15 @@ impl Lab {
             .split_whitespace()
             .filter(|word| word.starts_with('/'))
         {
-            let place = stage.join(library.trim_start_matches('/'));
+            // The image has no ld.so.conf, so a library in a folder such as /opt would not be found.
+            let place = match library.strip_prefix("/lib") {
+                Some(_) => stage.join(&library[1..]),
+                None => stage.join("lib").join(
+                    Path::new(library)
+                        .file_name()
+                        .context("a library has no name")?,
+                ),
+            };
             fs::create_dir_all(place.parent().context("a library has no directory")?)?;
             fs::copy(library, place)?;
         }

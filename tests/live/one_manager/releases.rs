@@ -48,6 +48,7 @@ fn receipts_block_no_fix_and_are_undone() {
     };
     for set in sets() {
         copy(&set.join("host"), "", node);
+        restore_added_rule(&set, node);
         for (fault, receipt) in FAULTS.iter().zip(receipts(&set)) {
             // As a script calls it: without a terminal, and without --yes.
             for said in ["Undone:", "is rolled back already"] {
@@ -88,6 +89,17 @@ fn receipts(set: &Path) -> [String; FAULTS.len()] {
             .unwrap()
     };
     FAULTS.map(|fault| (*of(fault.check)).to_owned())
+}
+
+/// A set has no firewall. If its fix has put a rule in front of the fault, the node needs both.
+fn restore_added_rule(set: &Path, node: &Node) {
+    let journal = set.join("host").join(RECEIPTS).join(&receipts(set)[1]);
+    let journal = fs::read_to_string(journal.join("journal")).unwrap_or_default();
+    let rule = "iptables -I OUTPUT -d 192.0.2.0/24 -p udp --dport 4789 -j ACCEPT";
+    if journal.contains(rule) {
+        node.shell(&format!("{}; {rule}", FAULTS[1].make), &[])
+            .unwrap();
+    }
 }
 
 fn copy(from: &Path, to: &str, node: &Node) {

@@ -160,21 +160,7 @@ fn remedies_change_only_the_port(node: &Node, report: &Value) {
         .unwrap();
     }
     assert_eq!(inspect(), before.replacen("5433", "5432", 2));
-    let fix = [
-        "swarm-doctor",
-        "fix",
-        finding("fixed")["check"].as_str().unwrap(),
-        "--yes",
-        "--level",
-        "disruptive",
-    ];
-    let fixed = node
-        .command(&fix)
-        .unwrap()
-        .timeout(Duration::from_secs(300))
-        .run()
-        .unwrap();
-    let said = fixed.stdout + &fixed.stderr;
+    let said = crate::harm::decide(node, finding("fixed")["check"].as_str().unwrap());
     assert_eq!(inspect(), before.replace("5433", "5432"), "{said}");
     assert!(!said.contains("tulip"), "{said}");
 }

@@ -81,7 +81,8 @@ impl MissingRules<'_> {
             for subnet in network.cidrs().filter(|subnet| subnet.addr.is_ipv4()) {
                 if !has_source_nat(&subnet, bridge, self.rules) {
                     let source = format!("{}/{}", subnet.network(), subnet.prefix);
-                    self.insert(
+                    // Somebody's rule for a single destination stays in front.
+                    self.append(
                         "POSTROUTING",
                         &format!("-s {source} ! -o {bridge} -j MASQUERADE"),
                     );

@@ -54,6 +54,8 @@ fn may_match(table: &Table, rule: &Rule, subnet: &Address, bridge: &str) -> bool
                 .any(|value| may_cover(value, subnet)),
             // A rule that matches only packets into the bridge is for connections from the node itself, so it does not count.
             Field::OutInterface => condition.values.iter().any(|name| name != bridge),
+            // A rule for some destinations leaves all others without NAT.
+            Field::Destination => condition.values.iter().any(|value| value.ends_with("/0")),
             _ => true,
         })
 }

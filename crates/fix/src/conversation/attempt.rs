@@ -108,7 +108,9 @@ impl Conversation<'_> {
         // With `--yes` there was no wait for an answer, so the forecast is still fresh.
         if !self.session.permission.yes {
             facts = self.session.survey(self.context).await?;
-            clearance = clearance.renew(PlanForecast::of_jobs(&proposal.jobs, &facts))?;
+            let pins = proposal.jobs.iter().flat_map(|job| &job.work.pins);
+            let later = PlanForecast::of_jobs(&proposal.jobs, &facts).trusting(pins);
+            clearance = clearance.renew(later)?;
         }
 
         let changed_services = proposal

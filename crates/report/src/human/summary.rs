@@ -187,6 +187,9 @@ pub(super) fn write_first_step(
     for loss in remedy.losses_of_main_steps() {
         crate::loss(writer, 0, &loss.to_string(), &loss.commands)?;
     }
+    if let swarm_model::remedy::Basis::Guess { doubt, .. } = &remedy.basis {
+        crate::loss(writer, 0, &format!("Your decision: {doubt}."), &[])?;
+    }
 
     let mut notes = Vec::from_iter(crate::parts::remedy::first_step_label(remedy));
     if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {

@@ -35,9 +35,10 @@ const CACHE_FOLDERS: [&str; 4] = [".cache", ".npm", "__pycache__", "node-compile
 const RUN_TIME_ENDINGS: [&str; 8] = [
     ".lock", ".log", ".pid", ".pyc", ".sock", ".swp", ".tmp", "_history",
 ];
-/// In these folders, only a database counts.
+/// In these folders, only a database or a large file counts.
 const TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
 const DATABASE_ENDINGS: [&str; 5] = [".aof", ".db", ".rdb", ".sqlite", ".sqlite3"];
+const LARGE_BYTES: u64 = 1 << 20;
 
 /// `None` if the layer cannot be read, as with a storage driver other than overlay.
 pub(super) async fn find_own_files(
@@ -96,7 +97,10 @@ fn find_written(top: &Path, inside: &Path, since: Timestamp) -> Option<Vec<Strin
             let Ok(file) = entry.metadata() else { continue };
             if file.is_dir() && !is_run_time_folder(&path) {
                 folders.push_back((entry.path(), path));
-            } else if file.is_file() && has_changed_since(&file, since) && may_be_data(&path) {
+            } else if file.is_file()
+                && has_changed_since(&file, since)
+                && may_be_data(&path, file.len())
+            {
                 written.push(path);
             }
         }
@@ -119,11 +123,11 @@ fn is_run_time_folder(path: &Path) -> bool {
         || CACHE_FOLDERS.iter().any(|name| path.ends_with(name))
 }
 
-fn may_be_data(file: &Path) -> bool {
+fn may_be_data(file: &Path, bytes: u64) -> bool {
     let name = file.to_string_lossy();
     let ends_with = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
     if TEMPORARY_FOLDERS.iter().any(|top| file.starts_with(top)) {
-        ends_with(&DATABASE_ENDINGS)
+        ends_with(&DATABASE_ENDINGS) || bytes >= LARGE_BYTES
     } else {
         !ends_with(&RUN_TIME_ENDINGS)
     }
@@ -164,5 +168,6 @@ mod tests {
         ]);
         assert_eq!(find(-1), ["/app/data.sqlite", "/tmp/a.db", "/srv/uploads/"]);
         assert_eq!(find(1), [""; 0]);
+        assert!(may_be_data(Path::new("/tmp/kafka-logs/0.log"), LARGE_BYTES));
     }
 }
