@@ -1,7 +1,6 @@
 //! On servers: a fix outlasts a reboot.
 
 use super::doctor::run;
-use super::harm::fix;
 use super::needs_a_lab;
 use std::time::Duration;
 use swarm_lab::{Lab, Node};
@@ -44,7 +43,7 @@ fn a_second_address_outlasts_a_reboot() {
             .contains("ip route prepend"))
     };
     lab.wait("the stale address", LIMIT, is_found).unwrap();
-    let said = fix(manager, "disruptive", "");
+    let said = crate::harm::decide(manager, "");
     assert!(
         said.contains("Fixed: ") && !said.contains("only for now"),
         "{said}"

@@ -50,8 +50,8 @@ says 'failed: auth=planted-log-auth'
 const DAEMON_JSON: &str = r#"{
   "live-restore": true,
   "proxies": { "http-proxy": "http://user:planted-proxy@proxy.example.com:3128" },
-  "log-opts": { "splunk-token": "planted-splunk", "labels": "mysql -pplanted-daemon-mysql" },
-  "_comment": "SWMTKN-1-aaa-planted-daemon"
+  "log-opts": { "splunk-token": "planted-hec", "labels": "mysql -pplanted-daemon-mysql" },
+  "unknown": "SWMTKN-1-aaa-planted-daemon"
 }
 "#;
 

@@ -2,10 +2,10 @@
 //!
 //! This goes by what a change is. The forecast goes by what it costs, and any loss or unknown there makes it a decision too.
 
-use std::net::IpAddr;
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::{Host, only};
 use swarm_forecast::{Loss, LossKind, denied_ports};
+use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Basis;
 use swarm_model::{
@@ -59,7 +59,9 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
     let node = step.target();
     let assuming = |intent: &str| decision(node, format!("the fix assumes that {intent}"));
     match step {
-        Step::ChangeFirewall { changes, .. } => for_firewall(changes, assuming),
+        Step::ChangeFirewall { changes, .. } => {
+            for_firewall(changes, situation.host_of(step), assuming)
+        }
         Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
         // The forecast says what else a reload activates.
         Step::RemoveLiveRestoreFlag { .. } | Step::ReloadEngine { .. } => Consent::Proven,
@@ -70,6 +72,13 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
                 .into(),
         ),
 
+        Step::AddAddress {
+            addr,
+            as_source: true,
+            ..
+        } => assuming(&format!(
+            "no other host expects the present address of {node}, whose packets will come from {addr}"
+        )),
         Step::RepairJson { .. }
         | Step::AddAddress { .. }
         | Step::CreateGatewayBridge { .. }
@@ -145,10 +154,19 @@ impl<'a> Situation<'a> {
 }
 
 /// The forecast says whether a rule for the swarm lets in more than its nodes, or a node that was shut out.
-fn for_firewall(changes: &[FirewallChange], assuming: impl Fn(&str) -> Consent) -> Consent {
+fn for_firewall(
+    changes: &[FirewallChange],
+    host: Option<&Host>,
+    assuming: impl Fn(&str) -> Consent,
+) -> Consent {
     let mut consent = Consent::Proven;
     for change in changes {
         match change.purpose() {
+            FirewallPurpose::SwarmPort if host.is_some_and(may_have_left) => {
+                return assuming(
+                    "a machine whose engine does not answer is still a node of the swarm",
+                );
+            }
             FirewallPurpose::SwarmPort => {}
             FirewallPurpose::EngineNat => consent = Consent::Restoring,
             FirewallPurpose::ContainerTraffic => {
@@ -159,6 +177,12 @@ fn for_firewall(changes: &[FirewallChange], assuming: impl Fn(&str) -> Consent) 
         }
     }
     consent
+}
+
+/// A machine that has left the swarm stays in the node list, and refuses the gossip port.
+fn may_have_left(host: &Host) -> bool {
+    let probes = host.probes.peek().map_or(&[][..], Vec::as_slice);
+    probes_by_peer(probes).iter().any(Reach::looks_stopped)
 }
 
 /// A rejected value gets the one form that dockerd accepts. A new key for it is a guess.
@@ -227,12 +251,19 @@ fn for_bind_address(step: &Step, situation: &Situation<'_>) -> Consent {
     let Some(service) = repairs.iter().find_map(Repair::service) else {
         return for_instruction(step);
     };
-    for host in &situation.ctx.snapshot.hosts {
+    let snapshot = situation.ctx.snapshot;
+    if snapshot.nodes.items().len() > snapshot.hosts.len() {
+        let summary = format!(
+            "the firewall of a node that was not examined may be meant to close the published ports of {service}"
+        );
+        return decision(service, summary);
+    }
+    for host in &snapshot.hosts {
         let node = &host.name;
         let summary = match denied_ports(host, Some(service), situation.ctx) {
             Ok(ports) if ports.is_empty() => continue,
             Ok(ports) => format!(
-                "strangers may then reach {} on {node}. Its firewall denies that, but Docker's rules come first",
+                "callers that the firewall of {node} keeps out may then reach {}, because Docker's rules come first",
                 join_names(&ports)
             ),
             Err(gap) => format!(
@@ -271,22 +302,8 @@ fn is_given_by_facts(change: &ServiceChange, service: &str, ctx: &CheckContext<'
         ServiceChange::Hostname(_) => ctx
             .service_named(service)
             .is_some_and(|service| service.mounts.iter().all(|mount| mount.read_only)),
-        ServiceChange::HostEntryGone { addr, .. } => {
-            addr.parse().is_ok_and(|addr| is_in_overlay(addr, ctx))
-        }
         _ => false,
     }
-}
-
-/// Swarm hands out the addresses of an overlay network, so an entry with one goes stale. Any other entry may be meant.
-fn is_in_overlay(addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
-    let networks = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .flat_map(|host| host.networks.items());
-    let mut overlays = networks.filter(|network| network.driver == "overlay");
-    overlays.any(|network| network.subnet_of(addr).is_some())
 }
 
 /// A check leaves a step to a person if the facts do not prove it.

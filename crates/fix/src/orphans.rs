@@ -17,43 +17,76 @@ pub(crate) struct Orphan {
     pub(crate) is_auto_removed: bool,
 }
 
-/// The oldest comes first.
-pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
-    let read_json = |path: &Path| {
-        let content = context.system.read(path).ok().flatten().unwrap_or_default();
-        serde_json::from_slice::<Value>(&content).unwrap_or_default()
-    };
-    let folder = data_root(&present_options(context)).join("containers");
+/// A container as dockerd has stored it.
+struct Stored {
+    id: String,
+    config: Value,
+    host_config: Value,
+}
 
-    let mut running = Vec::new();
-    for id in context.system.list(&folder)? {
-        let container = read_json(&folder.join(&id).join("config.v2.json"));
-        let state = &container["State"];
-        let service = container["Config"]["Labels"]["com.docker.swarm.service.name"].as_str();
+impl Stored {
+    /// The oldest comes first.
+    fn all(context: &FixContext<'_>) -> Result<Vec<Self>> {
+        let folder = data_root(&present_options(context)).join("containers");
+        let read_json = |id: &str, file: &str| {
+            let content = context.system.read(&folder.join(id).join(file));
+            serde_json::from_slice(&content.ok().flatten().unwrap_or_default()).unwrap_or_default()
+        };
+        let read = |id: String| Self {
+            config: read_json(&id, "config.v2.json"),
+            host_config: read_json(&id, "hostconfig.json"),
+            id,
+        };
+        let mut all = Vec::from_iter(context.system.list(&folder)?.into_iter().map(read));
+        all.sort_by_cached_key(|container| text(&container.config["Created"]).to_owned());
+        Ok(all)
+    }
+
+    fn service(&self) -> Option<&str> {
+        self.config["Config"]["Labels"]["com.docker.swarm.service.name"].as_str()
+    }
+
+    fn name(&self) -> String {
+        let own = text(&self.config["Name"]).trim_start_matches('/');
+        self.service().unwrap_or(own).to_owned()
+    }
+
+    fn is_alive(&self, context: &FixContext<'_>) -> bool {
+        let state = &self.config["State"];
         // After a boot the file is outdated, and another process may have the number.
         let cgroups = context
             .system
             .read(Path::new(&format!("/proc/{}/cgroup", state["Pid"])));
-        let is_alive =
-            String::from_utf8_lossy(&cgroups.ok().flatten().unwrap_or_default()).contains(&id);
-        if state["Running"] == true && is_alive {
-            let host_config = read_json(&folder.join(&id).join("hostconfig.json"));
-            let orphan = Orphan {
-                id,
-                name: service
-                    .unwrap_or(text(&container["Name"]).trim_start_matches('/'))
-                    .to_owned(),
-                is_task: service.is_some(),
-                is_auto_removed: host_config["AutoRemove"] == true,
-            };
-            running.push((text(&container["Created"]).to_owned(), orphan));
-        }
+        let cgroups = cgroups.ok().flatten().unwrap_or_default();
+        state["Running"] == true && String::from_utf8_lossy(&cgroups).contains(&self.id)
     }
-    running.sort_by(|(one, _), (other, _)| one.cmp(other));
-    Ok(running.into_iter().map(|(_, orphan)| orphan).collect())
+
+    /// Only the policy `unless-stopped` remembers a stop by hand.
+    fn starts_against_will(&self) -> bool {
+        let starts = match text(&self.host_config["RestartPolicy"]["Name"]) {
+            "always" => true,
+            "on-failure" => self.config["State"]["ExitCode"] != 0,
+            _ => false,
+        };
+        starts && self.config["HasBeenManuallyStopped"] == true
+    }
 }
 
-/// A dockerd that starts stops the containers that have outlived the last one.
+/// The oldest comes first.
+pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
+    let alive = Stored::all(context)?
+        .into_iter()
+        .filter(|container| container.is_alive(context));
+    let orphan = |container: Stored| Orphan {
+        name: container.name(),
+        is_task: container.service().is_some(),
+        is_auto_removed: container.host_config["AutoRemove"] == true,
+        id: container.id,
+    };
+    Ok(alive.map(orphan).collect())
+}
+
+/// A dockerd that starts stops the containers that have outlived the last one, and starts some that somebody has stopped.
 pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
     let mut impacts = vec![Impact::Configure];
     if context.system.engine_pid().is_some() {
@@ -68,5 +101,10 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
             "the start of dockerd may stop containers that still run ({error})"
         ))),
     }
+    let stored = Stored::all(context).unwrap_or_default();
+    let woken = stored
+        .iter()
+        .filter(|container| container.starts_against_will());
+    impacts.extend(woken.map(|container| Impact::WakeContainer(container.name())));
     impacts
 }

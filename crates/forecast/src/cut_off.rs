@@ -3,7 +3,6 @@
 //! The managers have replaced the tasks of such a node, which knows nothing of that. Its old tasks go on serving until it is back.
 
 use super::data::{pin_constraint, task_containers};
-use super::memory::{holds_memory_store, may_be_server};
 use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
@@ -38,29 +37,28 @@ fn possibly_replaced(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
     if site.is_manager() {
         return None;
     }
-    let held = lost_with_container(task, site).or_else(|| left_by_container(task))?;
+    let held = left_by_container(task).unwrap_or_else(|| lost_with_container(task));
     let summary = format!(
         "if the managers have given {node} up, swarm stops the task of {name} there as soon as {node} is back. That task holds {held}"
     );
     Some(Loss::unknown(LossKind::ReplacedTask, name, summary))
 }
 
-fn lost_with_container(task: &TaskContainer, site: &Site<'_>) -> Option<String> {
+fn lost_with_container(task: &TaskContainer) -> String {
     let mut mounts = task.mounts.iter();
     let anonymous = mounts.find(|mount| mount.kind == MountKind::Anonymous);
     let file = anonymous
         .map(|mount| &mount.target)
         .or_else(|| task.own_files.as_ref()?.first());
-    let has_memory = holds_memory_store(task, site.host?) || may_be_server(task, site.host?);
-    file.cloned()
-        .or_else(|| has_memory.then(|| "what is only in its memory".to_owned()))
+    file.map_or("what is only in its memory", String::as_str)
+        .to_owned()
 }
 
 fn left_by_container(task: &TaskContainer) -> Option<String> {
     let mut mounts = task.mounts.iter().filter(|_| !task.is_global);
     let data = mounts.find_map(|mount| match mount.kind {
         MountKind::Volume => Some(LocalData::Volume(&mount.source)),
-        MountKind::Bind => LocalData::in_folder(&mount.source),
+        MountKind::Bind => LocalData::in_folder(&mount.source, &mount.target),
         MountKind::Anonymous => None,
     });
     data.map(|data| data.to_string())
@@ -98,10 +96,7 @@ fn replaced(
     let held = match task_containers(&site) {
         Some(containers) => {
             let mut containers = containers.iter();
-            lost_with_container(
-                containers.find(|own| Some(&own.id) == task.container.as_ref())?,
-                &site,
-            )?
+            lost_with_container(containers.find(|own| Some(&own.id) == task.container.as_ref())?)
         }
         None => {
             let summary = format!(

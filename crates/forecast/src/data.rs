@@ -383,7 +383,7 @@ fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Op
     }
     let data = container.mounts.iter().find_map(|mount| match mount.kind {
         MountKind::Volume => Some(LocalData::Volume(&mount.source)),
-        MountKind::Bind => LocalData::in_folder(&mount.source),
+        MountKind::Bind => LocalData::in_folder(&mount.source, &mount.target),
         MountKind::Anonymous => None,
     })?;
 

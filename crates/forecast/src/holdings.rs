@@ -1,12 +1,12 @@
 //! Lists what a plan stops, and what that holds outside its volumes: memory, files in its own layer, and work that runs again.
 
 use super::data::task_containers;
-use super::memory::{holds_memory_store, is_memory_store, may_be_server};
+use super::memory::{holds_memory_store, is_memory_store};
 use super::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site};
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::inventory::TaskContainer;
-use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::service::{Service, Task};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 
@@ -130,15 +130,17 @@ fn add_stopped_task(
     };
     let site = Site::of_node(node, outlook.ctx);
     let name = &service.name;
-    if keeps_crashing(task, service, outlook) {
-        return;
-    }
-
     let containers = task_containers(&site);
     let container = containers
         .unwrap_or_default()
         .iter()
         .find(|container| Some(&container.id) == task.container.as_ref());
+    if keeps_crashing(task, service, outlook) {
+        // The last start may have succeeded.
+        let files = container.and_then(|container| own_files(container, &site));
+        return forecast.add_all(files.filter(|loss| !loss.is_unknown));
+    }
+
     let is_store = is_memory_store(service)
         || container
             .zip(site.host)
@@ -153,11 +155,11 @@ fn add_stopped_task(
         .emptied_sites()
         .iter()
         .all(|other| other.name != site.name);
-    if let Some((container, host)) = container.zip(site.host)
-        && stops_alone
-        && !is_store
-    {
-        forecast.add_all(interrupted(service, may_be_server(container, host)));
+    if stops_alone && !is_store {
+        let summary = format!(
+            "{name} stops, loses its memory, and runs its start command again"
+        );
+        forecast.add(Loss::new(LossKind::Stop, name, summary));
     }
 
     if let Some(container) = container {
@@ -170,18 +172,6 @@ fn add_stopped_task(
         );
         forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary));
     }
-}
-
-/// Swarm may start a task under the policy `any` again at any time, so a client with that policy has nothing to lose.
-fn interrupted(service: &Service, is_server: bool) -> Option<Loss> {
-    let name = &service.name;
-    if is_server {
-        let summary =
-            format!("this stops {name}, which may be serving. What is only in its memory is lost");
-        return Some(Loss::new(LossKind::Stop, name, summary));
-    }
-    let summary = format!("{name} may be in the middle of work that a new task does again");
-    (service.restart != RestartCondition::Any).then(|| Loss::new(LossKind::Rerun, name, summary))
 }
 
 fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {

@@ -1,4 +1,4 @@
-//! Recognizes the tasks that may have data in memory: any server, and above all the stores that are built that way.
+//! Recognizes the servers whose data is in memory. They save it only if they are set up to, and are given the time.
 
 use swarm_facts::Host;
 use swarm_facts::inventory::TaskContainer;
@@ -48,17 +48,6 @@ pub(crate) fn holds_memory_store(task: &TaskContainer, host: &Host) -> bool {
     let mut containers = host.containers.items().iter();
     let container = containers.find(|container| container.id == task.id);
     container.is_some_and(|container| runs_store(&container.image, &container.command))
-}
-
-/// Whether others can connect to the task, so that it may hold what they have sent. If its sockets were not read, it may.
-pub(crate) fn may_be_server(task: &TaskContainer, host: &Host) -> bool {
-    let mut containers = host.containers.items().iter();
-    let container = containers.find(|container| container.id == task.id);
-    let netns = container.and_then(|container| container.netns.peek());
-    netns.is_none_or(|netns| {
-        let mut listeners = netns.listeners.iter();
-        listeners.any(|listener| !listener.addr.to_canonical().is_loopback())
-    })
 }
 
 #[cfg(test)]

@@ -5,13 +5,12 @@
 use super::packets::{is_uplink, sample_packet};
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
-use swarm_facts::firewall::{Direction, Field, Outcome, Packet, evaluate};
+use swarm_facts::firewall::{Chain, Direction, Hook, Outcome, Packet, Ruleset, evaluate};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
-use swarm_model::firewall::engine_rules::{has_bridge_table, jumps};
-use swarm_model::firewall::policy::banned_addresses;
-use swarm_model::links::local_addresses::{OUTSIDE, routable_address};
+use swarm_model::firewall::engine_rules::{has_bridge_table, jumps, reachable_chains};
+use swarm_model::firewall::rule_owner::drops_or_rejects;
+use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::phrase::join_names;
 
@@ -44,15 +43,15 @@ fn lacks_nat(site: &Site<'_>) -> bool {
 fn reopened_ports(site: &Site<'_>, ctx: &CheckContext<'_>) -> Result<Option<Loss>, MissingFacts> {
     let ports = denied_ports(site.facts()?, None, ctx)?;
     let summary = format!(
-        "strangers may reach {} on {} again. Its firewall denies that, but Docker's rules come first",
+        "callers that the firewall of {1} keeps out may reach {0} again, because Docker's rules come first",
         join_names(&ports),
         site.name
     );
     Ok((!ports.is_empty()).then(|| Loss::new(LossKind::Opening, &site.name, summary)))
 }
 
-/// The published ports of a host that its own firewall closes to strangers or to a banned address, such as `6379/tcp of cache`. With a `service`,
-/// only the ports of that one count.
+/// The published ports of a host that its own firewall closes to strangers, such as `6379/tcp of cache`. With a `service`,
+/// only the ports of that one count. If the firewall drops only other packets, as those of a banned address, any port may be closed to somebody.
 ///
 /// # Errors
 /// If the host's rules, interfaces or containers were not read.
@@ -79,20 +78,19 @@ pub fn denied_ports(
         .tables
         .retain(|table| table.name != "nat" && !table.name.starts_with("docker"));
 
-    let mut senders = banned_addresses(&rules, &Field::Source);
-    senders.retain(IpAddr::is_ipv4);
-    senders.insert(OUTSIDE);
-
     let mut samples = Vec::new();
     let interfaces = host.interfaces.get()?.iter();
     for interface in interfaces.filter(|interface| is_uplink(interface)) {
-        let Some(local) = routable_address(interface).filter(|local| local.addr.is_ipv4()) else {
-            continue;
-        };
-        let from = |sender: &IpAddr| sample_packet(Direction::In, interface, *sender, local.addr);
-        samples.extend(senders.iter().map(from));
+        let addresses = interface
+            .addresses
+            .iter()
+            .filter(|local| local.addr.is_ipv4());
+        samples.extend(
+            addresses.map(|local| sample_packet(Direction::In, interface, OUTSIDE, local.addr)),
+        );
     }
-    ports.retain(|&(port, protocol, _)| {
+    let mut denied = ports.clone();
+    denied.retain(|&(port, protocol, _)| {
         samples.iter().any(|sample| {
             let packet = Packet {
                 protocol,
@@ -102,6 +100,26 @@ pub fn denied_ports(
             matches!(evaluate(&rules, &packet), Outcome::Blocked { .. })
         })
     });
+    let ports = if denied.is_empty() && drops_any_input(&rules) {
+        ports
+    } else {
+        denied
+    };
     let describe = |(port, protocol, workload)| format!("{port}/{protocol} of {workload}");
     Ok(ports.into_iter().map(describe).collect())
+}
+
+fn drops_any_input(rules: &Ruleset) -> bool {
+    let is_input = |chain: &Chain| {
+        chain
+            .base
+            .as_ref()
+            .is_some_and(|base| base.hook == Hook::Input)
+    };
+    rules.tables.iter().any(|table| {
+        reachable_chains(table, is_input).iter().any(|chain| {
+            chain.base.as_ref().is_some_and(|base| base.drops)
+                || chain.rules.iter().any(|rule| drops_or_rejects(table, rule))
+        })
+    })
 }

@@ -85,7 +85,7 @@ fn a_stateless_swarm_loses_nothing() {
     );
 }
 
-/// The swarm, whose examined node has a container with these files and no open port for each task.
+/// The swarm, whose examined node has a container with these files for each task.
 fn with_own_files(files: Option<&[&str]>) -> Snapshot {
     let mut snapshot = swarm();
     let service = database(&mut snapshot).id.clone();
@@ -102,9 +102,6 @@ fn with_own_files(files: Option<&[&str]>) -> Snapshot {
         });
     let containers = containers.collect();
     seen(&mut snapshot.hosts[0].inventory).tasks = containers;
-    for container in seen(&mut snapshot.hosts[0].containers) {
-        seen(&mut container.netns).listeners.clear();
-    }
     snapshot
 }
 
@@ -116,23 +113,19 @@ fn a_restart_of_dockerd_names_each_task_that_it_stops() {
 }
 
 #[test]
-fn a_replaced_task_loses_its_files_its_memory_and_its_work() {
+fn a_replaced_task_loses_its_files_and_its_memory() {
     let replace = [update(ServiceChange::Force)];
-    let mut server = with_own_files(Some(&[]));
-    seen(&mut server.hosts[0].containers).clear();
-    assert_eq!(kinds(&server, &replace), [LossKind::Stop]);
-
-    let mut client = with_own_files(Some(&[]));
-    assert_eq!(kinds(&client, &replace), []);
-    database(&mut client).restart = RestartCondition::OnFailure;
-    assert_eq!(kinds(&client, &replace), [LossKind::Rerun]);
+    assert_eq!(
+        kinds(&with_own_files(Some(&[])), &replace),
+        [LossKind::Stop]
+    );
 
     let written = losses(&with_own_files(Some(&["/app/data.sqlite"])), &replace);
-    assert!(written[0].kind == LossKind::OwnFiles && !written[0].is_unknown);
-    assert!(written[0].commands[0].contains(":/app/data.sqlite"));
+    assert!(written[1].kind == LossKind::OwnFiles && !written[1].is_unknown);
+    assert!(written[1].commands[0].contains(":/app/data.sqlite"));
 
     let unlisted = losses(&with_own_files(None), &replace);
-    assert!(unlisted[0].kind == LossKind::OwnFiles && unlisted[0].is_unknown);
+    assert!(unlisted[1].kind == LossKind::OwnFiles && unlisted[1].is_unknown);
 
     let mut store = with_own_files(Some(&[]));
     database(&mut store).image = "redis:7".into();
@@ -204,8 +197,8 @@ fn a_tag_that_could_not_be_looked_up_is_unknown() {
     };
     let found = losses(&swarm(), &[update(ServiceChange::Force), pull]);
 
-    assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].is_unknown && found[0].kind == LossKind::Start);
+    assert_eq!(found.len(), 2, "{found:?}");
+    assert!(found[1].is_unknown && found[1].kind == LossKind::Start);
 }
 
 #[test]
@@ -482,7 +475,7 @@ fn an_update_that_starts_first_needs_room_for_two_tasks() {
 
     assert_eq!(
         kinds(&snapshot, &[update(ServiceChange::Force)]),
-        [LossKind::Start]
+        [LossKind::Stop, LossKind::Start]
     );
     assert_eq!(
         kinds(
@@ -492,7 +485,7 @@ fn an_update_that_starts_first_needs_room_for_two_tasks() {
                 update(ServiceChange::Force)
             ]
         ),
-        []
+        [LossKind::Stop]
     );
 }
 

@@ -10,7 +10,7 @@ use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{TaskState, Timestamp, only};
 
 /// Folders that serve the same purpose on each node, so a task that moves loses nothing in them.
-const SYSTEM_FOLDERS: [&str; 9] = [
+const SYSTEM_FOLDERS: [&str; 8] = [
     "/dev",
     "/etc/localtime",
     "/etc/timezone",
@@ -18,7 +18,6 @@ const SYSTEM_FOLDERS: [&str; 9] = [
     "/run",
     "/sys",
     "/var/lib/docker/containers",
-    "/var/log",
     "/var/run",
 ];
 
@@ -54,7 +53,7 @@ impl<'a> LocalData<'a> {
     /// The data behind a mount. Only bind mounts and volumes of the default driver, `local`, are known to stay on the node.
     pub fn behind(mount: &'a Mount) -> Option<Self> {
         match (mount.kind.as_str(), mount.driver.as_str()) {
-            ("bind", _) => Self::in_folder(&mount.source),
+            ("bind", _) => Self::in_folder(&mount.source, &mount.target),
             ("volume", "" | "local") => Self::behind_volume(mount),
             _ => None,
         }
@@ -72,7 +71,7 @@ impl<'a> LocalData<'a> {
             .split(',')
             .any(|flag| matches!(flag, "bind" | "rbind"))
         {
-            return Self::in_folder(device);
+            return Self::in_folder(device, &mount.target);
         }
 
         // NFS names its device `host:/path`, and CIFS `//host/share`.
@@ -82,11 +81,15 @@ impl<'a> LocalData<'a> {
         (!is_remote && option("type") != "tmpfs").then_some(Self::Path(device))
     }
 
-    pub fn in_folder(folder: &'a str) -> Option<Self> {
+    /// `target` is the place of the folder in the container.
+    pub fn in_folder(folder: &'a str, target: &str) -> Option<Self> {
         let path = Path::new(folder);
         let is_of_system = SYSTEM_ROOTS.iter().any(|root| path == Path::new(root))
             || SYSTEM_FOLDERS.iter().any(|system| path.starts_with(system));
-        (!is_of_system).then_some(Self::Path(folder))
+        // A folder below /var/log may be mounted for something else than logs.
+        let has_logs = path == Path::new("/var/log")
+            || (path.starts_with("/var/log") && target.contains("log"));
+        (!is_of_system && !has_logs).then_some(Self::Path(folder))
     }
 
     pub fn source(self) -> &'a str {
