@@ -69,37 +69,19 @@ fn report_holdings(
     let tasks = ctx.snapshot.tasks.get()?;
     for loss in change.losses(node, ctx) {
         let name = &loss.object;
-        let (remedy, severity) = match loss.kind {
+        let remedy = match loss.kind {
             _ if loss.is_unknown => continue,
-            LossKind::OwnFiles => (
-                remedy!("what-if/copy-files", &node.name, name).with_commands(loss.commands),
-                Severity::Error,
-            ),
-            LossKind::Memory => (
-                remedy!("what-if/save-memory", &node.name, name),
-                severity_for_memory(name, ctx),
-            ),
+            LossKind::OwnFiles => {
+                remedy!("what-if/copy-files", &node.name, name).with_commands(loss.commands)
+            }
+            LossKind::Memory => remedy!("what-if/save-memory", &node.name, name),
             _ => continue,
         };
         let shown = Evidence::value(tasks, format!("{name} runs on {}", node.name));
         out.report(Subject::workload(name), loss.summary, shown)
-            .severity(severity)
             .remedy(remedy);
     }
     Ok(())
-}
-
-/// A store with a writable mount saves its data when it is stopped.
-fn severity_for_memory(name: &str, ctx: &CheckContext<'_>) -> Severity {
-    let mut mounts = ctx
-        .service_named(name)
-        .into_iter()
-        .flat_map(|service| &service.mounts);
-    if mounts.any(|mount| !mount.read_only && mount.kind != "tmpfs") {
-        Severity::Warning
-    } else {
-        Severity::Error
-    }
 }
 
 /// Fails if the change stops a task whose container was not seen.

@@ -61,14 +61,19 @@ impl Stored {
         state["Running"] == true && String::from_utf8_lossy(&cgroups).contains(&self.id)
     }
 
-    /// Only the policy `unless-stopped` remembers a stop by hand.
-    fn starts_against_will(&self) -> bool {
-        let starts = match text(&self.host_config["RestartPolicy"]["Name"]) {
-            "always" => true,
-            "on-failure" => self.config["State"]["ExitCode"] != 0,
-            _ => false,
-        };
-        starts && self.config["HasBeenManuallyStopped"] == true
+    /// What is at stake if dockerd starts the container. Only the policy `unless-stopped` remembers a stop by hand.
+    fn impact_of_start(&self) -> Option<Impact> {
+        let was_stopped = self.config["HasBeenManuallyStopped"] == true;
+        let is_unfinished =
+            self.config["State"]["ExitCode"] != 0 || self.config["State"]["Running"] == true;
+        match text(&self.host_config["RestartPolicy"]["Name"]) {
+            "always" if was_stopped => Some(Impact::WakeContainer(self.name())),
+            "on-failure" if is_unfinished => Some(Impact::Unknown(format!(
+                "dockerd may start the container {} again, which then repeats its work",
+                self.name()
+            ))),
+            _ => None,
+        }
     }
 }
 
@@ -86,7 +91,7 @@ pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan
     Ok(alive.map(orphan).collect())
 }
 
-/// A dockerd that starts stops the containers that have outlived the last one, and starts some that somebody has stopped.
+/// A dockerd that starts stops the containers that have outlived the last one, and starts others by their restart policy.
 pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
     let mut impacts = vec![Impact::Configure];
     if context.system.engine_pid().is_some() {
@@ -102,9 +107,6 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     let stored = Stored::all(context).unwrap_or_default();
-    let woken = stored
-        .iter()
-        .filter(|container| container.starts_against_will());
-    impacts.extend(woken.map(|container| Impact::WakeContainer(container.name())));
+    impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
     impacts
 }

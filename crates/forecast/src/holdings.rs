@@ -156,9 +156,7 @@ fn add_stopped_task(
         .iter()
         .all(|other| other.name != site.name);
     if stops_alone && !is_store {
-        let summary = format!(
-            "{name} stops, loses its memory, and runs its start command again"
-        );
+        let summary = format!("{name} stops, loses its memory, and runs its start command again");
         forecast.add(Loss::new(LossKind::Stop, name, summary));
     }
 

@@ -88,7 +88,8 @@ impl<'a> LocalData<'a> {
             || SYSTEM_FOLDERS.iter().any(|system| path.starts_with(system));
         // A folder below /var/log may be mounted for something else than logs.
         let has_logs = path == Path::new("/var/log")
-            || (path.starts_with("/var/log") && target.contains("log"));
+            || (path.starts_with("/var/log")
+                && target.split('/').any(|name| matches!(name, "log" | "logs")));
         (!is_of_system && !has_logs).then_some(Self::Path(folder))
     }
 

@@ -32,12 +32,10 @@ const RUN_TIME_FOLDERS: [&str; 9] = [
     "/var/run",
 ];
 const CACHE_FOLDERS: [&str; 4] = [".cache", ".npm", "__pycache__", "node-compile-cache"];
-const RUN_TIME_ENDINGS: [&str; 8] = [
-    ".lock", ".log", ".pid", ".pyc", ".sock", ".swp", ".tmp", "_history",
-];
-/// In these folders, only a database or a large file counts.
-const TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
-const DATABASE_ENDINGS: [&str; 5] = [".aof", ".db", ".rdb", ".sqlite", ".sqlite3"];
+/// The JVM keeps its counters in a folder of /tmp whose name begins so.
+const JVM_FOLDER: &str = "hsperfdata_";
+const RUN_TIME_ENDINGS: [&str; 7] = [".lock", ".log", ".pid", ".pyc", ".sock", ".swp", ".tmp"];
+/// A file of this size counts whatever its name is. Kafka's data ends in `.log`.
 const LARGE_BYTES: u64 = 1 << 20;
 
 /// `None` if the layer cannot be read, as with a storage driver other than overlay.
@@ -119,18 +117,17 @@ fn find_written(top: &Path, inside: &Path, since: Timestamp) -> Option<Vec<Strin
 }
 
 fn is_run_time_folder(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
     RUN_TIME_FOLDERS.iter().any(|top| path.starts_with(top))
-        || CACHE_FOLDERS.iter().any(|name| path.ends_with(name))
+        || CACHE_FOLDERS.contains(&&*name)
+        || name.starts_with(JVM_FOLDER)
 }
 
 fn may_be_data(file: &Path, bytes: u64) -> bool {
-    let name = file.to_string_lossy();
-    let ends_with = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-    if TEMPORARY_FOLDERS.iter().any(|top| file.starts_with(top)) {
-        ends_with(&DATABASE_ENDINGS) || bytes >= LARGE_BYTES
-    } else {
-        !ends_with(&RUN_TIME_ENDINGS)
-    }
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let is_shell_history = name.starts_with('.') && name.ends_with("_history");
+    let has_run_time_ending = RUN_TIME_ENDINGS.iter().any(|ending| name.ends_with(ending));
+    bytes >= LARGE_BYTES || !(is_shell_history || has_run_time_ending)
 }
 
 #[cfg(test)]
@@ -154,7 +151,8 @@ mod tests {
         write(&[
             "run/app",
             "nginx.pid",
-            "tmp/a",
+            "tmp/hsperfdata_root/1",
+            "root/.ash_history",
             "app/__pycache__/a",
             "var/log/b",
         ]);
@@ -168,6 +166,7 @@ mod tests {
         ]);
         assert_eq!(find(-1), ["/app/data.sqlite", "/tmp/a.db", "/srv/uploads/"]);
         assert_eq!(find(1), [""; 0]);
+        assert!(may_be_data(Path::new("/tmp/order_history"), 1));
         assert!(may_be_data(Path::new("/tmp/kafka-logs/0.log"), LARGE_BYTES));
     }
 }
