@@ -189,13 +189,7 @@ fn the_only_manager_gets_its_old_address_back() {
         let cause = first_cause(lab, "node1", flags, "advertises 192.0.2.1,");
         match way {
             Way::Typed(_) => type_steps(lab, &cause, false),
-            Way::Fixed(_) => run_script(
-                lab.node("node1"),
-                &format!(
-                    "swarm-doctor run --fix=disruptive --yes {}",
-                    flags.join(" ")
-                ),
-            ),
+            Way::Fixed(_) => crate::harm::decide(lab.node("node1"), &flags.join(" ")),
         };
         lab.nodes()
     });

@@ -289,12 +289,7 @@ impl Approval {
 
     /// Carries the decision over to a later forecast of the same change, unless that has a further loss.
     pub(crate) fn renew(self, later: PlanForecast) -> Result<Self> {
-        match later
-            .forecast
-            .losses
-            .iter()
-            .find(|loss| !self.accepted.names(loss))
-        {
+        match later.forecast.losses.iter().find(|loss| !self.covers(loss)) {
             Some(new) => Err(FixError::Refused(format!(
                 "the swarm has changed since the plan was shown. Now {}",
                 new.summary
@@ -304,6 +299,14 @@ impl Approval {
                 ..self
             }),
         }
+    }
+
+    /// A running task goes on writing, so the list of its files may differ by now.
+    fn covers(&self, loss: &Loss) -> bool {
+        let has_same_files = |accepted: &Loss| {
+            [accepted.kind, loss.kind] == [LossKind::OwnFiles; 2] && accepted.object == loss.object
+        };
+        self.accepted.names(loss) || self.accepted.losses.iter().any(has_same_files)
     }
 
     /// Hands a plan to the executor.
