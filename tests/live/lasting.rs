@@ -79,7 +79,11 @@ fn a_disabled_engine_is_started_and_enabled() {
     ] {
         node.shell(&format!("{fail_to_start}; {then}"), &[options])
             .unwrap();
-        let said = crate::harm::decide(node, "");
+        let mut said = crate::harm::decide(node, "");
+        // Starting and enabling may be two decisions.
+        if swarm_bench::printed_confirmation(&said).is_some() {
+            said = crate::harm::decide(node, "");
+        }
         assert!(
             said.contains("Fixed: ") && node.shell("systemctl is-enabled docker", &[]).is_ok(),
             "{said}"

@@ -3,6 +3,7 @@
 //! This goes by what a change is. The forecast goes by what it costs, and any loss or unknown there makes it a decision too.
 
 use swarm_checks::engine::log_shows_failed_engine;
+use swarm_facts::swarm::NodeState;
 use swarm_facts::{Host, only};
 use swarm_forecast::{Loss, LossKind, denied_ports};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
@@ -59,9 +60,13 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
     let node = step.target();
     let assuming = |intent: &str| decision(node, format!("the fix assumes that {intent}"));
     match step {
-        Step::ChangeFirewall { changes, .. } => {
-            for_firewall(changes, situation.host_of(step), assuming)
-        }
+        Step::ChangeFirewall { changes, .. } => for_firewall(
+            changes,
+            situation
+                .host_of(step)
+                .is_some_and(|host| may_have_left(host, situation.ctx)),
+            assuming,
+        ),
         Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
         // The forecast says what else a reload activates.
         Step::RemoveLiveRestoreFlag { .. } | Step::ReloadEngine { .. } => Consent::Proven,
@@ -156,13 +161,13 @@ impl<'a> Situation<'a> {
 /// The forecast says whether a rule for the swarm lets in more than its nodes, or a node that was shut out.
 fn for_firewall(
     changes: &[FirewallChange],
-    host: Option<&Host>,
+    is_node_in_doubt: bool,
     assuming: impl Fn(&str) -> Consent,
 ) -> Consent {
     let mut consent = Consent::Proven;
     for change in changes {
         match change.purpose() {
-            FirewallPurpose::SwarmPort if host.is_some_and(may_have_left) => {
+            FirewallPurpose::SwarmPort if is_node_in_doubt => {
                 return assuming(
                     "a machine whose engine does not answer is still a node of the swarm",
                 );
@@ -179,10 +184,18 @@ fn for_firewall(
     consent
 }
 
-/// A machine that has left the swarm stays in the node list, and refuses the gossip port.
-fn may_have_left(host: &Host) -> bool {
+/// A machine that has left the swarm stays in the node list as down, and its engine's ports are closed.
+fn may_have_left(host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let is_down = |reach: &Reach<'_>| {
+        let mut nodes = ctx.snapshot.nodes.items().iter();
+        nodes.any(|node| {
+            Some(&node.id) == reach.peer.node_id.as_ref() && node.state == NodeState::Down
+        })
+    };
     let probes = host.probes.peek().map_or(&[][..], Vec::as_slice);
-    probes_by_peer(probes).iter().any(Reach::looks_stopped)
+    probes_by_peer(probes)
+        .iter()
+        .any(|reach| reach.looks_stopped() || (is_down(reach) && !reach.engine_answers()))
 }
 
 /// A rejected value gets the one form that dockerd accepts. A new key for it is a guess.

@@ -4,6 +4,8 @@ use crate::api::text;
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
+use crate::raft::is_job;
+use crate::task_database;
 use serde_json::Value;
 use std::path::Path;
 use swarm_forecast::Impact;
@@ -62,16 +64,34 @@ impl Stored {
     }
 
     /// What is at stake if dockerd starts the container. Only the policy `unless-stopped` remembers a stop by hand.
-    fn impact_of_start(&self) -> Option<Impact> {
+    fn impact_of_start(&self, database: &[u8]) -> Option<Impact> {
         let was_stopped = self.config["HasBeenManuallyStopped"] == true;
         let is_unfinished =
             self.config["State"]["ExitCode"] != 0 || self.config["State"]["Running"] == true;
+        let task = self.config["Config"]["Labels"]["com.docker.swarm.task.id"].as_str();
+        if is_unfinished && task.is_some_and(|task| is_job(task, database)) {
+            return Some(Impact::Unknown(format!(
+                "swarm may run the interrupted job {} again, which then repeats its work",
+                self.name()
+            )));
+        }
+        // The address of such a port comes from daemon.json, which may have changed.
+        let ports = self.host_config["PortBindings"]
+            .as_object()
+            .into_iter()
+            .flatten();
+        let has_default_address = ports
+            .flat_map(|(_, bindings)| crate::api::items(bindings))
+            .any(|binding| binding["HostIp"] == "");
         match text(&self.host_config["RestartPolicy"]["Name"]) {
             "always" if was_stopped => Some(Impact::WakeContainer(self.name())),
             "on-failure" if is_unfinished => Some(Impact::Unknown(format!(
                 "dockerd may start the container {} again, which then repeats its work",
                 self.name()
             ))),
+            "always" | "unless-stopped" if has_default_address && !was_stopped => {
+                Some(Impact::RestoreNat)
+            }
             _ => None,
         }
     }
@@ -107,6 +127,12 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     let stored = Stored::all(context).unwrap_or_default();
-    impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
+    let state = data_root(&present_options(context)).join("swarm");
+    let database = task_database::read_in(&state, context).unwrap_or_default();
+    impacts.extend(
+        stored
+            .iter()
+            .filter_map(|container| container.impact_of_start(&database)),
+    );
     impacts
 }

@@ -312,8 +312,11 @@ impl<'a> Comparison<'a> {
         for node in
             nodes.filter(|node| *node != local.addr && node.is_ipv4() == local.addr.is_ipv4())
         {
-            let stranger = neighbour.filter(|_| local.covers(node));
-            let stranger = stranger.unwrap_or_else(|| outside_address(local));
+            // A ban of the node's subnet also stops its neighbour.
+            let strangers = [
+                neighbour.filter(|_| local.covers(node)),
+                Some(outside_address(local)),
+            ];
             let incoming = sample_packet(Direction::In, interface, node, local.addr);
             if let Some(ports) = self.opened_ports_except_swarm(&incoming, |_| true) {
                 return Some(format!("{node} from {ports}"));
@@ -322,7 +325,11 @@ impl<'a> Comparison<'a> {
             let outgoing = sample_packet(Direction::Out, interface, local.addr, node);
             let is_ban = |packet: &Packet| {
                 self.opens(packet)
-                    && (banned.contains(&node) || self.singles_out(node, stranger, packet))
+                    && (banned.contains(&node)
+                        || strangers
+                            .iter()
+                            .flatten()
+                            .any(|stranger| self.singles_out(node, *stranger, packet)))
             };
             if [incoming, outgoing]
                 .iter()

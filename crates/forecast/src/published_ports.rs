@@ -60,6 +60,14 @@ pub fn denied_ports(
     service: Option<&str>,
     ctx: &CheckContext<'_>,
 ) -> Result<Vec<String>, Gap> {
+    if host
+        .firewall
+        .peek()
+        .is_some_and(|rules| !drops_any_input(rules))
+    {
+        return Ok(Vec::new());
+    }
+
     let own = host.inventory.get()?.ports.iter().flatten();
     let own = own.filter(|port| !port.addr.is_loopback());
     let mut ports =
@@ -100,11 +108,7 @@ pub fn denied_ports(
             matches!(evaluate(&rules, &packet), Outcome::Blocked { .. })
         })
     });
-    let ports = if denied.is_empty() && drops_any_input(&rules) {
-        ports
-    } else {
-        denied
-    };
+    let ports = if denied.is_empty() { ports } else { denied };
     let describe = |(port, protocol, workload)| format!("{port}/{protocol} of {workload}");
     Ok(ports.into_iter().map(describe).collect())
 }

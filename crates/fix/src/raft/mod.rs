@@ -15,7 +15,7 @@ pub(super) use cipher::RaftKeys;
 pub(super) use log::Log;
 pub(super) use manager::SavedManager;
 pub(super) use store::{ObjectKind, Store};
-pub(super) use tasks::{is_always_restarted, stop_grace_seconds};
+pub(super) use tasks::{is_always_restarted, is_job, stop_grace_seconds};
 
 use std::io;
 use std::path::Path;

@@ -176,6 +176,23 @@ pub(crate) fn stop_grace_seconds(task_id: &str, database: &[u8]) -> Option<u64> 
 
 /// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
 /// the record will do, and the pages of the database need not be read.
+/// Whether the task is that of a job, which swarm runs again if it was interrupted.
+pub(crate) fn is_job(task_id: &str, database: &[u8]) -> bool {
+    #[derive(Clone, PartialEq, Message)]
+    struct Job {
+        #[prost(bytes = "vec", optional, tag = 16)]
+        iteration: Option<Vec<u8>>,
+    }
+
+    let encoded_id = task_id.to_owned().encode_to_vec();
+    memchr::memmem::find_iter(database, &encoded_id).any(|offset| {
+        // The task's length is unknown, so decoding ends with an error in what follows it.
+        let mut job = Job::default();
+        let _ = job.merge(&database[offset..]);
+        job.iteration.is_some()
+    })
+}
+
 fn find_spec(task_id: &str, database: &[u8]) -> Option<TaskSpec> {
     // prost encodes a bare string as field 1, which gives the same bytes as the ID at the start of a task.
     let encoded_id = task_id.to_owned().encode_to_vec();
