@@ -196,7 +196,9 @@ services:
         format!("{STACK}    environment:\n      SMTP_HOST: localhost\n")
     );
     assert!(shell("swarm-doctor history").contains("SMTP_HOST: (none)"));
-    shell("swarm-doctor undo --yes --level disruptive $(ls /var/lib/swarm-doctor/receipts)");
+    shell(
+        "r=$(ls /var/lib/swarm-doctor/receipts); swarm-doctor undo $r --yes --level disruptive --confirm $r=node1",
+    );
     assert_eq!(file(), STACK);
 }
 
