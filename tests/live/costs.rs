@@ -26,7 +26,7 @@ until docker exec unit test -e /rows/one; do sleep 1; done
 docker run -d --restart always --name chosen -p 80 lab/busybox:1 sleep 9999
 iptables -I FORWARD -p tcp --dport 5432 -j DROP";
 
-fn swarm(managers: usize, workers: usize) -> Lab {
+pub(super) fn swarm(managers: usize, workers: usize) -> Lab {
     let lab = Lab::builder()
         .managers(managers)
         .workers(workers)

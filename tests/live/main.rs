@@ -13,6 +13,7 @@ mod container;
 mod costs;
 mod crash;
 mod daemon_json;
+mod decisions;
 mod deployment;
 mod doctor;
 mod engine_down;

@@ -60,13 +60,11 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
     let node = step.target();
     let assuming = |intent: &str| decision(node, format!("the fix assumes that {intent}"));
     match step {
-        Step::ChangeFirewall { changes, .. } => for_firewall(
-            changes,
-            situation
-                .host_of(step)
-                .is_some_and(|host| may_have_left(host, situation.ctx)),
-            assuming,
-        ),
+        Step::ChangeFirewall { changes, .. } => {
+            let host = situation.host_of(step);
+            let is_node_in_doubt = host.is_some_and(|host| may_have_left(host, situation.ctx));
+            for_firewall(changes, is_node_in_doubt, assuming)
+        }
         Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
         // The forecast says what else a reload activates.
         Step::RemoveLiveRestoreFlag { .. } | Step::ReloadEngine { .. } => Consent::Proven,

@@ -37,7 +37,7 @@ pub(crate) fn add_losses(
         forecast.add_all(service.and_then(|service| repeated_work(service, outlook)));
     }
     for (site, impact) in outlook.plan {
-        forecast.add_all(stopped_beside_engine(impact, site));
+        forecast.add_all(loss_beside_engine(impact, site));
     }
 }
 
@@ -216,7 +216,7 @@ fn repeated_work(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss
     (runs_once && has_begun).then(|| Loss::new(LossKind::Rerun, name, summary))
 }
 
-fn stopped_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
+fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
     let node = &site.name;
     let summary = match impact {
         Impact::StopOrphan { name, is_deleted } => {
@@ -230,6 +230,12 @@ fn stopped_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
         Impact::StopUnit(unit) => format!(
             "systemd on {node} stops {unit} with dockerd, and the doctor cannot know what that removes"
         ),
+        Impact::RepeatWork(name) => {
+            let summary = format!(
+                "{name} was interrupted on {node}, and may do its work again when dockerd starts"
+            );
+            return Some(Loss::new(LossKind::Rerun, name, summary));
+        }
         _ => return None,
     };
     Some(Loss::new(LossKind::Stop, node, summary))

@@ -47,6 +47,10 @@ pub enum Impact {
     StartContainers,
     /// dockerd starts this stopped container, because of its restart policy.
     WakeContainer(String),
+    /// This job or plain container was interrupted, and starts again with dockerd.
+    RepeatWork(String),
+    /// This plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
+    PublishAgain(String),
     /// A new task of this service pulls another image, because its tag has moved in the registry.
     PullOtherImage(String),
     /// A new task of this service pulls its tag again, and the registry has not said whether that has moved.

@@ -31,6 +31,22 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         let answer = reopened_ports(site, outlook.ctx);
         forecast.add_or_doubt(answer, LossKind::Opening, name, &summary_if_unknown);
     }
+
+    for (site, impact) in outlook.plan {
+        if let Impact::PublishAgain(name) = impact
+            && site.host.is_none_or(may_drop_input)
+        {
+            let summary = format!(
+                "{name} may publish its port on another address than before, and reach callers that the firewall of {} keeps out",
+                site.name
+            );
+            forecast.add(Loss::unknown(LossKind::Opening, name, summary));
+        }
+    }
+}
+
+fn may_drop_input(host: &Host) -> bool {
+    host.firewall.peek().is_none_or(drops_any_input)
 }
 
 fn lacks_nat(site: &Site<'_>) -> bool {
@@ -51,7 +67,8 @@ fn reopened_ports(site: &Site<'_>, ctx: &CheckContext<'_>) -> Result<Option<Loss
 }
 
 /// The published ports of a host that its own firewall closes to strangers, such as `6379/tcp of cache`. With a `service`,
-/// only the ports of that one count. If the firewall drops only other packets, as those of a banned address, any port may be closed to somebody.
+/// only the ports of that one count. If the firewall drops only other packets, as those of a banned address,
+/// any port may be closed to somebody.
 ///
 /// # Errors
 /// If the host's rules, interfaces or containers were not read.
@@ -60,11 +77,7 @@ pub fn denied_ports(
     service: Option<&str>,
     ctx: &CheckContext<'_>,
 ) -> Result<Vec<String>, Gap> {
-    if host
-        .firewall
-        .peek()
-        .is_some_and(|rules| !drops_any_input(rules))
-    {
+    if !may_drop_input(host) {
         return Ok(Vec::new());
     }
 

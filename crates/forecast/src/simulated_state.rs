@@ -106,6 +106,8 @@ impl<'a> SimulatedState<'a> {
             | Impact::StartContainers
             | Impact::StopContainer(_)
             | Impact::WakeContainer(_)
+            | Impact::RepeatWork(_)
+            | Impact::PublishAgain(_)
             | Impact::PullOtherImage(_)
             | Impact::PullUnknownImage { .. }
             | Impact::LimitedRestart(_)

@@ -557,3 +557,35 @@ fn a_reboot_ends_with_the_availability_of_before() {
         );
     }
 }
+
+#[test]
+fn a_folder_below_var_log_is_data_unless_it_is_mounted_for_logs() {
+    for (target, expected) in [
+        ("/var/log/nginx", ExitCode::Healthy),
+        ("/app/logs", ExitCode::Healthy),
+        ("/srv/blog", ExitCode::Errors),
+    ] {
+        let diagnosis = without_node1(|swarm| {
+            swarm.services[0].mounts.push(Mount {
+                kind: "bind".into(),
+                source: "/var/log/shop".into(),
+                target: target.into(),
+                ..Mount::default()
+            });
+            swarm.seen_mounts = Some(Vec::new());
+        });
+        assert_verdict(&diagnosis, expected);
+    }
+}
+
+#[test]
+fn a_store_in_memory_stops_a_drain_even_while_it_starts() {
+    for state in [TaskState::Running, TaskState::Starting] {
+        let diagnosis = without_node1(|swarm| {
+            swarm.services[0].image = "redis:7".into();
+            swarm.tasks[0].state = state;
+            swarm.seen_mounts = Some(Vec::new());
+        });
+        assert_verdict(&diagnosis, ExitCode::Errors);
+    }
+}

@@ -187,13 +187,21 @@ impl Plan {
                 .cloned();
         }
 
-        // A host without a node ID is in no swarm.
-        let id = host.own_id()?;
+        // A host without a node ID is in no swarm, unless a wrong daemon.json hides its state and stops its engine.
+        let id = host.own_id();
+        let has_settings = host.daemon_json.peek().is_some_and(Option::is_some);
+        let is_stopped = host
+            .engine
+            .peek()
+            .is_some_and(|engine| engine.running().is_none());
+        if id.is_none() && !(has_settings && is_stopped) {
+            return None;
+        }
         let addr = host.info.peek().and_then(|info| info.swarm.node_addr);
         let addr = addr.map_or_else(|| host.name.to_string(), |addr| addr.to_string());
         self.add(Target {
             name: host.name.clone(),
-            id: Some(id),
+            id,
             addr,
         })
     }

@@ -10,8 +10,8 @@ use super::{Operation, module, service, sysctl};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::Result;
-use crate::orphans;
 use crate::spec::ServiceSpec;
+use crate::stopped_engine;
 use std::path::Path;
 use swarm_forecast::{Impact, ServiceUpdate, SpecEdit};
 
@@ -56,7 +56,7 @@ impl Operation {
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Engine(engine) => match engine.action {
                 Action::Reload => vec![Impact::ReloadEngine],
-                Action::Start => orphans::impacts_of_start(context),
+                Action::Start => stopped_engine::impacts_of_start(context),
                 Action::Restart | Action::Stop => vec![Impact::RestartEngine],
             },
 

@@ -1,6 +1,6 @@
-//! Finds the containers that still run although dockerd does not, from the files in its data root.
+//! Finds what a start of dockerd does to its containers. It cannot be asked, so this reads the files in its data root.
 
-use crate::api::text;
+use crate::api::{items, text};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
@@ -63,34 +63,33 @@ impl Stored {
         state["Running"] == true && String::from_utf8_lossy(&cgroups).contains(&self.id)
     }
 
-    /// What is at stake if dockerd starts the container. Only the policy `unless-stopped` remembers a stop by hand.
-    fn impact_of_start(&self, database: &[u8]) -> Option<Impact> {
-        let was_stopped = self.config["HasBeenManuallyStopped"] == true;
-        let is_unfinished =
-            self.config["State"]["ExitCode"] != 0 || self.config["State"]["Running"] == true;
-        let task = self.config["Config"]["Labels"]["com.docker.swarm.task.id"].as_str();
-        if is_unfinished && task.is_some_and(|task| is_job(task, database)) {
-            return Some(Impact::Unknown(format!(
-                "swarm may run the interrupted job {} again, which then repeats its work",
-                self.name()
-            )));
-        }
-        // The address of such a port comes from daemon.json, which may have changed.
+    /// Such a port gets its address from daemon.json.
+    fn has_port_without_address(&self) -> bool {
         let ports = self.host_config["PortBindings"]
             .as_object()
             .into_iter()
             .flatten();
-        let has_default_address = ports
-            .flat_map(|(_, bindings)| crate::api::items(bindings))
-            .any(|binding| binding["HostIp"] == "");
-        match text(&self.host_config["RestartPolicy"]["Name"]) {
-            "always" if was_stopped => Some(Impact::WakeContainer(self.name())),
-            "on-failure" if is_unfinished => Some(Impact::Unknown(format!(
-                "dockerd may start the container {} again, which then repeats its work",
-                self.name()
-            ))),
-            "always" | "unless-stopped" if has_default_address && !was_stopped => {
-                Some(Impact::RestoreNat)
+        ports
+            .flat_map(|(_, bindings)| items(bindings))
+            .any(|binding| binding["HostIp"] == "")
+    }
+
+    /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
+    fn impact_of_start(&self, tasks: &[u8]) -> Option<Impact> {
+        let (name, state) = (self.name(), &self.config["State"]);
+        let was_stopped = self.config["HasBeenManuallyStopped"] == true;
+        let is_unfinished = state["ExitCode"] != 0 || state["Running"] == true;
+        let task = self.config["Config"]["Labels"]["com.docker.swarm.task.id"].as_str();
+        let policy = text(&self.host_config["RestartPolicy"]["Name"]);
+
+        if is_unfinished && (policy == "on-failure" || task.is_some_and(|task| is_job(task, tasks)))
+        {
+            return Some(Impact::RepeatWork(name));
+        }
+        match policy {
+            "always" if was_stopped => Some(Impact::WakeContainer(name)),
+            "always" | "unless-stopped" if !was_stopped && self.has_port_without_address() => {
+                Some(Impact::PublishAgain(name))
             }
             _ => None,
         }

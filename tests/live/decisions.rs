@@ -1,0 +1,128 @@
+//! Repairs that run on a plain yes become decisions where they would lift a ban, open a port or repeat work.
+
+use crate::costs::{shell, swarm};
+use crate::harm::{CREATE, fix};
+use crate::needs_a_lab;
+use std::time::Duration;
+use swarm_bench::printed_confirmation;
+use swarm_lab::{Lab, Node};
+
+const LIMIT: Duration = Duration::from_secs(120);
+const DAEMON_JSON: &str = "/etc/docker/daemon.json";
+const STATE: &str =
+    "iptables -S; iptables -t nat -S; cat /proc/sys/net/ipv4/ip_forward; pidof dockerd || true";
+
+/// A script has to get a question with all these words, and the node has to stay as it is.
+#[track_caller]
+fn expect_decision(node: &Node, check: &str, words: &[&str]) {
+    let before = shell(node, STATE);
+    let said = fix(node, "disruptive", check);
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+
+    assert!(printed_confirmation(&said).is_some(), "{said}");
+    for words in words {
+        assert!(said.contains(words), "no {words:?} in {said}");
+    }
+    assert_eq!(shell(node, STATE), before);
+}
+
+#[track_caller]
+fn wait_for(lab: &Lab, node: &Node, script: &str) {
+    lab.wait(script, LIMIT, || Ok(node.shell(script, &[]).is_ok()))
+        .unwrap();
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name site --network app --constraint node.hostname==node1 -p mode=host,published=8000,target=80 lab/busybox:1 httpd -f -p 80"
+        ),
+    );
+
+    shell(
+        manager,
+        "nft 'table inet guard { set banned { type ipv4_addr; elements = { 203.0.113.9 }; };
+            chain input { type filter hook input priority 0; ip saddr @banned drop; }; }'
+        iptables -t nat -F; iptables -t nat -A POSTROUTING -d 203.0.113.7 -j SNAT --to-source 192.0.2.1",
+    );
+    expect_decision(manager, "host/docker-chains-missing", &["8000/tcp of site"]);
+
+    // Without the ban it is restoring, and the rule for one destination stays in front.
+    shell(manager, "nft delete table inet guard");
+    let said = fix(manager, "disruptive", "host/docker-chains-missing");
+    let rules = shell(manager, "iptables -t nat -S POSTROUTING");
+    let (own, of_bridge) = (
+        rules.find("SNAT"),
+        rules.find("docker_gwbridge -j MASQUERADE"),
+    );
+    assert!(own.is_some() && own < of_bridge, "{rules}\n{said}");
+
+    shell(
+        manager,
+        "iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 4789 -j DROP",
+    );
+    expect_decision(
+        manager,
+        "host/firewall-drops-swarm",
+        &["which a rule singles out"],
+    );
+
+    shell(
+        manager,
+        "iptables -F INPUT; iptables -A INPUT -i eth0 -p tcp --dport 2377 -j DROP",
+    );
+    shell(
+        worker,
+        "docker swarm leave; iptables -A INPUT -p tcp --dport 7946 -j DROP",
+    );
+    wait_for(&lab, manager, "docker node ls | grep Down");
+    expect_decision(manager, "host/firewall-drops-swarm", &["is still a node"]);
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let node = lab.node("node1");
+    shell(
+        node,
+        "docker service create -d --no-resolve-image --name payout --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
+        run='docker run -d --stop-timeout 1'
+        $run --name import --restart on-failure lab/busybox:1 sleep 9999
+        $run --name retired --restart always lab/busybox:1 sleep 9999; docker stop retired
+        $run --name cache --restart unless-stopped -p 6379:6379 lab/busybox:1 sleep 9999
+        iptables -A INPUT -p tcp --dport 6379 -j DROP",
+    );
+    wait_for(&lab, node, "docker ps | grep payout");
+
+    node.stop_engine().unwrap();
+    expect_decision(node, "engine/unreachable", &["stopped dockerd on purpose"]);
+
+    node.write_file(DAEMON_JSON, r#"{"debug": false,}"#)
+        .unwrap();
+    assert!(node.start_engine(&[]).is_err());
+    let check = "engine/daemon-json-malformed";
+    expect_decision(
+        node,
+        check,
+        &[
+            "payout was interrupted",
+            "import was interrupted",
+            "stopped the container retired",
+            "cache may publish its port",
+        ],
+    );
+
+    shell(
+        node,
+        "mkdir /root/state; mv /var/lib/docker/swarm /root/state",
+    );
+    expect_decision(node, check, &["it may start empty"]);
+}
