@@ -89,11 +89,22 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
 #[ignore = "live: cargo xtask live NAME"]
 fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
     needs_a_lab!();
-    let lab = swarm(1, 0);
-    let node = lab.node("node1");
+    let lab = swarm(1, 1);
+    let (node, worker) = (lab.node("node1"), lab.node("node2"));
+    let check = "engine/daemon-json-malformed";
+    let fail_on_comma = |node: &Node| {
+        node.write_file(DAEMON_JSON, r#"{"debug": false,}"#)
+            .unwrap();
+        assert!(node.start_engine(&[]).is_err());
+    };
+
+    worker.stop_engine().unwrap();
+    fail_on_comma(worker);
+    expect_decision(worker, check, &["has interrupted a job"]);
+
     shell(
         node,
-        "docker service create -d --no-resolve-image --name payout --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
+        "docker service create -d --no-resolve-image --name payout --constraint node.hostname==node1 --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
         run='docker run -d --stop-timeout 1'
         $run --name import --restart on-failure lab/busybox:1 sleep 9999
         $run --name retired --restart always lab/busybox:1 sleep 9999; docker stop retired
@@ -105,10 +116,7 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
     node.stop_engine().unwrap();
     expect_decision(node, "engine/unreachable", &["stopped dockerd on purpose"]);
 
-    node.write_file(DAEMON_JSON, r#"{"debug": false,}"#)
-        .unwrap();
-    assert!(node.start_engine(&[]).is_err());
-    let check = "engine/daemon-json-malformed";
+    fail_on_comma(node);
     expect_decision(
         node,
         check,

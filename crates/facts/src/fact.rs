@@ -314,6 +314,8 @@ needs! {
     TaskNetns = "task namespaces",
     /// What the running containers connect to, and probes from inside them.
     Connections = "connections of containers",
+    /// What the running containers hold and publish.
+    Inventory = "inventory of containers",
     /// A manager of the swarm that this host would join.
     Join = "manager to join",
     /// Applications that form clusters: their settings, and what they report.

@@ -34,6 +34,9 @@ pub struct HostRecord {
     pub greetings: BTreeMap<SocketAddr, TlsHandshake>,
     /// How often the root CA was rotated, according to the raft log.
     pub forced_rotations: Option<u64>,
+    /// The jobs that the node has not completed, according to the raft log.
+    #[serde(default)]
+    pub unfinished_jobs: Vec<String>,
     /// The data on other managers, according to the raft log.
     pub stranded_data: Option<Vec<StrandedData>>,
 }

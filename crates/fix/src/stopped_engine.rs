@@ -4,8 +4,6 @@ use crate::api::{items, text};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
-use crate::raft::is_job;
-use crate::task_database;
 use serde_json::Value;
 use std::path::Path;
 use swarm_forecast::Impact;
@@ -75,18 +73,12 @@ impl Stored {
     }
 
     /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
-    fn impact_of_start(&self, tasks: &[u8]) -> Option<Impact> {
+    fn impact_of_start(&self) -> Option<Impact> {
         let (name, state) = (self.name(), &self.config["State"]);
         let was_stopped = self.config["HasBeenManuallyStopped"] == true;
         let is_unfinished = state["ExitCode"] != 0 || state["Running"] == true;
-        let task = self.config["Config"]["Labels"]["com.docker.swarm.task.id"].as_str();
-        let policy = text(&self.host_config["RestartPolicy"]["Name"]);
-
-        if is_unfinished && (policy == "on-failure" || task.is_some_and(|task| is_job(task, tasks)))
-        {
-            return Some(Impact::RepeatWork(name));
-        }
-        match policy {
+        match text(&self.host_config["RestartPolicy"]["Name"]) {
+            "on-failure" if is_unfinished => Some(Impact::RepeatWork(name)),
             "always" if was_stopped => Some(Impact::WakeContainer(name)),
             "always" | "unless-stopped" if !was_stopped && self.has_port_without_address() => {
                 Some(Impact::PublishAgain(name))
@@ -126,12 +118,25 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     let stored = Stored::all(context).unwrap_or_default();
-    let state = data_root(&present_options(context)).join("swarm");
-    let database = task_database::read_in(&state, context).unwrap_or_default();
-    impacts.extend(
-        stored
-            .iter()
-            .filter_map(|container| container.impact_of_start(&database)),
-    );
+    impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
+    impacts.extend(impacts_on_jobs(context));
     impacts
+}
+
+/// A dockerd that stops removes its tasks, so only the state of a manager shows which jobs it has interrupted.
+fn impacts_on_jobs(context: &FixContext<'_>) -> Vec<Impact> {
+    let state = data_root(&present_options(context)).join("swarm");
+    let has = |folder| {
+        context
+            .system
+            .list(&state.join(folder))
+            .is_ok_and(|files| !files.is_empty())
+    };
+    if !has("certificates") {
+        return Vec::new();
+    }
+    match has("raft").then(|| context.system.unfinished_jobs(&state)) {
+        Some(Ok(jobs)) => jobs.into_iter().map(Impact::RepeatWork).collect(),
+        _ => vec![Impact::ResumeJobs],
+    }
 }

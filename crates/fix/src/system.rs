@@ -143,6 +143,9 @@ pub trait System {
     /// How often the root CA was rotated on demand, according to the raft log below a swarm state.
     fn forced_rotations(&self, state: &Path) -> Result<u64>;
 
+    /// The jobs that this manager has not completed, according to the raft log in a swarm state.
+    fn unfinished_jobs(&self, state: &Path) -> Result<Vec<String>>;
+
     /// The data that running tasks keep on the other managers, according to the raft log in a swarm state.
     fn data_on_other_managers(&self, state: &Path) -> Result<Vec<StrandedData>>;
 

@@ -9,12 +9,7 @@ pub(crate) const TASK_DATABASE: &str = "worker/tasks.db";
 const MAX_DATABASE_BYTES: u64 = 256 << 20;
 
 pub(crate) async fn read_task_database(context: &FixContext<'_>) -> Option<Vec<u8>> {
-    read_in(&swarm_state(&context.get("/info").await.ok()?), context)
-}
-
-/// Reads it from the folder with the swarm's state, without a running engine.
-pub(crate) fn read_in(state: &std::path::Path, context: &FixContext<'_>) -> Option<Vec<u8>> {
-    let path = &state.join(TASK_DATABASE);
+    let path = &swarm_state(&context.get("/info").await.ok()?).join(TASK_DATABASE);
     if context.system.size(path)? > MAX_DATABASE_BYTES {
         return None;
     }

@@ -38,6 +38,9 @@ pub(crate) fn add_losses(
     }
     for (site, impact) in outlook.plan {
         forecast.add_all(loss_beside_engine(impact, site));
+        if *impact == Impact::ResumeJobs {
+            forecast.add_all(interrupted_jobs(site, outlook));
+        }
     }
 }
 
@@ -230,13 +233,35 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
         Impact::StopUnit(unit) => format!(
             "systemd on {node} stops {unit} with dockerd, and the doctor cannot know what that removes"
         ),
-        Impact::RepeatWork(name) => {
-            let summary = format!(
-                "{name} was interrupted on {node}, and may do its work again when dockerd starts"
-            );
-            return Some(Loss::new(LossKind::Rerun, name, summary));
-        }
+        Impact::RepeatWork(name) => return Some(interrupted_work(name, site)),
         _ => return None,
     };
     Some(Loss::new(LossKind::Stop, node, summary))
+}
+
+fn interrupted_work(name: &str, site: &Site<'_>) -> Loss {
+    let summary = format!(
+        "{name} was interrupted on {}, and may do its work again when dockerd starts",
+        site.name
+    );
+    Loss::new(LossKind::Rerun, name, summary)
+}
+
+fn interrupted_jobs(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> {
+    let ctx = outlook.ctx;
+    let Some(node) = site.node.filter(|_| ctx.snapshot.tasks.peek().is_some()) else {
+        let summary = format!(
+            "if the stop of dockerd has interrupted a job on {}, that job does its work again. Only a manager can tell: add --all-nodes",
+            site.name
+        );
+        return vec![Loss::unknown(LossKind::Rerun, &site.name, summary)];
+    };
+
+    let is_unfinished =
+        |task: &Task| task.node.as_ref() == Some(&node.id) && task.state != TaskState::Complete;
+    let jobs = ctx.known_services().iter().filter(|service| service.job);
+    let interrupted = jobs.filter(|job| ctx.tasks_of(job).any(is_unfinished));
+    interrupted
+        .map(|job| interrupted_work(&job.name, site))
+        .collect()
 }

@@ -49,6 +49,8 @@ pub enum Impact {
     WakeContainer(String),
     /// This job or plain container was interrupted, and starts again with dockerd.
     RepeatWork(String),
+    /// The node comes back, and does not know itself whether swarm gives it an interrupted job again.
+    ResumeJobs,
     /// This plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
     PublishAgain(String),
     /// A new task of this service pulls another image, because its tag has moved in the registry.

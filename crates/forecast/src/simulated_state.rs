@@ -107,6 +107,7 @@ impl<'a> SimulatedState<'a> {
             | Impact::StopContainer(_)
             | Impact::WakeContainer(_)
             | Impact::RepeatWork(_)
+            | Impact::ResumeJobs
             | Impact::PublishAgain(_)
             | Impact::PullOtherImage(_)
             | Impact::PullUnknownImage { .. }

@@ -132,6 +132,10 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> 
         if let Impact::WriteDaemonJson(text) = impact {
             let file = DaemonJson::with_text(host.daemon_json_path(), text.clone(), host.taken);
             next.daemon_json = next.daemon_json.map(|_| Some(file));
+            // What dockerd has logged is about the old file.
+            if let Fact::Seen(log) = &mut next.log {
+                log.value.lines.clear();
+            }
         }
         if *impact == Impact::RemoveLiveRestoreFlag
             && let Fact::Seen(engine) = &mut next.engine

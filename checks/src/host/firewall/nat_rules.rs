@@ -43,7 +43,7 @@ pub(in crate::host) fn missing_nat_rules(
         changes: Vec::new(),
     };
     nat.add_bridges(&bridges, EngineVersion::of_host(host)?);
-    for port in host.inventory.peek()?.ports.as_ref()? {
+    for port in host.inventory.get().ok()?.ports.as_ref()? {
         let listening = SocketAddr::new(port.addr, port.port);
         nat.add_port(port.protocol, listening, port.target?, &bridges)?;
     }

@@ -207,9 +207,12 @@ impl Selection {
 
     /// Whether a check that runs needs this kind of artifact.
     pub fn needs(&self, need: FactGroup) -> bool {
-        self.chosen
-            .as_ref()
-            .is_none_or(|chosen| HEADER_FACTS.contains(&need) || chosen.needs.contains(&need))
+        self.chosen.as_ref().is_none_or(|chosen| {
+            // The remedy for a connection replaces tasks, and has to say what they hold.
+            let is_for_remedy =
+                need == FactGroup::Inventory && chosen.needs.contains(&FactGroup::Connections);
+            HEADER_FACTS.contains(&need) || chosen.needs.contains(&need) || is_for_remedy
+        })
     }
 
     /// The note on what was left out.

@@ -307,7 +307,7 @@ declare! {
         /// The connections of a manager to the published ports of all nodes.
         port_probes: Vec<PortProbe> = PortProbes(Connections, "port-probes.json", RawArtifact::json);
         /// Its running containers, for the forecast of a change. Absent in older bundles.
-        inventory: Inventory = Inventory(Connections, "inventory.json", RawArtifact::json);
+        inventory: Inventory = Inventory(Inventory, "inventory.json", RawArtifact::json);
         /// The plain containers that served the swarm and no longer run.
         stopped: Vec<StoppedContainer> = Stopped(Connections, "stopped.json", RawArtifact::json);
         /// What its name servers answer, if the user asks about the node.

@@ -15,7 +15,7 @@ pub(super) use cipher::RaftKeys;
 pub(super) use log::Log;
 pub(super) use manager::SavedManager;
 pub(super) use store::{ObjectKind, Store};
-pub(super) use tasks::{is_always_restarted, is_job, stop_grace_seconds};
+pub(super) use tasks::{is_always_restarted, stop_grace_seconds};
 
 use std::io;
 use std::path::Path;
@@ -39,4 +39,11 @@ pub(super) fn data_on_other_managers(
     let keys = node_key::raft_keys(&node_key::read(state)?)?;
     let log = Log::read(state)?;
     Ok(Store::replay(&log, &keys)?.data_on_managers_except(&log.owner.node_id))
+}
+
+/// The jobs that this manager has not completed, according to its state without autolock.
+pub(super) fn unfinished_jobs(state: &Path) -> io::Result<Vec<String>> {
+    let keys = node_key::raft_keys(&node_key::read(state)?)?;
+    let log = Log::read(state)?;
+    Ok(Store::replay(&log, &keys)?.unfinished_jobs(&log.owner.node_id))
 }

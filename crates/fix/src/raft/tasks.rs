@@ -9,6 +9,7 @@ use swarm_model::tasks::local_data::LocalData;
 
 // Values of swarmkit's enums for the state of a task, the restart condition and the type of a mount.
 const RUNNING: u64 = 512;
+const COMPLETE: u64 = 576;
 const RESTART_NEVER: u64 = 0;
 const BIND: u64 = 0;
 const VOLUME: u64 = 1;
@@ -28,6 +29,9 @@ pub(super) struct Task {
     service: Annotations,
     #[prost(message, required, tag = 9)]
     status: TaskStatus,
+    /// Only the task of a job has it.
+    #[prost(bytes = "vec", optional, tag = 16)]
+    job_iteration: Option<Vec<u8>>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -129,6 +133,17 @@ impl Mount {
 }
 
 impl Store {
+    /// The jobs with a task on this node that has not completed.
+    pub(super) fn unfinished_jobs(&self, own_id: &str) -> Vec<String> {
+        let of_jobs = self
+            .tasks
+            .values()
+            .filter(|task| task.job_iteration.is_some());
+        let unfinished =
+            of_jobs.filter(|task| task.node_id == own_id && task.status.state != COMPLETE);
+        unfinished.map(|task| task.service.name.clone()).collect()
+    }
+
     /// The data of replicated tasks on each manager but the one with this node ID.
     pub(super) fn data_on_managers_except(&self, own_id: &str) -> Vec<StrandedData> {
         self.tasks
@@ -176,23 +191,6 @@ pub(crate) fn stop_grace_seconds(task_id: &str, database: &[u8]) -> Option<u64> 
 
 /// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
 /// the record will do, and the pages of the database need not be read.
-/// Whether the task is that of a job, which swarm runs again if it was interrupted.
-pub(crate) fn is_job(task_id: &str, database: &[u8]) -> bool {
-    #[derive(Clone, PartialEq, Message)]
-    struct Job {
-        #[prost(bytes = "vec", optional, tag = 16)]
-        iteration: Option<Vec<u8>>,
-    }
-
-    let encoded_id = task_id.to_owned().encode_to_vec();
-    memchr::memmem::find_iter(database, &encoded_id).any(|offset| {
-        // The task's length is unknown, so decoding ends with an error in what follows it.
-        let mut job = Job::default();
-        let _ = job.merge(&database[offset..]);
-        job.iteration.is_some()
-    })
-}
-
 fn find_spec(task_id: &str, database: &[u8]) -> Option<TaskSpec> {
     // prost encodes a bare string as field 1, which gives the same bytes as the ID at the start of a task.
     let encoded_id = task_id.to_owned().encode_to_vec();

@@ -664,6 +664,10 @@ impl System for FakeSystem {
         self.see(|_| Some(RaftLog { term: 1, index: 1 }))
     }
 
+    fn unfinished_jobs(&self, _: &Path) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     fn forced_rotations(&self, _state: &Path) -> Result<u64> {
         self.see(|_| 0)
     }
