@@ -5,7 +5,9 @@
 use super::packets::{is_uplink, sample_packet};
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use std::collections::BTreeSet;
-use swarm_facts::firewall::{Chain, Direction, Hook, Outcome, Packet, Ruleset, evaluate};
+use swarm_facts::firewall::{
+    Chain, Direction, Field, Hook, Outcome, Packet, Rule, Ruleset, Table, conditions, evaluate,
+};
 use swarm_facts::{Gap, Host};
 use swarm_model::CheckContext;
 use swarm_model::firewall::engine_rules::{has_bridge_table, jumps, reachable_chains};
@@ -46,7 +48,9 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 }
 
 fn may_drop_input(host: &Host) -> bool {
-    host.firewall.peek().is_none_or(drops_any_input)
+    host.firewall
+        .peek()
+        .is_none_or(|rules| may_drop(rules, None))
 }
 
 fn lacks_nat(site: &Site<'_>) -> bool {
@@ -121,12 +125,16 @@ pub fn denied_ports(
             matches!(evaluate(&rules, &packet), Outcome::Blocked { .. })
         })
     });
-    let ports = if denied.is_empty() { ports } else { denied };
+    if denied.is_empty() {
+        denied = ports;
+        denied.retain(|&(port, ..)| may_drop(&rules, Some(port)));
+    }
     let describe = |(port, protocol, workload)| format!("{port}/{protocol} of {workload}");
-    Ok(ports.into_iter().map(describe).collect())
+    Ok(denied.into_iter().map(describe).collect())
 }
 
-fn drops_any_input(rules: &Ruleset) -> bool {
+/// Whether a rule or a policy may drop some incoming packets, to this port or else to any.
+fn may_drop(rules: &Ruleset, port: Option<u16>) -> bool {
     let is_input = |chain: &Chain| {
         chain
             .base
@@ -136,7 +144,20 @@ fn drops_any_input(rules: &Ruleset) -> bool {
     rules.tables.iter().any(|table| {
         reachable_chains(table, is_input).iter().any(|chain| {
             chain.base.as_ref().is_some_and(|base| base.drops)
-                || chain.rules.iter().any(|rule| drops_or_rejects(table, rule))
+                || chain.rules.iter().any(|rule| {
+                    drops_or_rejects(table, rule)
+                        && !port.is_some_and(|port| is_for_other_ports(table, rule, port))
+                })
         })
+    })
+}
+
+fn is_for_other_ports(table: &Table, rule: &Rule, port: u16) -> bool {
+    let is_other = |value: &String| value.parse::<u16>().is_ok_and(|named| named != port);
+    conditions(table, rule).0.iter().any(|condition| {
+        condition.field == Field::DestinationPort
+            && !condition.negated
+            && !condition.values.is_empty()
+            && condition.values.iter().all(is_other)
     })
 }

@@ -10,7 +10,9 @@ use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
 /// The facts that name the other nodes.
-const MEMBERSHIP_FACTS: [FactGroup; 6] = [
+const MEMBERSHIP_FACTS: [FactGroup; 8] = [
+    FactGroup::DaemonJson,
+    FactGroup::EngineProcess,
     FactGroup::Info,
     FactGroup::Nodes,
     FactGroup::Networks,
