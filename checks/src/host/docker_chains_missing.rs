@@ -33,7 +33,7 @@ check! {
     /// Source: moby `libnetwork/iptables`, moby#12294, moby#50443, firewalld#503.
     "host/docker-chains-missing": Error, "the firewall rules of the engine are missing";
     healthy "the firewall rules of the engine are in place";
-    needs Firewall, Info, DaemonJson, EngineProcess, Networks, Inventory;
+    needs Firewall, Info, DaemonJson, EngineProcess, Networks, Inventory, Version;
     shows Chains;
     it infers;
     for each Host: run

@@ -23,7 +23,7 @@ check! {
     /// Source: Docker docs, "Volumes": a local volume is not shared between the tasks of a service.
     "service/volume-left-behind": Warning, "a task moved away from its local volume";
     healthy "no database moved away from its local volume";
-    needs Services, Tasks, Nodes;
+    needs Services, Tasks, Nodes, EngineLog;
     shows Placement;
     for each Cluster: run
 }

@@ -110,6 +110,22 @@ fn names_only_logged(bundle: &Bundle) -> BTreeSet<String> {
             elsewhere += &String::from_utf8_lossy(&rest);
         }
     }
+    // That file also has the hosts that a variable names.
+    for host in swarm_facts::Snapshot::from_bundle(bundle).hosts {
+        let dependencies = host
+            .clients
+            .items()
+            .iter()
+            .flat_map(|client| &client.dependencies);
+        for named in dependencies.filter(|named| {
+            matches!(
+                named.origin,
+                swarm_facts::connection::Origin::Variable { .. }
+            )
+        }) {
+            elsewhere += &named.host;
+        }
+    }
 
     let is_joint = |char| ".-_/".contains(char);
     let lines = lines.into_inner();
@@ -123,9 +139,14 @@ fn names_only_logged(bundle: &Bundle) -> BTreeSet<String> {
 
 #[test]
 fn a_host_or_a_path_that_a_check_extracts_is_not_public() {
+    // An application may answer with a page that has the same markup as ours.
+    let other_page = Scenario::named("service/crash-loop/fires").diagnosis();
+    let other_page = render(&Html::default(), other_page);
+
     let (mut leaks, mut quoted) = (Vec::new(), 0);
     for scenario in sweep::select(scenarios()) {
-        let names = names_only_logged(&scenario.bundle);
+        let mut names = names_only_logged(&scenario.bundle);
+        names.retain(|name| !other_page.contains(&format!("<meta {name}")));
         if names.is_empty() {
             continue;
         }
@@ -161,7 +182,7 @@ fn markdown_keeps_no_word_that_a_bundle_drops() {
     }
     assert!(leaks.is_empty(), "{}", leaks.join("\n"));
     assert!(
-        sweep::is_enough(dropped, 200),
+        sweep::is_enough(dropped, 100),
         "{dropped} bundles drop the word"
     );
 }

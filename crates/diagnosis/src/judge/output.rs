@@ -43,6 +43,8 @@ struct Texts {
     routes: BTreeSet<String>,
     /// The hosts that no setting names.
     hosts: BTreeSet<String>,
+    /// The hosts that a setting or the swarm names.
+    known_hosts: BTreeSet<String>,
 }
 
 impl ApplicationOutput {
@@ -60,12 +62,14 @@ impl ApplicationOutput {
         for service in snapshot.services.items() {
             for name in service.names() {
                 texts.hosts.remove(name);
+                texts.known_hosts.insert(name.to_owned());
             }
         }
         // A worker has no list of services.
         for host in &snapshot.hosts {
             for client in host.clients.peek().into_iter().flatten() {
                 texts.hosts.remove(&client.service);
+                texts.known_hosts.insert(client.service.clone());
             }
             for container in host.containers.peek().into_iter().flatten() {
                 texts.hosts.remove(&container.service_name);
@@ -118,6 +122,22 @@ impl ApplicationOutput {
 
     pub(super) fn is_only_logged(&self, host: &str) -> bool {
         self.texts.hosts.contains(host)
+    }
+
+    /// The words of the output that may be hosts, without those that a setting or the swarm names.
+    pub(super) fn logged_hosts(&self) -> BTreeSet<&str> {
+        let ends_host = |char: char| !char.is_alphanumeric() && !".-_".contains(char);
+        let words = self
+            .texts
+            .lines
+            .iter()
+            .flat_map(|line| line.split(ends_host));
+        let unknown = words
+            .map(|word| word.trim_end_matches('.'))
+            .filter(|word| !self.texts.known_hosts.contains(*word));
+        unknown
+            .chain(self.texts.hosts.iter().map(String::as_str))
+            .collect()
     }
 
     pub(super) fn title_of<'a>(&'a self, check: &'a Str) -> &'a str {
@@ -180,7 +200,13 @@ impl Texts {
                 self.add_lines(dependency.failure.iter().map(|failure| &failure.line));
                 if dependency.origin == Origin::Output {
                     self.hosts.insert(dependency.host.clone());
+                } else if dependency.origin != Origin::Socket {
+                    self.known_hosts.insert(dependency.host.clone());
                 }
+            }
+            if let Some(table) = &client.routing {
+                self.add_lines(&table.errors);
+                self.add_lines(table.routes.iter().flat_map(|route| &route.errors));
             }
             let routes = client
                 .requests

@@ -52,7 +52,8 @@ impl Diagnosis {
             },
             LEFT_OUT,
         );
-        public.vitals.mask_hosts(|host| output.is_only_logged(host));
+        let logged_hosts = output.logged_hosts();
+        public.vitals.mask_hosts(|host| logged_hosts.contains(host));
         public.observed.clear();
         public
             .notes
