@@ -272,6 +272,8 @@ pub struct Fix {
     /// The plan must declare it irreversible.
     #[serde(default, rename = "final")]
     pub last: bool,
+    /// The undo restores all settings, but must fail with this text, because something else does not come back.
+    pub partly_undone: Option<String>,
     /// The fix must be refused with this text.
     pub refused: Option<String>,
     /// Check that still has a finding, because another node has to act.

@@ -183,8 +183,14 @@ impl Fix {
                 &confirm,
             ];
             let output = node.operator(&undo)?.timeout(FIXING).run()?;
+            let is_as_declared = match &self.partly_undone {
+                Some(text) => {
+                    !output.success() && (output.stdout.clone() + &output.stderr).contains(text)
+                }
+                None => output.success(),
+            };
             ensure!(
-                output.success(),
+                is_as_declared,
                 "undo {receipt}: {}{}",
                 output.stdout,
                 output.stderr
