@@ -90,16 +90,20 @@ impl Stored {
 
 /// The oldest comes first.
 pub(crate) fn orphaned_containers(context: &FixContext<'_>) -> Result<Vec<Orphan>> {
-    let alive = Stored::all(context)?
-        .into_iter()
+    Ok(orphans_among(&Stored::all(context)?, context))
+}
+
+fn orphans_among(stored: &[Stored], context: &FixContext<'_>) -> Vec<Orphan> {
+    let alive = stored
+        .iter()
         .filter(|container| container.is_alive(context));
-    let orphan = |container: Stored| Orphan {
+    let orphan = |container: &Stored| Orphan {
+        id: container.id.clone(),
         name: container.name(),
         is_task: container.service().is_some(),
         is_auto_removed: container.host_config["AutoRemove"] == true,
-        id: container.id,
     };
-    Ok(alive.map(orphan).collect())
+    alive.map(orphan).collect()
 }
 
 /// A dockerd that starts stops the containers that have outlived the last one, and starts others by their restart policy.
@@ -108,17 +112,19 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
     if context.system.engine_pid().is_some() {
         return impacts;
     }
-    match orphaned_containers(context) {
-        Ok(orphans) => impacts.extend(orphans.into_iter().map(|orphan| Impact::StopOrphan {
-            name: orphan.name,
-            is_deleted: orphan.is_auto_removed,
-        })),
+    match Stored::all(context) {
+        Ok(stored) => {
+            let orphans = orphans_among(&stored, context).into_iter();
+            impacts.extend(orphans.map(|orphan| Impact::StopOrphan {
+                name: orphan.name,
+                is_deleted: orphan.is_auto_removed,
+            }));
+            impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
+        }
         Err(error) => impacts.push(Impact::Unknown(format!(
             "the start of dockerd may stop containers that still run ({error})"
         ))),
     }
-    let stored = Stored::all(context).unwrap_or_default();
-    impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
     impacts.extend(impacts_on_jobs(context));
     impacts
 }

@@ -28,7 +28,7 @@ pub(crate) fn add_losses(
             continue;
         };
         for task in fate.stopped.iter().filter(|task| has_program(task)) {
-            add_stopped_task(task, service, outlook, forecast);
+            add_stopped_task(task, service, &emptied, outlook, forecast);
         }
     }
 
@@ -125,6 +125,7 @@ fn list_some(names: BTreeSet<&str>) -> String {
 fn add_stopped_task(
     task: &Task,
     service: &Service,
+    emptied: &[&Site<'_>],
     outlook: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
@@ -154,10 +155,7 @@ fn add_stopped_task(
     }
 
     // If all tasks of the node stop, one loss lists them.
-    let stops_alone = outlook
-        .emptied_sites()
-        .iter()
-        .all(|other| other.name != site.name);
+    let stops_alone = emptied.iter().all(|other| other.name != site.name);
     if stops_alone && !is_store {
         let summary = format!("{name} stops, loses its memory, and runs its start command again");
         forecast.add(Loss::new(LossKind::Stop, name, summary));

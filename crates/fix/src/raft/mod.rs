@@ -25,10 +25,16 @@ pub(super) fn damaged(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
 
+/// The store of a manager without autolock, and its node ID.
+fn read_store(state: &Path) -> io::Result<(Store, String)> {
+    let keys = node_key::raft_keys(&node_key::read(state)?)?;
+    let log = Log::read(state)?;
+    Ok((Store::replay(&log, &keys)?, log.owner.node_id))
+}
+
 /// How often `docker swarm ca --rotate` has run, according to the state of a manager without autolock.
 pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
-    let keys = node_key::raft_keys(&node_key::read(state)?)?;
-    let store = Store::replay(&Log::read(state)?, &keys)?;
+    let (store, _) = read_store(state)?;
     Ok(store.root_ca.last_forced_rotation)
 }
 
@@ -36,14 +42,12 @@ pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
 pub(super) fn data_on_other_managers(
     state: &Path,
 ) -> io::Result<Vec<swarm_forecast::StrandedData>> {
-    let keys = node_key::raft_keys(&node_key::read(state)?)?;
-    let log = Log::read(state)?;
-    Ok(Store::replay(&log, &keys)?.data_on_managers_except(&log.owner.node_id))
+    let (store, own_id) = read_store(state)?;
+    Ok(store.data_on_managers_except(&own_id))
 }
 
 /// The jobs that this manager has not completed, according to its state without autolock.
 pub(super) fn unfinished_jobs(state: &Path) -> io::Result<Vec<String>> {
-    let keys = node_key::raft_keys(&node_key::read(state)?)?;
-    let log = Log::read(state)?;
-    Ok(Store::replay(&log, &keys)?.unfinished_jobs(&log.owner.node_id))
+    let (store, own_id) = read_store(state)?;
+    Ok(store.unfinished_jobs(&own_id))
 }
