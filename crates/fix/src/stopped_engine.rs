@@ -126,6 +126,10 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     impacts.extend(impacts_on_jobs(context));
+    for (name, value) in context.system.engine_flags() {
+        let value = swarm_redaction::redact(&value).into_owned();
+        impacts.push(Impact::StartWithFlag { name, value });
+    }
     impacts
 }
 

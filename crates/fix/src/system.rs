@@ -143,6 +143,9 @@ pub trait System {
     /// How often the root CA was rotated on demand, according to the raft log below a swarm state.
     fn forced_rotations(&self, state: &Path) -> Result<u64>;
 
+    /// The flags that the service of dockerd passes to it, each as its long name and its value.
+    fn engine_flags(&self) -> Vec<(String, String)>;
+
     /// The jobs that this manager has not completed, according to the raft log in a swarm state.
     fn unfinished_jobs(&self, state: &Path) -> Result<Vec<String>>;
 

@@ -1,9 +1,11 @@
-//! Predicts what swarm stops when a node comes back that was cut off from the managers.
+//! Predicts what swarm stops when a node is cut off from the managers, or comes back.
 //!
-//! The managers have replaced the tasks of such a node, which knows nothing of that. Its old tasks go on serving until it is back.
+//! The managers replace the tasks of such a node, which knows nothing of that. Its old tasks go on serving until it is back.
 
 use super::data::{pin_constraint, task_containers};
+use super::holdings::list_some;
 use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
+use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
@@ -13,9 +15,15 @@ use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::LocalData;
 
 pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+    for (site, impact) in outlook.plan {
+        if may_disconnect(impact, site) {
+            forecast.add_all(given_up(site, outlook));
+        }
+    }
+
     let reconnects = |impact: &Impact| match impact {
         Impact::EditFirewall(edit) => edit.may_open(MANAGER_PORT),
-        _ => *impact == Impact::ChangeAddress,
+        _ => matches!(impact, Impact::AddAddress { .. }),
     };
     for site in outlook.sites_with(reconnects) {
         if outlook.ctx.snapshot.tasks.peek().is_none() {
@@ -28,6 +36,63 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
             forecast.add_all(tasks.filter_map(|task| replaced(task, service, site, outlook)));
         }
     }
+}
+
+fn may_disconnect(impact: &Impact, site: &Site<'_>) -> bool {
+    match impact {
+        Impact::RemoveAddress => true,
+        Impact::ClosePorts(ports) => {
+            let managers = site
+                .host
+                .map_or(&[][..], |host| host.remembered_managers.items());
+            let mut used = managers.iter().map(|manager| manager.addr.port());
+            ports.contains(&MANAGER_PORT) || used.any(|port| ports.contains(&port))
+        }
+        _ => false,
+    }
+}
+
+/// The tasks that swarm replaces if `site` loses its connections to the other nodes.
+fn given_up(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+    let (ctx, name) = (outlook.ctx, &site.name);
+    let mut services = BTreeSet::new();
+    if ctx.snapshot.tasks.peek().is_some() {
+        let managers = ctx
+            .snapshot
+            .nodes
+            .items()
+            .iter()
+            .filter(|node| node.manager.is_some());
+        let is_only_manager = site.is_manager() && managers.count() == 1;
+        let is_at_risk = |task: &Task| {
+            let is_here = site
+                .node
+                .is_some_and(|node| task.node.as_ref() == Some(&node.id));
+            task.state == TaskState::Running
+                && if is_here {
+                    !is_only_manager
+                } else {
+                    site.is_manager()
+                }
+        };
+        let at_risk = ctx
+            .known_services()
+            .iter()
+            .filter(|service| ctx.tasks_of(service).any(is_at_risk));
+        services.extend(at_risk.map(|service| service.name.as_str()));
+    } else {
+        let tasks = task_containers(site).unwrap_or_default().iter();
+        services.extend(tasks.map(|task| task.service.as_str()));
+    }
+    if services.is_empty() {
+        return None;
+    }
+
+    let summary = format!(
+        "{name} may lose its connection to other nodes. Swarm then replaces tasks of {}, and the new ones start without their memory and local files",
+        list_some(services)
+    );
+    Some(Loss::unknown(LossKind::ReplacedTask, name, summary))
 }
 
 /// A worker does not know whether the managers have given it up.

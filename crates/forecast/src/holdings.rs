@@ -9,6 +9,7 @@ use swarm_facts::inventory::TaskContainer;
 use swarm_facts::service::{Service, Task};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::tasks::purpose::{Purpose, purpose};
+use swarm_model::tasks::state::EXITS_IN_LOOP;
 
 /// The most names in one list.
 const MAX_NAMES: usize = 12;
@@ -50,11 +51,17 @@ pub fn has_program(task: &Task) -> bool {
         || (task.state == TaskState::Starting && task.container.is_some())
 }
 
-/// Such a task loses by itself what it holds. One that has outlived a later task is not among those that crash.
+/// Such a task loses by itself what it holds. After one or two crashes it may have recovered, and so has one that has outlived a later task.
 fn keeps_crashing(task: &Task, service: &Service, outlook: &SimulatedState<'_>) -> bool {
-    let is_outlived =
-        |other: &Task| other.state == TaskState::Failed && other.created > task.created;
-    outlook.ctx.state_of(service).is_crashing() && !outlook.ctx.tasks_of(service).any(is_outlived)
+    let ctx = outlook.ctx;
+    let crashed = || {
+        ctx.tasks_of(service)
+            .filter(|other| other.state == TaskState::Failed)
+    };
+    let is_predecessor = |other: &&Task| (other.slot, other.template) == (task.slot, task.template);
+    ctx.state_of(service).is_crashing()
+        && crashed().filter(is_predecessor).count() >= EXITS_IN_LOOP
+        && crashed().all(|other| other.created <= task.created)
 }
 
 fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
@@ -114,7 +121,7 @@ fn services_running_on<'a>(site: &Site<'_>, outlook: &SimulatedState<'a>) -> Vec
     running.map(|service| service.name.as_str()).collect()
 }
 
-fn list_some(names: BTreeSet<&str>) -> String {
+pub(crate) fn list_some(names: BTreeSet<&str>) -> String {
     let mut listed = Vec::from_iter(names.iter().take(MAX_NAMES).map(ToString::to_string));
     if names.len() > MAX_NAMES {
         listed.push(format!("{} more", names.len() - MAX_NAMES));
@@ -139,16 +146,16 @@ fn add_stopped_task(
         .unwrap_or_default()
         .iter()
         .find(|container| Some(&container.id) == task.container.as_ref());
-    if keeps_crashing(task, service, outlook) {
-        // The last start may have succeeded.
-        let files = container.and_then(|container| own_files(container, &site));
-        return forecast.add_all(files.filter(|loss| !loss.is_unknown));
-    }
-
     let is_store = is_memory_store(service)
         || container
             .zip(site.host)
             .is_some_and(|(own, host)| holds_memory_store(own, host));
+    // The last start may have succeeded, and a store may hold data at once.
+    if !is_store && keeps_crashing(task, service, outlook) {
+        let files = container.and_then(|container| own_files(container, &site));
+        return forecast.add_all(files.filter(|loss| !loss.is_unknown));
+    }
+
     if is_store {
         let summary = format!("{name} keeps its data in memory, and loses what it has not saved");
         forecast.add(Loss::new(LossKind::Memory, name, summary));

@@ -2,6 +2,8 @@
 
 use super::{RuleEdit, ServiceUpdate};
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use swarm_facts::host::Address;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeId, NodeName, only};
 use swarm_model::{CheckContext, FirewallChange};
@@ -15,6 +17,8 @@ pub enum Impact {
     EditManagedFile { path: String },
     /// daemon.json gets this text.
     WriteDaemonJson(String),
+    /// That text corrects an option for which dockerd refuses the whole file.
+    CorrectOption,
     /// The next dockerd no longer gets `--live-restore`.
     RemoveLiveRestoreFlag,
     /// A firewall rule is added or deleted.
@@ -33,8 +37,14 @@ pub enum Impact {
     EnableForwarding,
     /// dockerd reads daemon.json again, and applies the settings that need no restart.
     ReloadEngine,
-    /// The host gains or loses an address.
-    ChangeAddress,
+    /// An interface of the host gains an address.
+    AddAddress { device: String, address: Address },
+    /// The host loses an address, by which the other nodes may know it.
+    RemoveAddress,
+    /// A firewall rule is deleted that has accepted one of these ports.
+    ClosePorts(Vec<u16>),
+    /// A dockerd that is down starts with this flag of its service.
+    StartWithFlag { name: String, value: String },
     /// dockerd may stop, with all its containers, and start again.
     RestartEngine,
     /// The host boots, so dockerd starts only if its unit is enabled.
@@ -101,6 +111,13 @@ impl Impact {
         match change {
             FirewallChange::EngineNat { .. } => Some(Self::RestoreNat),
             _ => RuleEdit::new(change).map(Self::EditFirewall),
+        }
+    }
+
+    pub fn of_new_address(device: &str, addr: IpAddr, prefix: u8) -> Self {
+        Self::AddAddress {
+            device: device.to_owned(),
+            address: Address { addr, prefix },
         }
     }
 

@@ -5,15 +5,17 @@
 //!
 //! - `data`: does each task come back with its data?
 //! - `holdings`: what do the stopped containers hold outside their volumes?
-//! - `cut_off`: what does swarm stop on a node that comes back?
+//! - `cut_off`: what does swarm stop on a node that is cut off, or comes back?
 //! - `workloads`: what stops, and does it come back?
 //! - `control`: do the managers keep their quorum?
-//! - `packets`: does a firewall let more pass?
+//! - `packets`, `added_address`: does a firewall let more pass?
+//! - `pending_settings`, `start_settings`: which other settings of dockerd take effect?
 //! - `decisions`: is an operator's choice undone?
 //! - `soundness`: do the new settings have an error?
 //!
 //! `--fix`, `undo`, `preflight` and the [printed remedies](printed) all get their answers here.
 
+mod added_address;
 mod anonymous_volumes;
 mod control;
 mod cut_off;
@@ -38,6 +40,7 @@ mod schedule;
 mod service_update;
 mod simulated_state;
 mod soundness;
+mod start_settings;
 mod unread;
 mod workloads;
 
@@ -77,6 +80,8 @@ impl Forecast {
         workloads::add_losses(&outlook, &fates, &mut forecast);
         control::add_losses(&outlook, &mut forecast);
         packets::add_losses(&outlook, &mut forecast);
+        added_address::add_losses(&outlook, &mut forecast);
+        start_settings::add_losses(&outlook, &mut forecast);
         published_ports::add_losses(&outlook, &mut forecast);
         decisions::add_losses(&outlook, &fates, &mut forecast);
         soundness::add_losses(&outlook, checks, &mut forecast);

@@ -33,7 +33,7 @@ use swarm_model::phrase::joined;
 const MAX_BANS: usize = 64;
 
 /// The ports that are tried for a rule that names none.
-const SAMPLE_PORTS: [u16; 2] = [SSH_PORT, 443];
+pub(crate) const SAMPLE_PORTS: [u16; 2] = [SSH_PORT, 443];
 const SSH_PORT: u16 = 22;
 
 /// A documentation address, which stands for any host behind the default route of IPv6.
@@ -482,7 +482,7 @@ fn swarm_ports(host: &Host, outlook: &SimulatedState<'_>) -> Result<BTreeSet<u16
 }
 
 /// Ranks outcomes by how likely the packet is to pass.
-fn chance_to_pass(outcome: &Outcome<'_>) -> u8 {
+pub(crate) fn chance_to_pass(outcome: &Outcome<'_>) -> u8 {
     match outcome {
         Outcome::Blocked { .. } => 0,
         Outcome::Undetermined { .. } => 1,
@@ -491,7 +491,7 @@ fn chance_to_pass(outcome: &Outcome<'_>) -> u8 {
 }
 
 /// The port of `--ctorigdstport`.
-fn original_port_in(rule: &Rule) -> Option<u16> {
+pub(crate) fn original_port_in(rule: &Rule) -> Option<u16> {
     rule.exprs.iter().find_map(|expr| match expr {
         Expr::Match {
             ask:
@@ -505,7 +505,7 @@ fn original_port_in(rule: &Rule) -> Option<u16> {
     })
 }
 
-fn outside_address(local: Address) -> IpAddr {
+pub(crate) fn outside_address(local: Address) -> IpAddr {
     if local.addr.is_ipv4() {
         OUTSIDE
     } else {

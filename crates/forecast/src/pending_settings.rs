@@ -30,7 +30,7 @@ const STATE_OPTION_DEFAULTS: [(&str, &str); 2] =
     [("data-root", "/var/lib/docker"), ("userns-remap", "")];
 
 /// Options with which dockerd looks for its containers and images in another place.
-const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
+pub(crate) const STATE_HIDING_OPTIONS: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
 
 /// Options that a reload applies, and that matter. Source: moby `daemon/reload.go`.
 const RELOADED_OPTIONS: [&str; 9] = [
@@ -262,7 +262,7 @@ fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, M
 }
 
 /// An invalid file sets no option. The `soundness` module reports that dockerd refuses it.
-fn written_options(host: &Host) -> Result<Map<String, Value>, Gap> {
+pub(crate) fn written_options(host: &Host) -> Result<Map<String, Value>, Gap> {
     let file = host.daemon_json.get()?.value.as_ref();
     let options = file.and_then(|file| file.parsed.as_ref().ok());
     Ok(options.cloned().unwrap_or_default())
@@ -293,7 +293,7 @@ fn options_untouched_by_plan(
 }
 
 /// Whether the running engine has this value already, or it does no harm. `None` if the engine does not show it.
-fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
+pub(crate) fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
     if HARMLESS_OPTIONS.contains(&key)
         || (key == "log-driver" && matches!(value.as_str()?, "json-file" | "local" | "journald"))
     {

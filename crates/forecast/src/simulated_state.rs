@@ -99,7 +99,11 @@ impl<'a> SimulatedState<'a> {
             | Impact::StopUnit(_)
             | Impact::EnableForwarding
             | Impact::ReloadEngine
-            | Impact::ChangeAddress
+            | Impact::AddAddress { .. }
+            | Impact::RemoveAddress
+            | Impact::CorrectOption
+            | Impact::ClosePorts(_)
+            | Impact::StartWithFlag { .. }
             | Impact::Boot
             | Impact::Lock
             | Impact::Unlock

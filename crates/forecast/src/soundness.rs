@@ -115,7 +115,7 @@ fn repairs_membership(impact: &Impact) -> bool {
         impact,
         Impact::Leave
             | Impact::Move
-            | Impact::ChangeAddress
+            | Impact::AddAddress { .. }
             | Impact::ReplaceState
             | Impact::ForceCluster(_)
     )

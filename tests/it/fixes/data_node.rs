@@ -49,6 +49,11 @@ fn redis_with(runs: &[Run]) -> Snapshot {
             state: state.clone(),
             desired: if is_running { Running } else { Shutdown },
             exit_code: (!is_running).then_some((*state == Failed).into()),
+            error: if *state == Failed {
+                "task: non-zero exit (1)".into()
+            } else {
+                String::new()
+            },
             created: Some(start),
             since: Some(if is_running { start } else { end }),
             ..recorded.clone()
@@ -58,15 +63,16 @@ fn redis_with(runs: &[Run]) -> Snapshot {
     snapshot
 }
 
-/// The constraint that protects the data during an update. Without one, the data still has to count as a loss.
-fn pin_for_update(runs: &[Run]) -> Option<String> {
-    let snapshot = redis_with(runs);
-    let ctx = CheckContext::new(&snapshot);
+fn forecast_update(snapshot: &Snapshot) -> Forecast {
+    let ctx = CheckContext::new(snapshot);
     let update = ServiceUpdate::with_changes("shop_db", vec![ServiceChange::Force]);
     let site = Site::named(&"node1".into(), &ctx);
-    let forecast = Forecast::new(&[(site, Impact::UpdateService(update))], &ctx, &BUILT_IN);
+    Forecast::new(&[(site, Impact::UpdateService(update))], &ctx, &BUILT_IN)
+}
 
-    let mut losses = forecast.losses.into_iter();
+/// The constraint that protects the data during an update. Without one, the data still has to count as a loss.
+fn pin_for_update(runs: &[Run]) -> Option<String> {
+    let mut losses = forecast_update(&redis_with(runs)).losses.into_iter();
     let loss = losses.find(|loss| loss.kind == LossKind::LocalData);
     match loss.unwrap().prevention {
         Some(Prevention::Pin(pin)) => Some(pin.constraint),
@@ -113,5 +119,21 @@ fn a_running_service_is_moved_only_to_a_node_where_it_has_worked() {
         let mut out = Findings::new(&check.meta);
         check.judge(&CheckContext::new(&redis_with(runs)), &mut out);
         assert_eq!(!out.found.is_empty(), is_offered, "{runs:?}");
+    }
+}
+
+#[test]
+fn only_a_task_in_a_crash_loop_has_nothing_to_lose() {
+    let (crash, running) = (CRASHED_ON_NODE2, ("node2", &Running, 1));
+    for (image, runs, is_at_stake) in [
+        ("shop:1", &[crash, crash, crash, running][..], false),
+        ("shop:1", &[crash, running], true),
+        ("redis:7", &[crash, crash, crash, running], true),
+    ] {
+        let mut snapshot = redis_with(runs);
+        seen(&mut snapshot.services)[0].image = image.into();
+        let mut losses = forecast_update(&snapshot).losses.into_iter();
+        let stops = losses.any(|loss| matches!(loss.kind, LossKind::Stop | LossKind::Memory));
+        assert_eq!(stops, is_at_stake, "{image} after {} tasks", runs.len());
     }
 }

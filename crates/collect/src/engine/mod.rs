@@ -2,6 +2,7 @@
 
 pub(crate) mod api;
 pub(crate) mod endpoint;
+pub(crate) mod flags;
 pub(crate) mod log;
 pub(crate) mod log_driver;
 pub(crate) mod namespaces;

@@ -144,7 +144,7 @@ fn list_drop_ins(root: &Path, unit: &str) -> Vec<String> {
 }
 
 /// The unit file and its drop-ins, in the order in which systemd reads them.
-fn unit_files(root: &Path, service: &EngineService) -> Vec<PathBuf> {
+pub(super) fn unit_files(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     let mut by_name = BTreeMap::new();
     // A drop-in hides those of the same name in later directories.
     for directory in UNIT_DIRECTORIES {
@@ -286,7 +286,7 @@ fn change_time(path: &Path) -> Option<Timestamp> {
 }
 
 /// The files that the unit names in `EnvironmentFile=`.
-fn environment_files(root: &Path, unit_files: &[PathBuf]) -> Vec<PathBuf> {
+pub(super) fn environment_files(root: &Path, unit_files: &[PathBuf]) -> Vec<PathBuf> {
     let mut paths = Vec::new();
     for file in unit_files.iter().filter_map(|path| files::read(path).ok()?) {
         for line in String::from_utf8_lossy(&file.content).lines() {

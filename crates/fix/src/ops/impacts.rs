@@ -41,6 +41,7 @@ impl Operation {
             | Self::Container(_)
             | Self::Attachment(_)
             | Self::GatewayBridge(_)
+            | Self::ProfileAddress(_)
             | Self::StateCopy(_) => vec![Impact::Configure],
             // No service uses the network by then, because `MeshPorts` has come first.
             Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
@@ -53,7 +54,7 @@ impl Operation {
                         .unwrap_or_else(|| self.unknown_impact()),
                 ]
             }
-            Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
+            Self::Address(add) => vec![Impact::of_new_address(&add.device, add.addr, add.prefix)],
             Self::Engine(engine) => match engine.action {
                 Action::Reload => vec![Impact::ReloadEngine],
                 Action::Start => stopped_engine::impacts_of_start(context),
@@ -102,7 +103,7 @@ impl Operation {
     ) -> Result<Vec<Impact>> {
         Ok(match self {
             // A fix only ever opens a firewall, so reverting it exposes nothing.
-            Self::Firewall(_) => vec![Impact::Configure],
+            Self::Firewall(edit) => vec![closed_ports(&edit.argv)],
             Self::Sysctl(_)
             | Self::Module(_)
             | Self::Unit(_)
@@ -114,7 +115,7 @@ impl Operation {
             Self::File(edit) => {
                 restored_file_impacts(&edit.path, &edit.before, receipt_dir, context)?
             }
-            Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
+            Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::RemoveAddress],
             Self::Container(container) => vec![Impact::StopContainer(container.name.clone())],
 
             Self::Service(edit) => {
@@ -157,6 +158,13 @@ impl Operation {
     }
 }
 
+/// A receipt has only the words of a firewall command, so each number in them counts as a port.
+pub(super) fn closed_ports(words: &[String]) -> Impact {
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && letter != '.';
+    let parts = words.iter().flat_map(|word| word.split(is_separator));
+    Impact::ClosePorts(parts.filter_map(|part| part.parse().ok()).collect())
+}
+
 fn overriding(name: &str, path: &Path) -> Impact {
     Impact::OverrideSetting {
         name: name.to_owned(),
@@ -174,8 +182,11 @@ fn file_edit_impacts(edit: &FileEdit) -> Vec<Impact> {
             path: edit.path.display().to_string(),
         });
     }
-    let is_daemon_json = edit.validation.is_some();
-    if is_daemon_json {
+    // Only daemon.json is validated.
+    if let Some(validation) = &edit.validation {
+        if !validation.rejected_keys.is_empty() {
+            impacts.push(Impact::CorrectOption);
+        }
         impacts.push(Impact::WriteDaemonJson(
             swarm_redaction::redact(&after).into_owned(),
         ));

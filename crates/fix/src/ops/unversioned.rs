@@ -164,12 +164,13 @@ impl Unversioned {
             )?,
             Undo::Sysctl { .. }
             | Undo::Module(_)
-            | Undo::Run { .. }
-            | Undo::NftPut(_)
-            | Undo::NftTake(_)
             | Undo::Ingress
             | Undo::IngressAsBefore { .. } => vec![Impact::Configure],
-            Undo::Address(_) => vec![Impact::ChangeAddress],
+            Undo::Run { argv, .. } => vec![impacts::closed_ports(argv)],
+            Undo::NftPut(nft) | Undo::NftTake(nft) => {
+                vec![impacts::closed_ports(std::slice::from_ref(&nft.rule))]
+            }
+            Undo::Address(_) => vec![Impact::RemoveAddress],
             Undo::Promotion(demote) => vec![Impact::Promote(demote.id.as_str().into())],
             Undo::State { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
             Undo::Availability { id, before } => vec![Impact::SetAvailability {

@@ -348,6 +348,10 @@ impl System for RealSystem {
         swarm_collect::raft_log(state).map_err(FixError::io("read the raft log in", state))
     }
 
+    fn engine_flags(&self) -> Vec<(String, String)> {
+        swarm_collect::configured_flags(Path::new("/"))
+    }
+
     fn unfinished_jobs(&self, state: &Path) -> Result<Vec<String>> {
         raft::unfinished_jobs(state).map_err(FixError::io("read the raft log in", state))
     }

@@ -392,6 +392,10 @@ impl System for Replay {
             .ok_or_else(|| not_recorded("the raft log"))
     }
 
+    fn engine_flags(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
     fn unfinished_jobs(&self, _: &Path) -> Result<Vec<String>> {
         Ok(self.recording.host.unfinished_jobs.clone())
     }

@@ -27,11 +27,24 @@ pub(crate) fn impacts_of_step(
         Step::ReloadEngine { .. } => vec![Impact::ReloadEngine],
         Step::RemoveLiveRestoreFlag { .. } => vec![Impact::RemoveLiveRestoreFlag],
         Step::Init { .. } => Vec::new(),
-        Step::EditJson { pointer, to, .. } => {
-            Vec::from_iter(edit_daemon_json(pointer, to.as_deref(), site, earlier))
+        Step::EditJson {
+            pointer,
+            to,
+            rejected,
+            ..
+        } => {
+            let edit = edit_daemon_json(pointer, to.as_deref(), site, earlier);
+            edit.into_iter()
+                .chain(rejected.then_some(Impact::CorrectOption))
+                .collect()
         }
         Step::ChangeFirewall { changes, .. } => changes.iter().map(firewall_edit).collect(),
-        Step::AddAddress { .. } => vec![Impact::ChangeAddress],
+        Step::AddAddress {
+            device,
+            addr,
+            prefix,
+            ..
+        } => vec![Impact::of_new_address(device, *addr, *prefix)],
         Step::RestartEngine { .. } => vec![Impact::RestartEngine],
         Step::Unlock { .. } => vec![Impact::Unlock],
         Step::UpdateService {
@@ -150,7 +163,11 @@ fn impact_on_host(repair: &Repair) -> Option<Impact> {
                 port: format!("{port}/{protocol}"),
             }))
         }
-        Repair::AddAddress { .. } => Some(Impact::ChangeAddress),
+        Repair::AddAddress {
+            device,
+            addr,
+            prefix,
+        } => Some(Impact::of_new_address(device, *addr, *prefix)),
         Repair::RestartEngine => Some(Impact::RestartEngine),
         Repair::CreateFolder { .. }
         | Repair::StartContainer { .. }

@@ -22,7 +22,7 @@ const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A task that lived longer did not fail at its start.
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
 /// This many early exits in a row are a crash loop. A program may exit once or twice until its database is up.
-const EXITS_IN_LOOP: usize = 3;
+pub const EXITS_IN_LOOP: usize = 3;
 /// How long a slot may stay without a task before it counts as stuck.
 const MAX_EMPTY_SECS: i64 = 30;
 /// How long a task may stay in each state before `Preparing`.

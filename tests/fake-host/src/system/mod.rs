@@ -664,6 +664,10 @@ impl System for FakeSystem {
         self.see(|_| Some(RaftLog { term: 1, index: 1 }))
     }
 
+    fn engine_flags(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
     fn unfinished_jobs(&self, _: &Path) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
