@@ -3,6 +3,7 @@
 use crate::costs::{shell, swarm};
 use crate::harm::{CREATE, fix};
 use crate::needs_a_lab;
+use crate::terminal::Session;
 use std::time::Duration;
 use swarm_bench::printed_confirmation;
 use swarm_lab::{Lab, Node};
@@ -53,8 +54,19 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
     );
     expect_decision(manager, "host/docker-chains-missing", &["8000/tcp of site"]);
 
-    // Without the ban it is restoring, and the rule for one destination stays in front.
+    // A ban that comes while the question is open turns the yes into another question.
     shell(manager, "nft delete table inet guard");
+    let mut asked = Session::running(manager, "swarm-doctor fix host/docker-chains-missing");
+    asked.sees("[y/n");
+    shell(manager, "iptables -A INPUT -p tcp --dport 8000 -j DROP");
+    asked.types("y\n");
+    asked.sees("Not applied yet");
+    asked.sees("Type node1 to confirm");
+    asked.types("n\n");
+    assert_eq!(asked.exit_code(), Some(1));
+
+    // Without a ban it is restoring, and the rule for one destination stays in front.
+    shell(manager, "iptables -F INPUT");
     let said = fix(manager, "disruptive", "host/docker-chains-missing");
     let rules = shell(manager, "iptables -t nat -S POSTROUTING");
     let (own, of_bridge) = (
@@ -77,6 +89,30 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
         manager,
         "iptables -F INPUT; iptables -A INPUT -i eth0 -p tcp --dport 2377 -j DROP",
     );
+    // The undo of a proven fix would cut the worker off, and so replace its task.
+    shell(
+        manager,
+        "iptables -I INPUT -m state --state ESTABLISHED -j ACCEPT",
+    );
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name queue --constraint node.hostname==node2 lab/busybox:1 sleep 9999"
+        ),
+    );
+    let said = fix(manager, "safe", "host/firewall-drops-swarm");
+    let undo = "swarm-doctor undo $(ls /var/lib/swarm-doctor/receipts | tail -1) --yes";
+    let refusal = shell(manager, &format!("COLUMNS=900 {undo} 2>&1 || true"));
+    assert!(
+        refusal.contains("replaces tasks of queue"),
+        "{said}\n{refusal}"
+    );
+    let value = printed_confirmation(&refusal).expect(&refusal);
+    shell(
+        manager,
+        &format!("{undo} --confirm {value}; iptables -D INPUT 1; docker service rm queue"),
+    );
+
     shell(
         worker,
         "docker swarm leave; iptables -A INPUT -p tcp --dport 7946 -j DROP",
@@ -97,6 +133,31 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
             .unwrap();
         assert!(node.start_engine(&[]).is_err());
     };
+
+    // These were written together with the comma, so no engine has used them.
+    node.stop_engine().unwrap();
+    let pending =
+        r#"{"hosts": ["unix:///var/run/docker.sock", "tcp://0.0.0.0:2375"], "icc": true,}"#;
+    node.write_file(DAEMON_JSON, pending).unwrap();
+    assert!(node.start_engine(&[]).is_err());
+    shell(
+        node,
+        "echo DOCKER_OPTS=--iptables=false >> /etc/default/docker",
+    );
+    expect_decision(
+        node,
+        check,
+        &[
+            "opens its API to the network",
+            r#""icc": true and --iptables false"#,
+        ],
+    );
+    shell(
+        node,
+        &format!("sed -i '$d' /etc/default/docker; rm {DAEMON_JSON}"),
+    );
+    node.start_engine(&[]).unwrap();
+    wait_for(&lab, node, "docker node ls");
 
     worker.stop_engine().unwrap();
     fail_on_comma(worker);

@@ -187,6 +187,22 @@ fn the_only_manager_gets_its_old_address_back() {
         restart_with(lab, &["192.0.2.11", "192.0.2.2"]);
         let (Way::Typed(flags) | Way::Fixed(flags)) = way;
         let cause = first_cause(lab, "node1", flags, "advertises 192.0.2.1,");
+        for (guard, warning) in [
+            (
+                "INPUT -d 192.0.2.11 -p tcp --dport 5432",
+                "closes 5432/tcp at its present address",
+            ),
+            (
+                "DOCKER-USER -m conntrack --ctorigdst 192.0.2.11",
+                "may guard only its present addresses",
+            ),
+        ] {
+            let script = format!(
+                "iptables -I {guard} -j DROP; COLUMNS=900 swarm-doctor run --fix=disruptive --yes 2>&1 || true; iptables -D {guard} -j DROP"
+            );
+            let said = lab.node("node1").shell(&script, &[]).unwrap();
+            assert!(said.contains(warning), "{said}");
+        }
         match way {
             Way::Typed(_) => type_steps(lab, &cause, false),
             Way::Fixed(_) => crate::harm::decide(lab.node("node1"), &flags.join(" ")),

@@ -148,6 +148,17 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     assert_eq!(code, Some(0));
     assert!(!now.contains("true"), "{now}");
     assert!(history().contains("  fixed  "), "{}", history());
+
+    // The doctor picks the receipt, so a yes is not enough.
+    node.write_file(FILE, OLD).unwrap();
+    let mut undo = Session::running(
+        node,
+        "swarm-doctor fix engine/live-restore --yes; swarm-doctor undo",
+    );
+    undo.sees("Type node1 to confirm");
+    undo.types("y\n");
+    undo.decides("node1");
+    assert_eq!(undo.ends(), (Some(0), OLD.to_owned()));
 }
 
 #[test]

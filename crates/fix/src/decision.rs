@@ -1,11 +1,13 @@
-//! The one way from a plan to the executor: forecast it, decide on the forecast, and admit the plan.
+//! The one way from a plan to the executor: forecast it, assess the consent that it needs, decide, and admit the plan.
 //!
 //! The executor takes only an [`Approved`] plan. That comes only from an [`Approval`], and an approval
-//! only from [`PlanForecast::decide`], on this node or on the one that has sent an order.
+//! only from [`Assessment::decide`], on this node or on the one that has sent an order.
 
+pub use crate::consent::Change;
 pub use crate::permission::Permission;
 pub use crate::preview::Preview;
 
+use crate::consent::{Consent, consent_for};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
@@ -28,10 +30,17 @@ pub struct PlanForecast {
     shown: Vec<String>,
 }
 
-/// The level that a plan needs, and the permission that the command line gives.
+/// The forecast of a change, with the consent that it needs.
+pub struct Assessment {
+    plans: PlanForecast,
+    consent: Consent,
+}
+
+/// The permission that the command line gives for a change.
 pub struct ConsentTerms<'a> {
     pub(crate) permission: Permission<'a>,
-    pub(crate) level: Level,
+    /// Whether the user has asked for this very change, as with `undo RECEIPT`. Only a loss then needs a further answer.
+    pub(crate) is_asked_for: bool,
     /// The check, receipt or command that `--confirm` names.
     pub(crate) confirm_id: &'a str,
     /// The node that `--confirm` names.
@@ -67,13 +76,12 @@ impl<'a> ConsentTerms<'a> {
     /// The terms for a change of this host.
     pub fn new(
         permission: Permission<'a>,
-        level: Level,
         confirm_id: &'a str,
         context: &'a FixContext<'_>,
     ) -> Self {
         Self {
             permission,
-            level,
+            is_asked_for: false,
             confirm_id,
             node: &context.here,
             cluster: context.cluster.as_deref(),
@@ -83,11 +91,11 @@ impl<'a> ConsentTerms<'a> {
     }
 
     /// Fails if the command line rules out a plan of this level, whatever its forecast.
-    pub(crate) fn ensure_level(&self) -> Result<()> {
-        if self.level > self.permission.limit_for(self.confirm_id) {
-            return Err(self.above_level());
+    pub(crate) fn ensure_level(&self, level: Level) -> Result<()> {
+        if level > self.permission.limit_for(self.confirm_id) {
+            return Err(self.above_level(level));
         }
-        if self.permission.yes && self.level == Level::Destructive && !self.confirms_node() {
+        if self.permission.yes && level == Level::Destructive && !self.confirms_node() {
             return Err(FixError::Refused(format!(
                 "it is destructive; confirm with --confirm {}={}",
                 self.confirm_id, self.node
@@ -96,8 +104,8 @@ impl<'a> ConsentTerms<'a> {
         Ok(())
     }
 
-    fn above_level(&self) -> FixError {
-        let word = self.level.as_str();
+    fn above_level(&self, level: Level) -> FixError {
+        let word = level.as_str();
         FixError::AboveLevel(format!(
             "it is {word}; allow it with {}{word}",
             self.level_option
@@ -151,11 +159,6 @@ impl PlanForecast {
         Ok(Self::new([(&context.here, preview)], &facts))
     }
 
-    /// Adds the reasons why only a person can allow the plans, whatever they lose.
-    pub(crate) fn add_questions(&mut self, questions: Vec<Loss>) {
-        self.forecast.add_all(questions);
-    }
-
     /// Leaves out the losses of a kind that the user has accepted in other words.
     pub(crate) fn without(mut self, kind: LossKind) -> Self {
         self.forecast.losses.retain(|loss| loss.kind != kind);
@@ -196,6 +199,27 @@ impl PlanForecast {
         self
     }
 
+    /// Finds the consent that the plans need, which carry out `change`.
+    pub fn assess(mut self, change: &Change<'_>) -> Assessment {
+        let consent = consent_for(change, &self.forecast);
+        self.forecast.add_all(consent.questions().to_vec());
+        Assessment {
+            plans: self,
+            consent,
+        }
+    }
+}
+
+impl Assessment {
+    /// All that is at stake.
+    pub(crate) fn forecast(&self) -> &Forecast {
+        &self.plans.forecast
+    }
+
+    pub(crate) fn level(&self) -> Level {
+        self.consent.level()
+    }
+
     /// Decides whether the plans may be applied. At a terminal it calls `ask`, with the name that has to be typed in place of a yes.
     ///
     /// # Errors
@@ -205,8 +229,8 @@ impl PlanForecast {
         terms: &ConsentTerms<'_>,
         ask: impl AsyncFnOnce(Option<&str>) -> std::result::Result<(), E>,
     ) -> std::result::Result<Approval, E> {
-        terms.ensure_level()?;
-        let losses = &self.forecast.losses;
+        terms.ensure_level(self.level())?;
+        let losses = &self.forecast().losses;
         if let Some(fatal) = losses.iter().find(|loss| loss.is_fatal()) {
             return Err(FixError::Refused(fatal.summary.clone()).into());
         }
@@ -218,35 +242,44 @@ impl PlanForecast {
             ask(name).await?;
         }
         Ok(Approval {
-            digests: self.digests,
-            accepted: self.forecast,
+            digests: self.plans.digests,
+            accepted: self.plans.forecast,
         })
     }
 
-    /// The word that accepts a decision: the node of a destructive plan, a guessed value, or the first thing at stake.
-    /// `None` if the plans are no decision, so that a yes is enough.
+    /// The word that accepts a decision: a guessed value, the first thing at stake, or else the node. `None` if a yes is enough.
     fn name_to_type<'s>(&'s self, terms: &ConsentTerms<'s>) -> Option<&'s str> {
-        if terms.level == Level::Destructive {
-            return Some(terms.node.as_str());
+        let node = terms.node.as_str();
+        match self.consent {
+            Consent::Proven | Consent::Restoring => None,
+            Consent::Decision {
+                level: Level::Destructive,
+                ..
+            } => Some(node),
+            Consent::Decision { .. } => {
+                let losses = &self.forecast().losses;
+                let guess = losses.iter().find(|loss| loss.kind == LossKind::Guess);
+                match guess.or(losses.first()) {
+                    Some(loss) => Some(&loss.object),
+                    None => (!terms.is_asked_for).then_some(node),
+                }
+            }
         }
-        let losses = &self.forecast.losses;
-        let guess = losses.iter().find(|loss| loss.kind == LossKind::Guess);
-        Some(&guess.or(losses.first())?.object)
     }
 
     /// Fails unless the command line of an unattended run allows the plans. `name` is what a person would have to type.
     fn ensure_confirmed(&self, name: Option<&str>, terms: &ConsentTerms<'_>) -> Result<()> {
         let Some(name) = name else {
-            let is_allowed = terms.level <= terms.permission.limit();
+            let is_allowed = self.level() <= terms.permission.limit();
             return if is_allowed {
                 Ok(())
             } else {
-                Err(terms.above_level())
+                Err(terms.above_level(self.level()))
             };
         };
 
         // A label forbids unattended fixes, and no option overrides it.
-        let losses = &self.forecast.losses;
+        let losses = &self.forecast().losses;
         if let Some(forbidden) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
             return Err(FixError::Refused(format!(
                 "{}. Run it at a terminal, without --yes",
@@ -255,7 +288,7 @@ impl PlanForecast {
         }
 
         // A node has only one place in the swarm to lose, so its name is enough for a destructive plan.
-        let (wanted, is_confirmed) = if terms.is_ambiguous && terms.level < Level::Destructive {
+        let (wanted, is_confirmed) = if terms.is_ambiguous && self.level() < Level::Destructive {
             let wanted = format!("{name}{DIGEST_MARK}{}", self.digest_of_shown());
             let is_confirmed = terms.confirms(&wanted);
             (wanted, is_confirmed)
@@ -273,8 +306,8 @@ impl PlanForecast {
 
     /// Changes with each line of the plans and of their losses, and with nothing else.
     fn digest_of_shown(&self) -> String {
-        let losses = self.forecast.losses.iter().map(|loss| &loss.summary);
-        let lines = Vec::from_iter(self.shown.iter().chain(losses));
+        let losses = self.forecast().losses.iter().map(|loss| &loss.summary);
+        let lines = Vec::from_iter(self.plans.shown.iter().chain(losses));
         let mut digest = swarm_os::sha256::of(serde_json::json!(lines).to_string());
         digest.truncate(DIGEST_LENGTH);
         digest
@@ -287,7 +320,7 @@ impl Approval {
         &self.accepted
     }
 
-    /// Carries the decision over to a later forecast of the same change, unless that has a further loss.
+    /// Carries the decision over to a later forecast of the same change. Fails if that has a further loss, which needs a new decision.
     pub(crate) fn renew(self, later: PlanForecast) -> Result<Self> {
         match later.forecast.losses.iter().find(|loss| !self.covers(loss)) {
             Some(new) => Err(FixError::Refused(format!(

@@ -176,7 +176,7 @@ async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
         };
     }
     if is_preview_only(session.fix_options) {
-        session.show_plans(&swarm.diagnosis, &context).await?;
+        session.show_plans(&swarm, &context).await?;
         return Ok(FixResult::without_changes(swarm.diagnosis));
     }
 

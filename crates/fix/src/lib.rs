@@ -74,4 +74,4 @@ pub use script::script;
 pub use signals::{Interrupts, Signal};
 pub use swarm_options::Level;
 pub use temporary::temporary_fixes;
-pub use undo::{undo, undo_receipt};
+pub use undo::{UndoRequest, undo, undo_receipt};

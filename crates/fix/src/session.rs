@@ -166,8 +166,8 @@ impl Session<'_> {
 
     /// Whether the command line leaves room for a fix of this check at this level.
     pub(crate) fn may_apply(&self, level: Level, check: &str, context: &FixContext<'_>) -> bool {
-        let terms = ConsentTerms::new(self.permission, level, check, context);
-        terms.ensure_level().is_ok()
+        let terms = ConsentTerms::new(self.permission, check, context);
+        terms.ensure_level(level).is_ok()
     }
 
     /// The executor that changes this host. The first call takes the lock.

@@ -3,6 +3,7 @@
 //! `plan.here` holds the steps that `--fix` applies, and `plan.rest` those that are left to the user.
 //! `Indent(2, 4)` indents the first line by two columns, and the lines that it wraps into by four.
 
+use crate::error::FixError;
 use crate::lasting::{RevertReason, describe_duration};
 use crate::plan::Plan;
 use std::io;
@@ -256,4 +257,9 @@ pub(crate) fn forecast(console: &Console, forecast: &swarm_forecast::Forecast) {
         }
         Ok(())
     });
+}
+
+/// Says why the user is asked again.
+pub(crate) fn outdated(console: &Console, why: &FixError) {
+    console.say(MessageKind::Bad, &format!("Not applied yet: {why}."));
 }

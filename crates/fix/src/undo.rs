@@ -2,7 +2,7 @@
 
 use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::{Approved, ConsentTerms, PlanForecast};
+use crate::decision::{Approved, Assessment, Change, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError, Result};
 use crate::fix_result::FixResult;
 use crate::history::{history, last_fix};
@@ -26,6 +26,14 @@ use swarm_options::{Confirmation, Level, Receipts, Source};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
+
+/// The receipt to undo, and the consent that the command line gives.
+pub struct UndoRequest<'a> {
+    pub id: &'a str,
+    /// Whether the user has named the receipt. If the doctor has picked it, a plain yes is not enough.
+    pub is_named: bool,
+    pub confirmation: &'a Confirmation,
+}
 
 /// Undoes one fix. If no receipt is named, it offers the last fix at a terminal, and otherwise lists the receipts.
 ///
@@ -51,7 +59,12 @@ pub fn undo<'a>(
             system.ensure_is_engine_host()?;
             let lock = StateLock::lock(&receipts.state_dir)?;
             let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-            undo_receipt(id, &lock.receipts, confirmation, &context, console).await
+            let request = UndoRequest {
+                id,
+                is_named: receipt.is_some(),
+                confirmation,
+            };
+            undo_receipt(&request, &lock.receipts, &context, console).await
         };
         interrupts
             .during(work)
@@ -77,12 +90,12 @@ fn list_receipts(receipts: &Receipts, console: &Console) -> Expected<FixResult> 
 /// # Errors
 /// If the undo is refused.
 pub async fn undo_receipt(
-    id: &str,
+    request: &UndoRequest<'_>,
     receipts: &Path,
-    confirmation: &Confirmation,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<FixResult> {
+    let id = request.id;
     let record = find_record(receipts, id, context)?;
     if record.outcome == Some(Outcome::RolledBack) {
         let summary = format!("{id} is rolled back already.");
@@ -98,19 +111,14 @@ pub async fn undo_receipt(
 
     let operations = operations_to_revert(&record);
     ensure_nothing_changed(&record, &operations, context).await?;
-    let assessment = assess(receipts, &record, context).await?;
+    let levels = operations.iter().map(|operation| operation.level());
+    let change = Change::Undo(levels.max().unwrap_or(Level::Safe));
+    let assessment = forecast(receipts, &record, context).await?.assess(&change);
     show_undo(&record, &operations, console);
     show::forecast(console, assessment.forecast());
 
     let count = operations.len();
-    let level = operations
-        .iter()
-        .map(|operation| operation.level())
-        .max()
-        .unwrap_or(Level::Safe);
-    let Some(cleared) =
-        get_consent(assessment, record, level, confirmation, context, console).await?
-    else {
+    let Some(cleared) = get_consent(assessment, record, request, context, console).await? else {
         return Ok(FixResult::with_exit(
             ExitCode::Refused,
             "Nothing was changed.".into(),
@@ -203,15 +211,15 @@ fn show_undo(record: &Record, operations: &[&Operation], console: &Console) {
 }
 
 /// Forecasts the undo of a receipt. The old problem is expected to come back, so it only gives a warning.
-async fn assess(
+async fn forecast(
     receipts: &Path,
     record: &Record,
     context: &FixContext<'_>,
 ) -> Result<PlanForecast> {
     let preview = Preview::of_undo(record, receipts, context).await?;
     let subject = Problem::of_receipt(record).subject;
-    let assessment = PlanForecast::of_this_host(&preview, context).await?;
-    Ok(assessment.tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview)))
+    let forecast = PlanForecast::of_this_host(&preview, context).await?;
+    Ok(forecast.tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview)))
 }
 
 /// Whether the fix was about this service or container, or has changed it.
@@ -225,15 +233,15 @@ fn is_fixed_object(name: &str, subject: &Subject, preview: &Preview) -> bool {
 
 /// Gets the consent to an undo. `None` if the user declines.
 async fn get_consent(
-    assessment: PlanForecast,
+    assessment: Assessment,
     record: Record,
-    level: Level,
-    confirmation: &Confirmation,
+    request: &UndoRequest<'_>,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Option<Approved<Record>>> {
+    let (confirmation, level) = (request.confirmation, assessment.level());
     let has_terminal = std::io::stdin().is_terminal();
-    // A script needs no `--yes` for a safe undo. Naming the receipt is confirmation enough.
+    // A script has named the receipt, so it needs no `--yes` for a safe undo.
     let yes = confirmation.yes || (level == Level::Safe && !has_terminal);
     let permission = Permission {
         yes,
@@ -242,7 +250,8 @@ async fn get_consent(
     };
     let terms = ConsentTerms {
         level_option: "--level ",
-        ..ConsentTerms::new(permission, level, &record.id, context)
+        is_asked_for: request.is_named,
+        ..ConsentTerms::new(permission, &record.id, context)
     };
 
     let hint = format!("--yes --level {} confirms it", level.as_str());

@@ -5,7 +5,7 @@ use super::RECEIPTS;
 use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
-use swarm_fix::decision::{ConsentTerms, Permission, PlanForecast, Preview};
+use swarm_fix::decision::{Change, ConsentTerms, Permission, PlanForecast, Preview};
 use swarm_fix::error::Result;
 use swarm_fix::sequence::{
     FixDescription, FixRunner, Outcome, PlannedOperations, Record, ShownChanges, Verification,
@@ -13,7 +13,7 @@ use swarm_fix::sequence::{
 };
 use swarm_fix::spec::diff::ServiceDiff;
 use swarm_fix::system::System as _;
-use swarm_fix::{FixContext, Interrupts, Level};
+use swarm_fix::{FixContext, Interrupts, Level, UndoRequest};
 use swarm_model::Step;
 use swarm_options::Confirmation;
 use swarm_terminal::error::ExpectedError;
@@ -85,10 +85,12 @@ impl<'a> Trial<'a> {
             level: None,
             confirm: &[],
         };
-        let terms = ConsentTerms::new(permission, Level::Destructive, "a/b", context);
+        let terms = ConsentTerms::new(permission, "a/b", context);
         let assessment =
             PlanForecast::of_this_host(&Preview::new(&planned, context).await?, context).await?;
+        // The terminal agrees to everything, so the kind of change does not matter.
         let planned = assessment
+            .assess(&Change::Restore)
             .decide(&terms, async |_| Result::Ok(()))
             .await?
             .admit(planned)?;
@@ -148,14 +150,14 @@ impl<'a> Trial<'a> {
             confirm: vec![format!("{id}=node1")],
         };
         let acts_before = self.system.acts();
-        let ended = swarm_fix::undo_receipt(
-            &id,
-            receipts,
-            &consent,
-            &self.context().await,
-            &self.console,
-        )
-        .await?;
+        let request = UndoRequest {
+            id: &id,
+            is_named: true,
+            confirmation: &consent,
+        };
+        let ended =
+            swarm_fix::undo_receipt(&request, receipts, &self.context().await, &self.console)
+                .await?;
         Ok(match ended.exit {
             Some(ExitCode::Healthy) if self.system.acts() == acts_before => None,
             Some(ExitCode::Healthy) => Some(Outcome::RolledBack),

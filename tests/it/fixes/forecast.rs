@@ -190,6 +190,27 @@ fn each_fact_that_could_not_be_read_leaves_its_question_open() {
 }
 
 #[test]
+fn a_repair_of_daemon_json_names_the_settings_that_it_unblocks() {
+    use LossKind::{Opening, PendingSetting};
+    for (settings, expected) in [
+        (r#""log-opts": {"max-size": "10m"}, "mtu": 1400"#, &[][..]),
+        (r#""hosts": ["unix:///run/docker.sock"]"#, &[]),
+        (r#""hosts": ["fd://", "0.0.0.0:2375"]"#, &[Opening]),
+        (r#""metrics-addr": "0.0.0.0:9323""#, &[PendingSetting]),
+        (r#""log-driver": "gelf""#, &[PendingSetting]),
+    ] {
+        let repair = [Impact::WriteDaemonJson(format!("{{{settings}}}"))];
+        let mut snapshot = swarm();
+        write_daemon_json(&mut snapshot, &format!("{{{settings},}}"));
+        assert_eq!(kinds(&snapshot, &repair), expected, "{settings}");
+
+        // A file that dockerd accepts takes effect at the next start anyway.
+        write_daemon_json(&mut snapshot, &format!("{{{settings}}}"));
+        assert_eq!(kinds(&snapshot, &repair), [], "{settings}");
+    }
+}
+
+#[test]
 fn a_tag_that_could_not_be_looked_up_is_unknown() {
     let pull = Impact::PullUnknownImage {
         service: DATABASE.into(),
@@ -375,7 +396,7 @@ fn a_loss_stands_above_its_command() {
     let script = swarm_fix::script(
         &swarm_fix::Plan::all(&diagnosis, &"node1".into()),
         swarm_fix::Level::Destructive,
-        "",
+        &with_volume(),
     );
 
     for text in [as_json(&diagnosis), script] {

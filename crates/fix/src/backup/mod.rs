@@ -13,7 +13,9 @@ pub use save::save;
 use crate::after_new_cluster::show_way_back;
 use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::{Approval, Approved, ConsentTerms, PlanForecast, Preview};
+use crate::decision::{
+    Approval, Approved, Assessment, Change, ConsentTerms, PlanForecast, Preview,
+};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome, Receipt, ReceiptHeader};
 use crate::lock::StateLock;
@@ -95,11 +97,12 @@ fn is_unwritable(error: &io::Error) -> bool {
 /// Prints a plan with its forecast.
 async fn show_plan(
     title: &str,
+    change: &Change<'_>,
     planned: &PlannedOperations,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<PlanForecast> {
-    let assessment = assess(planned, context).await?;
+) -> Result<Assessment> {
+    let assessment = forecast(planned, context).await?.assess(change);
 
     console.say(MessageKind::Plain, &format!("{title}:"));
     show::forecast(console, assessment.forecast());
@@ -111,13 +114,13 @@ async fn show_plan(
     Ok(assessment)
 }
 
-async fn assess(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<PlanForecast> {
+async fn forecast(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<PlanForecast> {
     PlanForecast::of_this_host(&Preview::new(planned, context).await?, context).await
 }
 
 /// Fails unless the command line or the person at the terminal agrees.
 pub(crate) async fn agree(
-    assessment: PlanForecast,
+    assessment: Assessment,
     terms: &ConsentTerms<'_>,
     hint: &str,
     context: &FixContext<'_>,

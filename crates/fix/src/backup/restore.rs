@@ -2,18 +2,20 @@
 
 use super::archive::Unpacked;
 use super::{
-    agree, apply, assess, engine_info, is_unwritable, on_this_host, recover_interrupted, show_plan,
+    agree, apply, engine_info, forecast, is_unwritable, on_this_host, recover_interrupted,
+    show_plan,
 };
 use crate::after_new_cluster::show_way_back;
 use crate::api::swarm_state;
 use crate::context::FixContext;
-use crate::decision::{Approval, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, Assessment, Change, ConsentTerms};
 use crate::error::Expected;
 use crate::journal::Receipt;
 use crate::lock::StateLock;
 use crate::ops::{PlannedOperations, RestorePlanner, start_engine};
 use crate::permission::Permission;
 use crate::raft::{SavedManager, node_key};
+use crate::show;
 use crate::workload;
 use futures_util::future::LocalBoxFuture;
 use std::fs::File;
@@ -113,7 +115,7 @@ async fn restore_here(
         origin.host,
         origin.taken.strftime("%Y-%m-%d %H:%M UTC")
     );
-    let assessment = show_plan(&title, &planned, &context, console).await?;
+    let assessment = show_plan(&title, &Change::Restore, &planned, &context, console).await?;
     if restore.dry_run {
         console.say(MessageKind::Plain, "Nothing was changed.");
         return Ok(ExitCode::Healthy);
@@ -124,7 +126,15 @@ async fn restore_here(
         // The running engine may report another data root, so plan again.
         start_engine(&context).await?;
         (planned, _) = plan_restore(&planner, restore, &lock, &context).await?;
-        clearance = clearance.renew(assess(&planned, &context).await?)?;
+        clearance = match clearance.renew(forecast(&planned, &context).await?) {
+            Ok(renewed) => renewed,
+            Err(why) => {
+                show::outdated(console, &why);
+                let later =
+                    show_plan(&title, &Change::Restore, &planned, &context, console).await?;
+                get_consent(later, restore, &context, console).await?
+            }
+        };
     }
 
     planner.prepare(&key_file)?;
@@ -191,21 +201,20 @@ async fn plan_restore(
 }
 
 async fn get_consent(
-    assessment: PlanForecast,
+    assessment: Assessment,
     restore: &Restore,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<Approval> {
-    let level = Level::Destructive;
     let permission = Permission {
         yes: restore.yes,
-        level: Some(level),
+        level: Some(Level::Destructive),
         confirm: &restore.confirm,
     };
     // `--confirm` has to name this host. The ID of a cluster is not accepted in its place.
     let terms = ConsentTerms {
         cluster: None,
-        ..ConsentTerms::new(permission, level, COMMAND, context)
+        ..ConsentTerms::new(permission, COMMAND, context)
     };
     let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
     Ok(agree(assessment, &terms, &hint, context, console).await?)

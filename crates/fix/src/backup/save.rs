@@ -7,7 +7,7 @@ use super::{
 };
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
-use crate::decision::{Approved, ConsentTerms, Permission};
+use crate::decision::{Approved, Change, ConsentTerms, Permission};
 use crate::error::{Expected, FixError, Result};
 use crate::journal;
 use crate::lock::StateLock;
@@ -238,7 +238,7 @@ async fn plan_and_confirm_stop(
 ) -> Result<Approved<PlannedOperations>> {
     let planned = PlannedOperations::state_copy(info, context)?;
     planned.ensure_room(&lock.receipts, context)?;
-    let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
+    let assessment = show_plan(STOP_TITLE, &Change::Stop, &planned, context, console).await?;
 
     // A backup also works without a stop, so a stop that is certain to cost the quorum is refused.
     if let Some(quorum_loss) = assessment
@@ -260,7 +260,10 @@ async fn plan_and_confirm_stop(
         level: Some(Level::Destructive),
         confirm,
     };
-    let terms = ConsentTerms::new(permission, Level::Disruptive, COMMAND, context);
+    let terms = ConsentTerms {
+        is_asked_for: true,
+        ..ConsentTerms::new(permission, COMMAND, context)
+    };
     agree(assessment, &terms, "--yes confirms it", context, console)
         .await?
         .admit(planned)

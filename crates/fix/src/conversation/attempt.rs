@@ -99,7 +99,7 @@ impl Conversation<'_> {
         plan: &Plan,
         mut clearance: Approval,
         mut facts: Snapshot,
-    ) -> Result<Option<(SuccessCriteria, Approval)>> {
+    ) -> Reply<Option<(SuccessCriteria, Approval)>> {
         let now = self
             .session
             .examine()
@@ -110,7 +110,7 @@ impl Conversation<'_> {
             facts = self.session.survey(self.context).await?;
             let pins = proposal.jobs.iter().flat_map(|job| &job.work.pins);
             let later = PlanForecast::of_jobs(&proposal.jobs, &facts).trusting(pins);
-            clearance = clearance.renew(later)?;
+            clearance = clearance.renew(later).map_err(EarlyExit::Outdated)?;
         }
 
         let changed_services = proposal
@@ -140,7 +140,7 @@ impl Conversation<'_> {
         };
         if plan.here.iter().any(is_outdated) {
             let what = "the list of published ports".into();
-            return Err(FixError::Changed { what });
+            return Err(FixError::Changed { what }.into());
         }
         Ok(Some((goal, clearance)))
     }

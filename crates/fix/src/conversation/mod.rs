@@ -9,9 +9,9 @@ mod proposal;
 mod questions;
 mod stack_edits;
 
-use crate::consent::{Consent, Situation, consent_for};
+use crate::consent::{Change, Situation};
 use crate::context::FixContext;
-use crate::decision::{Approval, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, Assessment, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError};
 use crate::plan::{Plan, with_choice};
 use crate::problem::Problem;
@@ -63,6 +63,8 @@ enum EarlyExit {
     Declined,
     /// The user has typed the value of another form of the remedy.
     Chosen(String),
+    /// A further loss has appeared while the user was asked.
+    Outdated(FixError),
     Quit,
     Error(FixError),
 }
@@ -91,7 +93,7 @@ impl Conversation<'_> {
             Err(EarlyExit::Quit | EarlyExit::Error(FixError::Interrupted(_))) => {
                 ConversationEnd::Quit
             }
-            Err(EarlyExit::Error(why)) => {
+            Err(EarlyExit::Error(why) | EarlyExit::Outdated(why)) => {
                 // A plan above the level that the command line allows is only skipped, and does not count as refused.
                 if !matches!(why, FixError::AboveLevel(_)) {
                     tally.refused.insert(Problem::of(&self.cause.finding));
@@ -148,8 +150,12 @@ impl Conversation<'_> {
         }
 
         loop {
-            let value = match Box::pin(self.offer(plan, tally)).await {
+            let value = match Box::pin(self.offer(plan.clone(), tally)).await {
                 Err(EarlyExit::Chosen(value)) => value,
+                Err(EarlyExit::Outdated(why)) => {
+                    show::outdated(console, &why);
+                    continue;
+                }
                 ended => return ended.map(|()| ConversationEnd::Tried),
             };
             let chosen = with_choice(&self.cause.finding, &value).ok_or(EarlyExit::Declined)?;
@@ -171,8 +177,8 @@ impl Conversation<'_> {
         }
 
         let facts = Box::pin(self.prepare(&mut proposal)).await?;
-        let mut assessment = PlanForecast::of_jobs(&proposal.jobs, &facts);
-        assessment.add_questions(self.find_questions(&plan, &mut proposal, &facts));
+        let assessment = self.assess(&plan, &proposal, &facts);
+        proposal.level = assessment.level();
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
         Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await
@@ -242,7 +248,7 @@ impl Conversation<'_> {
                 let why = format!("it is destructive, so run `swarm-doctor run --fix` on {node}");
                 Some(self.refuse_destructive_plan(why))
             }
-            Some(_) => self.terms(plan.level(), plan).ensure_level().err(),
+            Some(_) => self.terms(plan).ensure_level(plan.level()).err(),
         }
     }
 
@@ -258,25 +264,20 @@ impl Conversation<'_> {
         }
     }
 
-    fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> ConsentTerms<'t> {
+    fn terms<'t>(&'t self, plan: &'t Plan) -> ConsentTerms<'t> {
         let node = self
             .node_for_host_steps(plan)
             .map_or(&self.context.here, |(node, _)| node);
         ConsentTerms {
             node,
             is_ambiguous: true,
-            ..ConsentTerms::new(
-                self.session.permission,
-                level,
-                &plan.finding.check,
-                self.context,
-            )
+            ..ConsentTerms::new(self.session.permission, &plan.finding.check, self.context)
         }
     }
 
     async fn decide(
         &self,
-        assessment: PlanForecast,
+        assessment: Assessment,
         proposal: &Proposal,
         plan: &Plan,
     ) -> Reply<Approval> {
@@ -288,10 +289,7 @@ impl Conversation<'_> {
         // A recurring job must not fail for ever over a warning that is somebody's choice, or over advice for a person.
         let is_optional = losses.iter().any(is_choice)
             && (self.cause.severity() < Severity::Error || plan.here.iter().any(Step::is_manual));
-        match assessment
-            .decide(&self.terms(proposal.level, plan), ask)
-            .await
-        {
+        match assessment.decide(&self.terms(plan), ask).await {
             Err(EarlyExit::Error(FixError::Refused(why))) if is_optional => {
                 Err(FixError::AboveLevel(why).into())
             }
@@ -299,32 +297,20 @@ impl Conversation<'_> {
         }
     }
 
-    /// Raises the proposal to the level of its consent, and returns what makes it a decision. A safeguard needs no consent of
-    /// its own, because it only keeps what is there.
-    fn find_questions(&self, plan: &Plan, proposal: &mut Proposal, facts: &Snapshot) -> Vec<Loss> {
-        // A destructive plan is a decision as a whole, and its remedy says why.
-        if proposal.level == Level::Destructive {
-            return Vec::new();
+    /// A safeguard needs no consent of its own, because it only keeps what is there.
+    fn assess(&self, plan: &Plan, proposal: &Proposal, facts: &Snapshot) -> Assessment {
+        let mut steps = plan.here.clone();
+        if self.node_for_host_steps(plan).is_none() {
+            steps.retain(|step| self.node_for_repairs(step).is_some());
         }
-
         let situation = Situation {
             finding: &plan.finding,
-            steps: &plan.here,
+            steps: &steps,
+            level: proposal.level,
             is_error: self.cause.severity() == Severity::Error,
             ctx: &CheckContext::new(facts),
         };
-        let is_applied = |step: &&Step| {
-            self.node_for_host_steps(plan).is_some() || self.node_for_repairs(step).is_some()
-        };
-        let mut questions = Vec::new();
-        for step in plan.here.iter().filter(is_applied) {
-            let consent = consent_for(step, &situation);
-            proposal.level = proposal.level.max(consent.level());
-            if let Consent::Decision(question) = consent {
-                questions.push(*question);
-            }
-        }
-        questions
+        PlanForecast::of_jobs(&proposal.jobs, facts).assess(&Change::Remedy(situation))
     }
 
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.

@@ -9,6 +9,7 @@ use swarm_options::Level;
 use swarm_terminal::MessageKind;
 
 /// A move of this manager that a remedy offers.
+#[derive(Clone)]
 pub(crate) struct Move {
     pub(crate) check: String,
     pub(crate) relocation: Relocation,

@@ -10,31 +10,32 @@ use crate::api::{items, text};
 use crate::backup::{agree, relocate};
 use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::{Approval, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, Assessment, Change, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError, Result};
 use crate::fix_result::FixResult;
 use crate::journal::{self, Outcome};
 use crate::node_changes::NodeChanges;
-use crate::permission::ask_yes_or_no;
+use crate::permission::{ask_at_terminal, ask_yes_or_no};
 use crate::show;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::State;
 use swarm_examine::fleet::Reach;
-use swarm_facts::Timestamp;
 use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Snapshot, Timestamp};
 use swarm_forecast::{Impact, LossKind};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Relocation;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Effect, Step};
-use swarm_options::Level;
 use swarm_terminal::MessageKind;
 use swarm_terminal::exit::ExitCode;
 
 /// The check whose remedy is a move. `--confirm` also names it to resume a move.
 const STALE_ADDRESS: &str = "swarm/stale-advertise-addr";
+/// How a script agrees to a move.
+pub(super) const SCRIPT_HINT: &str = "--yes with --confirm confirms it";
 
 /// The result of letting the workers join again.
 #[derive(Default)]
@@ -50,6 +51,8 @@ struct Rejoined {
 pub(crate) struct AgreedMove {
     offer: Move,
     jobs: Vec<Job>,
+    /// The facts on which the consent rests.
+    facts: Snapshot,
     clearance: Approval,
     backup: PathBuf,
 }
@@ -57,6 +60,35 @@ pub(crate) struct AgreedMove {
 impl Session<'_> {
     /// Shows the move with its forecast, and gets the consent. `None` in a dry run.
     pub(crate) async fn propose_move(
+        &self,
+        offer: Move,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Result<Option<AgreedMove>> {
+        loop {
+            let Some(mut agreed) = self.show_and_ask(offer.clone(), swarm, context).await? else {
+                return Ok(None);
+            };
+            // With `--yes` there was no wait for an answer, so the forecast is still fresh.
+            if self.permission.yes {
+                return Ok(Some(agreed));
+            }
+
+            agreed.facts = self.survey(context).await?;
+            let later = PlanForecast::of_jobs(&agreed.jobs, &agreed.facts);
+            match agreed.clearance.renew(later) {
+                Ok(clearance) => {
+                    return Ok(Some(AgreedMove {
+                        clearance,
+                        ..agreed
+                    }));
+                }
+                Err(why) => show::outdated(self.console, &why),
+            }
+        }
+    }
+
+    async fn show_and_ask(
         &self,
         offer: Move,
         swarm: &Swarm,
@@ -71,7 +103,7 @@ impl Session<'_> {
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = PlanForecast::of_jobs(&jobs, &facts);
+        let assessment = PlanForecast::of_jobs(&jobs, &facts).assess(&Change::Move);
 
         let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
         let backup = self
@@ -94,12 +126,12 @@ impl Session<'_> {
             ));
         }
 
-        let terms = ConsentTerms::new(self.permission, Level::Destructive, &offer.check, context);
-        let hint = "--yes with --confirm confirms it";
-        let clearance = agree(assessment, &terms, hint, context, self.console).await?;
+        let terms = ConsentTerms::new(self.permission, &offer.check, context);
+        let clearance = agree(assessment, &terms, SCRIPT_HINT, context, self.console).await?;
         Ok(Some(AgreedMove {
             offer,
             jobs,
+            facts,
             clearance,
             backup,
         }))
@@ -114,6 +146,7 @@ impl Session<'_> {
         let AgreedMove {
             offer,
             jobs,
+            facts,
             clearance,
             backup,
         } = agreed;
@@ -121,9 +154,6 @@ impl Session<'_> {
             check, relocation, ..
         } = &offer;
 
-        // The swarm may have changed while the user was asked.
-        let facts = self.survey(context).await?;
-        let clearance = clearance.renew(PlanForecast::of_jobs(&jobs, &facts))?;
         let comparison = StateBeforeFix::of_jobs(&jobs, facts, clearance.accepted());
 
         for mut job in jobs {
@@ -160,7 +190,7 @@ impl Session<'_> {
         Box::pin(self.finish_move(check, comparison, context)).await
     }
 
-    fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &PlanForecast) {
+    fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &Assessment) {
         let addr = relocation.new;
         self.console
             .say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
@@ -188,28 +218,26 @@ impl Session<'_> {
         self.console
             .say(MessageKind::Bad, &describe_unfinished_move(&workers, swarm));
 
-        // Resuming a move needs the same level as starting one.
-        let terms = ConsentTerms::new(self.permission, Level::Destructive, STALE_ADDRESS, context);
-        let is_wanted = if self.fix_options.advertise_addr.is_some() {
-            terms.ensure_level()?;
-            true
-        } else if self.permission.yes || terms.ensure_level().is_err() {
+        let terms = ConsentTerms::new(self.permission, STALE_ADDRESS, context);
+        let assessment = PlanForecast::of_jobs(&[], &swarm.snapshot).assess(&Change::Move);
+        let is_asked_for = self.fix_options.advertise_addr.is_some();
+        if !is_asked_for && (self.permission.yes || terms.ensure_level(assessment.level()).is_err())
+        {
             let addr = text(&context.get("/info").await?["Swarm"]["NodeAddr"]).to_owned();
             let hint =
                 format!("To finish the move, run: swarm-doctor run --fix --advertise-addr {addr}");
             self.console.say(MessageKind::Plain, &hint);
-            false
-        } else {
-            ask_yes_or_no(
-                self.console,
-                &self.interrupts,
-                "Finish the move",
-                &context.here,
-                None,
-            )
-            .await?
+            return Ok(None);
+        }
+
+        let ask = async |name: Option<&str>| {
+            ask_at_terminal("Finish the move", name, SCRIPT_HINT, context, self.console).await
         };
-        Ok(is_wanted.then_some(STALE_ADDRESS))
+        match assessment.decide(&terms, ask).await {
+            Ok(_) => Ok(Some(STALE_ADDRESS)),
+            Err(FixError::Declined) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// The entries of workers that are older than the last move of this manager, and have not connected since.

@@ -3,11 +3,12 @@
 //! The worker gets a new entry in the node list. Safeguards, which are extra jobs that prevent a forecast loss, hand its labels
 //! and the constraints that name its ID over to that entry.
 
+use super::moved::SCRIPT_HINT;
 use super::{Job, Session, Swarm};
 use crate::api::{items, text};
 use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::{Approval, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, Change, ConsentTerms, PlanForecast};
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
 use crate::lasting::RevertReason;
@@ -24,7 +25,6 @@ use swarm_facts::swarm::Node;
 use swarm_forecast::Impact;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Step};
-use swarm_options::Level;
 use swarm_terminal::{Console, MessageKind};
 
 /// How long a worker that has joined may take to become Ready.
@@ -76,12 +76,15 @@ impl Session<'_> {
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = PlanForecast::of_jobs(&jobs, &facts);
+        let assessment = PlanForecast::of_jobs(&jobs, &facts).assess(&Change::Rejoin);
         show::forecast(self.console, assessment.forecast());
         self.show_safeguards(&jobs);
 
         let ask = async |name: Option<&str>| self.confirm_loss(name, context).await;
-        let terms = ConsentTerms::new(self.permission, Level::Disruptive, check, context);
+        let terms = ConsentTerms {
+            is_asked_for: true,
+            ..ConsentTerms::new(self.permission, check, context)
+        };
         let clearance = assessment.decide(&terms, ask).await?;
 
         for job in &mut jobs {
@@ -96,8 +99,14 @@ impl Session<'_> {
         if name.is_none() {
             return Ok(());
         }
-        let hint = "--yes with --confirm confirms it";
-        ask_at_terminal("Go on with the move", name, hint, context, self.console).await
+        ask_at_terminal(
+            "Go on with the move",
+            name,
+            SCRIPT_HINT,
+            context,
+            self.console,
+        )
+        .await
     }
 
     pub(super) fn show_safeguards(&self, jobs: &[Job]) {

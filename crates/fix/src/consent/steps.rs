@@ -1,7 +1,6 @@
-//! Gives each change one of three kinds of consent. A terminal and `--yes` obey the same answer.
-//!
-//! This goes by what a change is. The forecast goes by what it costs, and any loss or unknown there makes it a decision too.
+//! The consent that one step of a remedy needs, going by what the step is.
 
+use super::{Consent, Situation};
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{Host, only};
@@ -10,41 +9,12 @@ use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Basis;
 use swarm_model::{
-    CheckContext, Finding, FirewallChange, FirewallPurpose, KernelEffect, Repair, ServiceChange,
-    Step, Subject,
+    CheckContext, FirewallChange, FirewallPurpose, KernelEffect, Repair, ServiceChange, Step,
+    Subject,
 };
 use swarm_options::Level;
 
-pub(crate) enum Consent {
-    /// The facts prove that nothing else changes. `--fix --yes` or a `y` allows it.
-    Proven,
-    /// It puts in the one value that the facts give, and restarts only what is broken. `--fix=disruptive --yes` or a `y` allows it.
-    Restoring,
-    /// It needs a typed answer, or a `--confirm` for exactly this change. The loss says what is at stake.
-    Decision(Box<Loss>),
-}
-
-/// The problem that the steps are for, and the facts around it.
-pub(crate) struct Situation<'a> {
-    pub(crate) finding: &'a Finding,
-    /// All steps that the fix applies.
-    pub(crate) steps: &'a [Step],
-    /// Whether the problem is an error. If it is only a warning, the present settings work.
-    pub(crate) is_error: bool,
-    pub(crate) ctx: &'a CheckContext<'a>,
-}
-
-impl Consent {
-    pub(crate) fn level(&self) -> Level {
-        match self {
-            Self::Proven => Level::Safe,
-            Self::Restoring | Self::Decision(_) => Level::Disruptive,
-        }
-    }
-}
-
-/// The consent that a step needs.
-pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
+pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
     let remedy = situation.finding.remedy.as_ref();
     let basis = remedy
         .filter(|_| !step.is_alternative())
@@ -137,11 +107,18 @@ pub(crate) fn consent_for(step: &Step, situation: &Situation<'_>) -> Consent {
 }
 
 fn decision(object: impl ToString, summary: String) -> Consent {
-    Consent::Decision(Box::new(Loss::new(LossKind::Unproven, object, summary)))
+    question(Loss::new(LossKind::Unproven, object, summary))
 }
 
 fn guess(value: &str, summary: String) -> Consent {
-    Consent::Decision(Box::new(Loss::new(LossKind::Guess, value, summary)))
+    question(Loss::new(LossKind::Guess, value, summary))
+}
+
+fn question(at_stake: Loss) -> Consent {
+    Consent::Decision {
+        level: Level::Disruptive,
+        questions: vec![at_stake],
+    }
 }
 
 /// Whether a check has taken an automatic step back.
