@@ -77,13 +77,23 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
 
     shell(
         manager,
-        "iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 4789 -j DROP",
+        "iptables -A INPUT -p tcp --dport 8000 -j DROP; echo 0 > /proc/sys/net/ipv4/conf/eth0/forwarding",
     );
-    expect_decision(
-        manager,
-        "host/firewall-drops-swarm",
-        &["which a rule singles out"],
-    );
+    expect_decision(manager, "host/ip-forward-off", &["8000/tcp of site"]);
+    shell(manager, "echo 1 > /proc/sys/net/ipv4/conf/eth0/forwarding");
+
+    for ban in [
+        "iptables -A INPUT -s 192.0.2.0/24 -p udp --dport 4789 -j DROP",
+        // The rule for the port hides the one for the subnet.
+        "iptables -A INPUT -p udp --dport 4789 -j DROP; iptables -A INPUT -s 192.0.2.0/24 -p udp --dport 4000:5000 -j DROP",
+    ] {
+        shell(manager, &format!("iptables -F INPUT; {ban}"));
+        expect_decision(
+            manager,
+            "host/firewall-drops-swarm",
+            &["which a rule singles out"],
+        );
+    }
 
     shell(
         manager,
@@ -166,13 +176,20 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
     shell(
         node,
         "docker service create -d --no-resolve-image --name payout --constraint node.hostname==node1 --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
+        create='docker service create -d --no-resolve-image --endpoint-mode dnsrr --constraint node.hostname==node1 --stop-grace-period 1s'
+        $create --name migrate --restart-condition on-failure lab/busybox:1 sleep 9999
+        $create --name queue -p mode=host,published=5672,target=5672 lab/busybox:1 sleep 9999
         run='docker run -d --stop-timeout 1'
         $run --name import --restart on-failure lab/busybox:1 sleep 9999
         $run --name retired --restart always lab/busybox:1 sleep 9999; docker stop retired
         $run --name cache --restart unless-stopped -p 6379:6379 lab/busybox:1 sleep 9999
         iptables -A INPUT -p tcp --dport 6379 -j DROP",
     );
-    wait_for(&lab, node, "docker ps | grep payout");
+    wait_for(
+        &lab,
+        node,
+        "[ $(docker ps | grep -c -E 'payout|migrate|queue') = 3 ]",
+    );
 
     node.stop_engine().unwrap();
     expect_decision(node, "engine/unreachable", &["stopped dockerd on purpose"]);
@@ -183,6 +200,8 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         check,
         &[
             "payout was interrupted",
+            "migrate was interrupted",
+            "queue may publish its port",
             "import was interrupted",
             "stopped the container retired",
             "cache may publish its port",
@@ -194,4 +213,34 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         "mkdir /root/state; mv /var/lib/docker/swarm /root/state",
     );
     expect_decision(node, check, &["it may start empty"]);
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn an_unlock_is_a_decision_only_if_it_repeats_work() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let node = lab.node("node1");
+    shell(
+        node,
+        "docker swarm update --autolock; docker swarm unlock-key -q > /root/key",
+    );
+    let unlock_after_restart = || {
+        node.stop_engine().unwrap();
+        node.start_engine(&[]).unwrap();
+        wait_for(&lab, node, "docker info | grep 'Swarm: locked'");
+        fix(node, "disruptive", "--key-stdin < /root/key")
+    };
+
+    let said = unlock_after_restart();
+    assert!(said.contains("Fixed 1"), "{said}");
+
+    shell(
+        node,
+        "docker service create -d --no-resolve-image --name payout --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999",
+    );
+    wait_for(&lab, node, "docker ps | grep payout");
+    let said = unlock_after_restart();
+    assert!(said.contains("payout was interrupted"), "{said}");
+    shell(node, "docker info | grep 'Swarm: locked'");
 }

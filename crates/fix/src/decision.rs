@@ -289,7 +289,7 @@ impl Assessment {
 
         // A node has only one place in the swarm to lose, so its name is enough for a destructive plan.
         let (wanted, is_confirmed) = if terms.is_ambiguous && self.level() < Level::Destructive {
-            let wanted = format!("{name}{DIGEST_MARK}{}", self.digest_of_shown());
+            let wanted = format!("{name}{DIGEST_MARK}{}", self.digest_of_shown(terms.cluster));
             let is_confirmed = terms.confirms(&wanted);
             (wanted, is_confirmed)
         } else {
@@ -304,11 +304,11 @@ impl Assessment {
         )))
     }
 
-    /// Changes with each line of the plans and of their losses, and with nothing else.
-    fn digest_of_shown(&self) -> String {
+    /// Changes with the swarm, with each line of the plans and of their losses, and with nothing else.
+    fn digest_of_shown(&self, cluster: Option<&str>) -> String {
         let losses = self.forecast().losses.iter().map(|loss| &loss.summary);
         let lines = Vec::from_iter(self.plans.shown.iter().chain(losses));
-        let mut digest = swarm_os::sha256::of(serde_json::json!(lines).to_string());
+        let mut digest = swarm_os::sha256::of(serde_json::json!([cluster, lines]).to_string());
         digest.truncate(DIGEST_LENGTH);
         digest
     }

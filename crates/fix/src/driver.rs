@@ -176,7 +176,7 @@ async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
         };
     }
     if is_preview_only(session.fix_options) {
-        session.show_plans(&swarm, &context).await?;
+        session.show_plans(&swarm.diagnosis, &context).await?;
         return Ok(FixResult::without_changes(swarm.diagnosis));
     }
 
@@ -294,6 +294,7 @@ async fn fix_each_cause(
         if let Some(offer) = session.needed_move(cause.findings(), context).await {
             tally.tried.insert(Problem::of(&cause.finding));
             show::problem(session.console, &cause.finding, tally.tried.len());
+            tally.open_move = Some(offer.relocation.new);
             if let Some(agreed) = ask_for_move(session, offer, swarm, context).await? {
                 return Ok(ControlFlow::Break(agreed));
             }

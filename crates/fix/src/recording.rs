@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use swarm_facts::bundle::Bundle;
 use swarm_facts::join::TlsHandshake;
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 
 /// A real repair of one node, as the tests in `tests/troubles` record it.
 pub struct Recording {
@@ -34,9 +34,9 @@ pub struct HostRecord {
     pub greetings: BTreeMap<SocketAddr, TlsHandshake>,
     /// How often the root CA was rotated, according to the raft log.
     pub forced_rotations: Option<u64>,
-    /// The jobs that the node has not completed, according to the raft log.
+    /// What is at stake when the node gets its tasks again, according to the raft log.
     #[serde(default)]
-    pub unfinished_jobs: Vec<String>,
+    pub impacts_of_return: Vec<Impact>,
     /// The data on other managers, according to the raft log.
     pub stranded_data: Option<Vec<StrandedData>>,
 }

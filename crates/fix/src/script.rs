@@ -1,13 +1,10 @@
 //! `--emit-script`: writes plans as a shell script with one branch for each node.
 
-use crate::consent::{Change, Consent, Situation, consent_for};
 use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::Snapshot;
 use swarm_facts::engine::EngineAction;
-use swarm_forecast::printed::forecast_steps;
 use swarm_model::remedy::Basis;
-use swarm_model::{CheckContext, Severity, Step, Target, shell_quote};
+use swarm_model::{Step, Target, shell_quote};
 use swarm_options::Level;
 use swarm_terminal::text::clean;
 
@@ -30,8 +27,7 @@ type Functions = BTreeSet<&'static str>;
 
 /// Writes a POSIX shell script that runs on each node only the commands for that node. A command is commented out if it is
 /// above the `allowed` level, or needs a value or a decision from the user.
-pub fn script(plans: &[Plan], allowed: Level, facts: &Snapshot) -> String {
-    let (ctx, taken) = (CheckContext::new(facts), facts.taken);
+pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     let mut nodes: BTreeMap<Target, Vec<String>> = BTreeMap::new();
     let mut functions = Functions::new();
     for plan in plans {
@@ -40,7 +36,7 @@ pub fn script(plans: &[Plan], allowed: Level, facts: &Snapshot) -> String {
             steps_by_target.entry(step.target()).or_default().push(step);
         }
         for (target, steps) in steps_by_target {
-            let lines = plan_lines(plan, &steps, allowed, &ctx, &mut functions);
+            let lines = plan_lines(plan, &steps, allowed, &mut functions);
             nodes.entry(target.clone()).or_default().extend(lines);
         }
     }
@@ -98,7 +94,6 @@ fn plan_lines(
     plan: &Plan,
     steps: &[&Step],
     allowed: Level,
-    ctx: &CheckContext<'_>,
     functions: &mut Functions,
 ) -> Vec<String> {
     let (check, subject) = plan.key();
@@ -112,7 +107,12 @@ fn plan_lines(
         lines.extend(loss.commands.iter().map(|command| comment_out(command)));
     }
 
-    let level = level_of(plan, steps, ctx);
+    // The highest level among the automatic steps. Each part of a destructive remedy counts as destructive.
+    let level = steps
+        .iter()
+        .filter(|step| !step.is_manual())
+        .map(|step| Level::of(step))
+        .fold(plan.minimum_level(), Level::max);
     let reason_not_to_run = why_not_run(plan, steps, level, allowed);
     if let Some(reason) = &reason_not_to_run {
         lines.push(format!("# Not run: {reason}"));
@@ -123,45 +123,24 @@ fn plan_lines(
         .iter()
         .position(|step| is_left_to_user(step))
         .unwrap_or(steps.len());
-    // Only the doctor can tell, at that moment, whether a disruptive step is a decision.
+    // Only the doctor can tell, at that moment, whether a step is a decision. A destructive script is one as a whole.
     let is_applied_by_doctor =
-        level == Level::Disruptive || steps.iter().any(|step| needs_doctor(step));
+        level < Level::Destructive || steps.iter().any(|step| needs_doctor(step));
     for (index, step) in steps.iter().enumerate() {
         lines.push(format!("# {}", one_line(&step.text())));
         let runs = reason_not_to_run.is_none() && index < first_manual && !has_placeholder(step);
-        if !runs {
-            lines.extend(step.commands().iter().map(|command| comment_out(command)));
-        } else if !is_applied_by_doctor {
+        if runs && !is_applied_by_doctor {
             lines.extend(shell_commands(step, functions));
-        } else if index == 0 {
-            // One call of swarm-doctor applies all steps, so only the first step gets a command.
+            continue;
+        }
+        lines.extend(step.commands().iter().map(|command| comment_out(command)));
+        // One call of swarm-doctor applies all steps.
+        if runs && index == 0 {
             functions.insert(FIX_FUNCTION);
             lines.push(format!("fix {} {}", shell_quote(&check), level.as_str()));
         }
     }
     lines
-}
-
-/// The level of the automatic steps. Only proven ones are safe, because the shell runs those without the doctor.
-fn level_of(plan: &Plan, steps: &[&Step], ctx: &CheckContext<'_>) -> Level {
-    let automatic = steps.iter().filter(|step| !step.is_manual());
-    let steps = Vec::from_iter(automatic.map(|step| (*step).clone()));
-    let situation = Situation {
-        finding: &plan.finding,
-        steps: &steps,
-        // Each part of a destructive remedy counts as destructive.
-        level: steps
-            .iter()
-            .map(Level::of)
-            .fold(plan.minimum_level(), Level::max),
-        is_error: plan.finding.severity == Severity::Error,
-        ctx,
-    };
-    let forecast = forecast_steps(&steps, ctx, &swarm_checks::BUILT_IN);
-    match consent_for(&Change::Remedy(situation), &forecast) {
-        Consent::Proven => Level::Safe,
-        consent => consent.level().max(Level::Disruptive),
-    }
 }
 
 fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Option<String> {

@@ -125,7 +125,7 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
             "the start of dockerd may stop containers that still run ({error})"
         ))),
     }
-    impacts.extend(impacts_on_jobs(context));
+    impacts.extend(impacts_on_tasks(context));
     for (name, value) in context.system.engine_flags() {
         let value = swarm_redaction::redact(&value).into_owned();
         impacts.push(Impact::StartWithFlag { name, value });
@@ -133,8 +133,8 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
     impacts
 }
 
-/// A dockerd that stops removes its tasks, so only the state of a manager shows which jobs it has interrupted.
-fn impacts_on_jobs(context: &FixContext<'_>) -> Vec<Impact> {
+/// A dockerd that stops removes its tasks, so only the state of a manager shows which of them come back.
+pub(crate) fn impacts_on_tasks(context: &FixContext<'_>) -> Vec<Impact> {
     let state = data_root(&present_options(context)).join("swarm");
     let has = |folder| {
         context
@@ -145,8 +145,9 @@ fn impacts_on_jobs(context: &FixContext<'_>) -> Vec<Impact> {
     if !has("certificates") {
         return Vec::new();
     }
-    match has("raft").then(|| context.system.unfinished_jobs(&state)) {
-        Some(Ok(jobs)) => jobs.into_iter().map(Impact::RepeatWork).collect(),
-        _ => vec![Impact::ResumeJobs],
+    let key = context.key.as_ref().map(|key| key.0.as_str());
+    match has("raft").then(|| context.system.impacts_of_return(&state, key)) {
+        Some(Ok(impacts)) => impacts,
+        _ => vec![Impact::ResumeTasks],
     }
 }

@@ -22,7 +22,7 @@ use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{Snapshot, Timestamp};
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 
 pub use nix::sys::signal::Signal as ProcessSignal;
 
@@ -146,8 +146,8 @@ pub trait System {
     /// The flags that the service of dockerd passes to it, each as its long name and its value.
     fn engine_flags(&self) -> Vec<(String, String)>;
 
-    /// The jobs that this manager has not completed, according to the raft log in a swarm state.
-    fn unfinished_jobs(&self, state: &Path) -> Result<Vec<String>>;
+    /// What is at stake when this manager gets its tasks again, according to the raft log in a swarm state.
+    fn impacts_of_return(&self, state: &Path, unlock_key: Option<&str>) -> Result<Vec<Impact>>;
 
     /// The data that running tasks keep on the other managers, according to the raft log in a swarm state.
     fn data_on_other_managers(&self, state: &Path) -> Result<Vec<StrandedData>>;

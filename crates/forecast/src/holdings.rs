@@ -6,7 +6,7 @@ use super::{Forecast, Impact, Loss, LossKind, Rescheduling, SimulatedState, Site
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::inventory::TaskContainer;
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 use swarm_model::tasks::state::EXITS_IN_LOOP;
@@ -39,7 +39,7 @@ pub(crate) fn add_losses(
     }
     for (site, impact) in outlook.plan {
         forecast.add_all(loss_beside_engine(impact, site));
-        if *impact == Impact::ResumeJobs {
+        if *impact == Impact::ResumeTasks {
             forecast.add_all(interrupted_jobs(site, outlook));
         }
     }
@@ -262,10 +262,21 @@ fn interrupted_jobs(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> 
         return vec![Loss::unknown(LossKind::Rerun, &site.name, summary)];
     };
 
-    let is_unfinished =
-        |task: &Task| task.node.as_ref() == Some(&node.id) && task.state != TaskState::Complete;
-    let jobs = ctx.known_services().iter().filter(|service| service.job);
-    let interrupted = jobs.filter(|job| ctx.tasks_of(job).any(is_unfinished));
+    let is_interrupted = |service: &&Service| {
+        let mut unfinished = ctx
+            .tasks_of(service)
+            .filter(|task| task.state != TaskState::Complete);
+        let is_here = |task: &Task| task.node.as_ref() == Some(&node.id);
+        let may_start_here = |task: &Task| {
+            task.desired != TaskState::Shutdown && (is_here(task) || task.node.is_none())
+        };
+        match service.restart {
+            _ if service.job => unfinished.any(is_here),
+            RestartCondition::OnFailure => unfinished.any(may_start_here),
+            RestartCondition::None | RestartCondition::Any => false,
+        }
+    };
+    let interrupted = ctx.known_services().iter().filter(is_interrupted);
     interrupted
         .map(|job| interrupted_work(&job.name, site))
         .collect()

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeId, NodeName, only};
-use swarm_model::{CheckContext, FirewallChange};
+use swarm_model::{CheckContext, FirewallChange, KernelEffect};
 
 /// One effect of an operation. It can be serialized, because one node may make the plan and another decide on it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,11 +57,13 @@ pub enum Impact {
     StartContainers,
     /// dockerd starts this stopped container, because of its restart policy.
     WakeContainer(String),
-    /// This job or plain container was interrupted, and starts again with dockerd.
+    /// This service or plain container may be one-off work that was interrupted, and starts again with dockerd.
     RepeatWork(String),
-    /// The node comes back, and does not know itself whether swarm gives it an interrupted job again.
-    ResumeJobs,
-    /// This plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
+    /// The node comes back, and does not know itself which tasks swarm gives it again.
+    ResumeTasks,
+    /// Swarm gives a new ingress network the next subnet of its pool.
+    CreateIngress,
+    /// This service or plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
     PublishAgain(String),
     /// A new task of this service pulls another image, because its tag has moved in the registry.
     PullOtherImage(String),
@@ -123,12 +125,11 @@ impl Impact {
 
     /// The impacts of setting a kernel parameter.
     pub fn of_sysctl(key: &str, value: &str) -> Vec<Self> {
-        match (key, value) {
-            ("net.ipv4.ip_forward" | "net.ipv4.conf.all.forwarding", "1") => {
-                vec![Self::Configure, Self::EnableForwarding]
-            }
-            _ => vec![Self::Configure],
+        let mut impacts = vec![Self::Configure];
+        if KernelEffect::is_forwarding(key) && value == "1" {
+            impacts.push(Self::EnableForwarding);
         }
+        impacts
     }
 }
 

@@ -29,6 +29,7 @@ mod loss;
 mod membership;
 mod memory;
 mod names;
+mod new_ingress;
 mod next_task;
 mod packets;
 mod pending_settings;
@@ -83,6 +84,7 @@ impl Forecast {
         added_address::add_losses(&outlook, &mut forecast);
         start_settings::add_losses(&outlook, &mut forecast);
         published_ports::add_losses(&outlook, &mut forecast);
+        new_ingress::add_losses(&outlook, &mut forecast);
         decisions::add_losses(&outlook, &fates, &mut forecast);
         soundness::add_losses(&outlook, checks, &mut forecast);
         forecast

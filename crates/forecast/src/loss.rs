@@ -32,7 +32,7 @@ pub enum LossKind {
     Image,
     /// A plain container does not come back.
     Container,
-    /// A published port moves to another node, or gets another number.
+    /// A published port moves to another node or gets another number, or a new network hides an address.
     Address,
     /// A task may start away from its volume or folder.
     LocalData,

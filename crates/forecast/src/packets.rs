@@ -373,7 +373,34 @@ impl<'a> Comparison<'a> {
             destination: swap(packet.destination),
             ..packet.clone()
         };
-        evaluate(self.before, packet) != evaluate(self.before, &of_stranger)
+        let outcome = evaluate(self.before, packet);
+        outcome != evaluate(self.before, &of_stranger) || self.hides_ban(packet, &of_stranger)
+    }
+
+    /// The new rule goes before the one that stops both packets, and so also before a ban that comes after that one.
+    fn hides_ban(&self, packet: &Packet, of_stranger: &Packet) -> bool {
+        let mut rules = self.before.clone();
+        for _ in 0..MAX_BANS {
+            let outcome = evaluate(&rules, packet);
+            let is_same_for_both = outcome == evaluate(&rules, of_stranger);
+            let location = match outcome {
+                Outcome::Passes | Outcome::Redirected { .. } => return false,
+                Outcome::Undetermined { .. } => return !is_same_for_both,
+                Outcome::Blocked { location, .. } => location,
+            };
+            let Some((_, rule)) = location.rule else {
+                return false;
+            };
+            if !is_same_for_both {
+                return true;
+            }
+
+            let blocking = rule.clone();
+            for chain in rules.tables.iter_mut().flat_map(|table| &mut table.chains) {
+                chain.rules.retain(|rule| *rule != blocking);
+            }
+        }
+        true
     }
 
     fn opening_from_host(&self, interface: &Interface, local: Address) -> Option<String> {

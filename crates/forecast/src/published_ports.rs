@@ -35,11 +35,21 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
     }
 
     for (site, impact) in outlook.plan {
-        if let Impact::PublishAgain(name) = impact
-            && site.host.is_none_or(may_drop_input)
-        {
+        let names = match impact {
+            Impact::PublishAgain(name) => vec![name],
+            Impact::ResumeTasks if site.is_engine_down() => {
+                let services = outlook.ctx.known_services().iter();
+                let publishing = services.filter(|service| !service.ports.is_empty());
+                publishing.map(|service| &service.name).collect()
+            }
+            _ => continue,
+        };
+        if !site.host.is_none_or(may_drop_input) {
+            continue;
+        }
+        for name in names {
             let summary = format!(
-                "{name} may publish its port on another address than before, and reach callers that the firewall of {} keeps out",
+                "{name} may publish its port otherwise than before, and reach callers that the firewall of {} keeps out",
                 site.name
             );
             forecast.add(Loss::unknown(LossKind::Opening, name, summary));

@@ -101,6 +101,7 @@ impl<'a> SimulatedState<'a> {
             | Impact::ReloadEngine
             | Impact::AddAddress { .. }
             | Impact::RemoveAddress
+            | Impact::CreateIngress
             | Impact::CorrectOption
             | Impact::ClosePorts(_)
             | Impact::StartWithFlag { .. }
@@ -111,7 +112,7 @@ impl<'a> SimulatedState<'a> {
             | Impact::StopContainer(_)
             | Impact::WakeContainer(_)
             | Impact::RepeatWork(_)
-            | Impact::ResumeJobs
+            | Impact::ResumeTasks
             | Impact::PublishAgain(_)
             | Impact::PullOtherImage(_)
             | Impact::PullUnknownImage { .. }

@@ -11,13 +11,17 @@ pub enum KernelEffect {
 impl KernelEffect {
     pub fn of_sysctl(key: &str) -> Self {
         match key {
-            "net.ipv4.ip_forward" | "vm.max_map_count" | "net.ipv4.ip_local_reserved_ports" => {
-                Self::Enables
-            }
-            _ if key.starts_with("net.ipv4.conf.") && key.ends_with(".forwarding") => Self::Enables,
+            "vm.max_map_count" | "net.ipv4.ip_local_reserved_ports" => Self::Enables,
+            _ if Self::is_forwarding(key) => Self::Enables,
             _ if key.starts_with("net.ipv4.neigh.default.gc_thresh") => Self::Enables,
             _ => Self::Other,
         }
+    }
+
+    /// Whether the parameter switches forwarding, for all interfaces or for one.
+    pub fn is_forwarding(key: &str) -> bool {
+        key == "net.ipv4.ip_forward"
+            || (key.starts_with("net.ipv4.conf.") && key.ends_with(".forwarding"))
     }
 
     pub fn of_module(name: &str) -> Self {

@@ -211,6 +211,29 @@ fn a_repair_of_daemon_json_names_the_settings_that_it_unblocks() {
 }
 
 #[test]
+fn a_new_ingress_network_hides_no_network_of_the_nodes() {
+    for (lan, expected) in [
+        ("10.0.0.7/24", &[LossKind::Address][..]),
+        ("10.90.0.7/24", &[]),
+    ] {
+        let mut snapshot = swarm();
+        let host = &mut snapshot.hosts[0];
+        seen(&mut host.networks).retain(|network| !network.ingress);
+        let mut interfaces = seen(&mut host.interfaces).iter_mut();
+        let uplink = interfaces
+            .find(|interface| interface.name == "eth0")
+            .unwrap();
+        uplink.addresses.push(lan.parse().unwrap());
+
+        assert_eq!(
+            kinds(&snapshot, &[Impact::CreateIngress]),
+            expected,
+            "{lan}"
+        );
+    }
+}
+
+#[test]
 fn a_tag_that_could_not_be_looked_up_is_unknown() {
     let pull = Impact::PullUnknownImage {
         service: DATABASE.into(),
@@ -396,7 +419,7 @@ fn a_loss_stands_above_its_command() {
     let script = swarm_fix::script(
         &swarm_fix::Plan::all(&diagnosis, &"node1".into()),
         swarm_fix::Level::Destructive,
-        &with_volume(),
+        "",
     );
 
     for text in [as_json(&diagnosis), script] {

@@ -483,7 +483,11 @@ fn the_script_of_every_fixture_is_valid_sh() {
         let diagnosis = scenario.diagnosis();
         let here = &diagnosis.header.host;
         for level in [Level::Safe, Level::Destructive] {
-            let text = script(&Plan::all(diagnosis, here), level, scenario.snapshot());
+            let text = script(
+                &Plan::all(diagnosis, here),
+                level,
+                "2026-11-22 19:21:04 UTC",
+            );
             let path = folder.path().join(format!("{}.sh", scripts.len()));
             scripts.entry(text).or_insert(path);
         }

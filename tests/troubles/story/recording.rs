@@ -91,7 +91,7 @@ fn host_record(node: &Node) -> HostRecord {
     let state = PathBuf::from(format!("/proc/{}/root{SWARM_STATE}", node.pid1().unwrap()));
     let system = RealSystem::of_files();
     record.forced_rotations = system.forced_rotations(&state).ok();
-    record.unfinished_jobs = system.unfinished_jobs(&state).unwrap_or_default();
+    record.impacts_of_return = system.impacts_of_return(&state, None).unwrap_or_default();
     record.stranded_data = system.data_on_other_managers(&state).ok();
 
     add_greeting(node, &mut record);

@@ -1,4 +1,4 @@
-//! Gives each change one of three kinds of consent. A terminal, `--yes` and `--emit-script` obey the same answer.
+//! Gives each change one of three kinds of consent. A terminal and `--yes` obey the same answer.
 
 mod steps;
 

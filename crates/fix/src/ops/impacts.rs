@@ -44,7 +44,11 @@ impl Operation {
             | Self::ProfileAddress(_)
             | Self::StateCopy(_) => vec![Impact::Configure],
             // No service uses the network by then, because `MeshPorts` has come first.
-            Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
+            Self::IngressRemove(_) => vec![Impact::Configure],
+            Self::IngressCreate(create) if create.subnet().is_empty() => {
+                vec![Impact::CreateIngress]
+            }
+            Self::IngressCreate(_) => vec![Impact::Configure],
             Self::File(edit) => file_edit_impacts(edit),
             Self::Firewall(edit) => {
                 vec![
@@ -82,7 +86,13 @@ impl Operation {
                 Impact::RemoveNode(entry.id.as_str().into()),
             ],
 
-            Self::Unlock(_) => vec![Impact::Unlock],
+            Self::Unlock(_) => {
+                let mut impacts = stopped_engine::impacts_on_tasks(context);
+                // An unlock changes no address on which dockerd publishes ports.
+                impacts.retain(|impact| !matches!(impact, Impact::PublishAgain(_)));
+                impacts.push(Impact::Unlock);
+                impacts
+            }
             Self::Join(join) => vec![Impact::Join {
                 availability: text(&join.request["Availability"]).to_owned(),
             }],

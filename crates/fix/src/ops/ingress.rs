@@ -113,9 +113,16 @@ impl Change for IngressRemove {
     }
 }
 
+impl IngressCreate {
+    /// Empty if swarm chooses it.
+    pub(super) fn subnet(&self) -> &str {
+        text(&self.network["IPAM"]["Config"][0]["Subnet"])
+    }
+}
+
 impl Change for IngressCreate {
     fn describe(&self) -> String {
-        let subnet = text(&self.network["IPAM"]["Config"][0]["Subnet"]);
+        let subnet = self.subnet();
         let subnet = if subnet.is_empty() {
             String::new()
         } else {

@@ -25,16 +25,18 @@ pub(super) fn damaged(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
 
-/// The store of a manager without autolock, and its node ID.
-fn read_store(state: &Path) -> io::Result<(Store, String)> {
-    let keys = node_key::raft_keys(&node_key::read(state)?)?;
+/// The store of a manager, and its node ID. With autolock, that needs the unlock key.
+fn read_store(state: &Path, unlock_key: Option<&str>) -> io::Result<(Store, String)> {
+    let file = node_key::read(state)?;
+    let decrypted = unlock_key.and_then(|key| node_key::decrypt(&file, key));
+    let keys = node_key::raft_keys(decrypted.as_ref().map_or(&file, |text| text.as_bytes()))?;
     let log = Log::read(state)?;
     Ok((Store::replay(&log, &keys)?, log.owner.node_id))
 }
 
 /// How often `docker swarm ca --rotate` has run, according to the state of a manager without autolock.
 pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
-    let (store, _) = read_store(state)?;
+    let (store, _) = read_store(state, None)?;
     Ok(store.root_ca.last_forced_rotation)
 }
 
@@ -42,12 +44,15 @@ pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
 pub(super) fn data_on_other_managers(
     state: &Path,
 ) -> io::Result<Vec<swarm_forecast::StrandedData>> {
-    let (store, own_id) = read_store(state)?;
+    let (store, own_id) = read_store(state, None)?;
     Ok(store.data_on_managers_except(&own_id))
 }
 
-/// The jobs that this manager has not completed, according to its state without autolock.
-pub(super) fn unfinished_jobs(state: &Path) -> io::Result<Vec<String>> {
-    let (store, own_id) = read_store(state)?;
-    Ok(store.unfinished_jobs(&own_id))
+/// What is at stake when this manager gets its tasks again, according to its state.
+pub(super) fn impacts_of_return(
+    state: &Path,
+    unlock_key: Option<&str>,
+) -> io::Result<Vec<swarm_forecast::Impact>> {
+    let (store, own_id) = read_store(state, unlock_key)?;
+    Ok(store.impacts_of_return(&own_id))
 }

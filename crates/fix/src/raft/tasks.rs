@@ -4,13 +4,16 @@ use super::Store;
 use super::messages::Annotations;
 use prost::Message;
 use std::collections::BTreeMap;
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 use swarm_model::tasks::local_data::LocalData;
 
-// Values of swarmkit's enums for the state of a task, the restart condition and the type of a mount.
+// Values of swarmkit's enums for the state of a task, the restart condition, the mode of a port and the type of a mount.
 const RUNNING: u64 = 512;
 const COMPLETE: u64 = 576;
+const SHUTDOWN: u64 = 640;
 const RESTART_NEVER: u64 = 0;
+const RESTART_ON_FAILURE: u64 = 1;
+const PUBLISH_IN_MESH: u64 = 0;
 const BIND: u64 = 0;
 const VOLUME: u64 = 1;
 
@@ -29,9 +32,25 @@ pub(super) struct Task {
     service: Annotations,
     #[prost(message, required, tag = 9)]
     status: TaskStatus,
+    #[prost(uint64, tag = 10)]
+    desired_state: u64,
+    #[prost(message, required, tag = 12)]
+    endpoint: Endpoint,
     /// Only the task of a job has it.
     #[prost(bytes = "vec", optional, tag = 16)]
     job_iteration: Option<Vec<u8>>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Endpoint {
+    #[prost(message, repeated, tag = 2)]
+    ports: Vec<Port>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Port {
+    #[prost(uint64, tag = 5)]
+    mode: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -133,15 +152,31 @@ impl Mount {
 }
 
 impl Store {
-    /// The jobs with a task on this node that has not completed.
-    pub(super) fn unfinished_jobs(&self, own_id: &str) -> Vec<String> {
-        let of_jobs = self
-            .tasks
-            .values()
-            .filter(|task| task.job_iteration.is_some());
-        let unfinished =
-            of_jobs.filter(|task| task.node_id == own_id && task.status.state != COMPLETE);
-        unfinished.map(|task| task.service.name.clone()).collect()
+    /// What is at stake when the node with this ID gets its tasks again.
+    pub(super) fn impacts_of_return(&self, own_id: &str) -> Vec<Impact> {
+        let mut impacts = Vec::new();
+        for task in self.tasks.values() {
+            let name = || task.service.name.clone();
+            let is_here = task.node_id == own_id;
+            let is_unfinished = task.status.state != COMPLETE;
+            let is_wanted = is_unfinished && task.desired_state < SHUTDOWN;
+            let may_start_here = is_wanted && (is_here || task.node_id.is_empty());
+
+            let is_unfinished_job = task.job_iteration.is_some() && is_here && is_unfinished;
+            // A migration in a stack file often has this policy.
+            let policy = task.spec.restart.as_ref();
+            let runs_until_success =
+                policy.is_some_and(|policy| policy.condition == RESTART_ON_FAILURE);
+            if is_unfinished_job || (may_start_here && runs_until_success) {
+                impacts.push(Impact::RepeatWork(name()));
+            }
+
+            let mut ports = task.endpoint.ports.iter();
+            if ports.any(|port| may_start_here || (is_wanted && port.mode == PUBLISH_IN_MESH)) {
+                impacts.push(Impact::PublishAgain(name()));
+            }
+        }
+        impacts
     }
 
     /// The data of replicated tasks on each manager but the one with this node ID.

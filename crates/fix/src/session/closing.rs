@@ -29,7 +29,18 @@ impl Session<'_> {
         lines.push(totals);
 
         let first = swarm.diagnosis.findings.first();
-        if first.is_some_and(|cause| tally.refused.contains(&Problem::of(&cause.finding))) {
+        if let Some(addr) = tally.open_move {
+            // The remedy begins by adding the old address, which another host may have.
+            let here = &swarm.diagnosis.header.host;
+            let command = format!("sudo swarm-doctor run --fix --advertise-addr {addr}");
+            let step = Step::manual(
+                here,
+                Effect::ResetsMembership,
+                "move the swarm to its new address",
+                [command],
+            );
+            swarm.diagnosis.next_after_fix = Some(step);
+        } else if first.is_some_and(|cause| tally.refused.contains(&Problem::of(&cause.finding))) {
             swarm.diagnosis.next_after_fix = Some(self.step_after_refusal(&swarm));
         }
 

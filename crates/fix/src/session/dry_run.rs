@@ -1,12 +1,13 @@
 //! `--dry-run` and `--emit-script`: shows the plans without applying them.
 
-use super::{Session, Swarm};
+use super::Session;
 use crate::context::FixContext;
 use crate::error::Expected;
 use crate::ops::PlannedOperations;
 use crate::plan::Plan;
 use crate::script;
 use crate::show;
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_model::Step;
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
@@ -16,13 +17,17 @@ const DIFF_CONTEXT_LINES: usize = 2;
 
 impl Session<'_> {
     /// Prints all plans, or writes them as a script.
-    pub(crate) async fn show_plans(&self, swarm: &Swarm, context: &FixContext<'_>) -> Expected<()> {
-        let mut plans = Plan::all(&swarm.diagnosis, &context.here);
+    pub(crate) async fn show_plans(
+        &self,
+        diagnosis: &Diagnosis,
+        context: &FixContext<'_>,
+    ) -> Expected<()> {
+        let mut plans = Plan::all(diagnosis, &context.here);
         plans.retain(|plan| self.is_in_scope(&plan.finding));
 
         if let Some(path) = &self.fix_options.emit_script {
             let allowed = self.permission.level.unwrap_or(Level::Safe);
-            let text = script::script(&plans, allowed, &swarm.snapshot);
+            let text = script::script(&plans, allowed, &diagnosis.header.taken.to_string());
             return std::fs::write(path, text)
                 .map_err(|error| ExpectedError::file("write", path, &error));
         }

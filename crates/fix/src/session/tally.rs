@@ -5,6 +5,7 @@ use crate::plan::Plan;
 use crate::problem::Problem;
 use crate::success_criteria::{SuccessCriteria, Verification};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_model::{Finding, Subject};
@@ -17,6 +18,8 @@ pub(crate) struct Tally {
     pub(crate) failures: Vec<(Problem, String)>,
     /// The problems whose fix was refused.
     pub(crate) refused: BTreeSet<Problem>,
+    /// The new address of a move that is needed, and was not made.
+    pub(crate) open_move: Option<IpAddr>,
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier_causes: Vec<Finding>,
     /// What would undo the interrupted fixes whose stack file was not edited, such as the next deploy.

@@ -21,7 +21,7 @@ use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{NodeName, Snapshot, Timestamp};
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 use swarm_terminal::error::ExpectedError;
 use tokio::net::TcpStream;
 
@@ -352,8 +352,9 @@ impl System for RealSystem {
         swarm_collect::configured_flags(Path::new("/"))
     }
 
-    fn unfinished_jobs(&self, state: &Path) -> Result<Vec<String>> {
-        raft::unfinished_jobs(state).map_err(FixError::io("read the raft log in", state))
+    fn impacts_of_return(&self, state: &Path, unlock_key: Option<&str>) -> Result<Vec<Impact>> {
+        raft::impacts_of_return(state, unlock_key)
+            .map_err(FixError::io("read the raft log in", state))
     }
 
     fn forced_rotations(&self, state: &Path) -> Result<u64> {

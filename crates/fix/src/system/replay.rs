@@ -22,7 +22,7 @@ use swarm_facts::link::{Attempt, Outcome};
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{GapReason, Host, Snapshot, Timestamp, engine};
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 
 /// A recording that is being played.
 pub(crate) struct Replay {
@@ -396,8 +396,8 @@ impl System for Replay {
         Vec::new()
     }
 
-    fn unfinished_jobs(&self, _: &Path) -> Result<Vec<String>> {
-        Ok(self.recording.host.unfinished_jobs.clone())
+    fn impacts_of_return(&self, _: &Path, _: Option<&str>) -> Result<Vec<Impact>> {
+        Ok(self.recording.host.impacts_of_return.clone())
     }
 
     fn forced_rotations(&self, _: &Path) -> Result<u64> {

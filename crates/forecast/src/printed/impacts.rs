@@ -21,8 +21,8 @@ pub(crate) fn impacts_of_step(
         | Step::StartEngine { .. }
         | Step::StartUnit { .. }
         | Step::EnableUnit { .. }
-        | Step::CreateIngress { .. }
         | Step::CreateGatewayBridge { .. } => vec![Impact::Configure],
+        Step::CreateIngress { .. } => vec![Impact::CreateIngress],
         Step::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
         Step::ReloadEngine { .. } => vec![Impact::ReloadEngine],
         Step::RemoveLiveRestoreFlag { .. } => vec![Impact::RemoveLiveRestoreFlag],

@@ -21,7 +21,7 @@ use swarm_facts::{GapReason, Timestamp};
 use swarm_fix::error::{CommandFailure, FixError, Result};
 use swarm_fix::system::{Identity, NeighbourStatus, Pending, ServiceManager, System};
 use swarm_fix::{Interrupts, Signal};
-use swarm_forecast::StrandedData;
+use swarm_forecast::{Impact, StrandedData};
 use swarm_model::Step;
 
 /// Where the engine keeps its swarm state.
@@ -668,7 +668,7 @@ impl System for FakeSystem {
         Vec::new()
     }
 
-    fn unfinished_jobs(&self, _: &Path) -> Result<Vec<String>> {
+    fn impacts_of_return(&self, _: &Path, _: Option<&str>) -> Result<Vec<Impact>> {
         Ok(Vec::new())
     }
 

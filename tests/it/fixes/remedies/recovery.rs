@@ -6,7 +6,6 @@ use swarm_doctor::fix::system::NeighbourStatus;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
 use swarm_doctor::judge::Diagnosis;
 use swarm_facts::Fact;
-use swarm_facts::Snapshot;
 use swarm_fake_host::Failure;
 use swarm_fix::sequence::Outcome;
 use swarm_model::{Check as _, CheckContext, Confidence, Findings, Step};
@@ -93,11 +92,7 @@ fn just_after_the_loss_the_fix_says_to_wait_and_keeps_the_order_of_the_steps() {
 fn a_script_escapes_a_character_that_reorders_text() {
     let mut plan = first_plan(&lost_quorum());
     plan.finding.summary.push('\u{202e}');
-    let text = script(
-        &[plan],
-        Level::Safe,
-        &Snapshot::empty(lost_quorum().header.taken),
-    );
+    let text = script(&[plan], Level::Safe, "today");
     assert!(text.is_ascii() && text.contains(r"\u{202e}"), "{text}");
 }
 
