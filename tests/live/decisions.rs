@@ -133,6 +133,27 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
+fn a_node_that_was_removed_is_not_let_in_again() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let manager = lab.node("node1");
+    wait_for(
+        &lab,
+        manager,
+        "docker network inspect ingress | grep 192.0.2.2",
+    );
+    shell(
+        manager,
+        "docker node rm --force node2; iptables -A INPUT -i eth0 -p udp --dport 4789 -j DROP",
+    );
+
+    let before = shell(manager, STATE);
+    let said = fix(manager, "disruptive", "");
+    assert_eq!(shell(manager, STATE), before, "{said}");
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
     needs_a_lab!();
     let lab = swarm(1, 1);
@@ -144,8 +165,11 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         assert!(node.start_engine(&[]).is_err());
     };
 
-    // These were written together with the comma, so no engine has used them.
     node.stop_engine().unwrap();
+    node.start_engine(&["--ip", "127.0.0.1"]).unwrap();
+    node.stop_engine().unwrap();
+
+    // These were written together with the comma, so no engine has used them.
     let pending =
         r#"{"hosts": ["unix:///var/run/docker.sock", "tcp://0.0.0.0:2375"], "icc": true,}"#;
     node.write_file(DAEMON_JSON, pending).unwrap();
@@ -158,6 +182,7 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         node,
         check,
         &[
+            "has published ports only on 127.0.0.1",
             "opens its API to the network",
             r#""icc": true and --iptables false"#,
         ],
@@ -175,14 +200,18 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
 
     shell(
         node,
-        "docker service create -d --no-resolve-image --name payout --constraint node.hostname==node1 --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
+        "docker node update --availability pause node2
+        docker service create -d --no-resolve-image --name payout --constraint node.hostname==node1 --mode replicated-job --stop-grace-period 1s lab/busybox:1 sleep 9999
         create='docker service create -d --no-resolve-image --endpoint-mode dnsrr --constraint node.hostname==node1 --stop-grace-period 1s'
         $create --name migrate --restart-condition on-failure lab/busybox:1 sleep 9999
         $create --name queue -p mode=host,published=5672,target=5672 lab/busybox:1 sleep 9999
+        $create --detach=false -q --update-monitor 1s --name slow --replicas 2 --update-delay 1h lab/busybox:1 sleep 9999
+        docker service create -d --no-resolve-image --name rows --mount src=rows,dst=/data --stop-grace-period 1s lab/busybox:1 sleep 9999
+        docker service update -d --no-resolve-image --env-add VERSION=2 slow
         run='docker run -d --stop-timeout 1'
         $run --name import --restart on-failure lab/busybox:1 sleep 9999
         $run --name retired --restart always lab/busybox:1 sleep 9999; docker stop retired
-        $run --name cache --restart unless-stopped -p 6379:6379 lab/busybox:1 sleep 9999
+        $run --name cache --restart unless-stopped -p 0.0.0.0:6379:6379 lab/busybox:1 sleep 9999
         iptables -A INPUT -p tcp --dport 6379 -j DROP",
     );
     wait_for(
@@ -201,6 +230,8 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         &[
             "payout was interrupted",
             "migrate was interrupted",
+            "goes on with the update of slow",
+            "rows is not pinned",
             "queue may publish its port",
             "import was interrupted",
             "stopped the container retired",

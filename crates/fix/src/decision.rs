@@ -15,7 +15,7 @@ use crate::ops::PlannedOperations;
 use crate::permission::DIGEST_MARK;
 use serde::{Deserialize, Serialize};
 use swarm_facts::{NodeName, Snapshot};
-use swarm_forecast::{Forecast, Loss, LossKind, Pin, Site};
+use swarm_forecast::{Forecast, Impact, Loss, LossKind, Pin, Site};
 use swarm_model::{CheckContext, shell_quote};
 use swarm_options::Level;
 
@@ -134,6 +134,10 @@ impl PlanForecast {
         let mut shown = Vec::new();
         for (node, preview) in previews {
             for impact in &preview.impacts {
+                // The whole file takes effect, and not only the lines that change.
+                if let Impact::WriteDaemonJson(text) = impact {
+                    shown.push(text.clone());
+                }
                 plan.push((Site::named(node, &ctx), impact.clone()));
             }
             digests.push(preview.digest.clone());

@@ -5,6 +5,7 @@ use crate::context::FixContext;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
 use serde_json::Value;
+use std::net::IpAddr;
 use std::path::Path;
 use swarm_forecast::Impact;
 
@@ -61,15 +62,18 @@ impl Stored {
         state["Running"] == true && String::from_utf8_lossy(&cgroups).contains(&self.id)
     }
 
-    /// Such a port gets its address from daemon.json.
-    fn has_port_without_address(&self) -> bool {
+    fn has_port_for_other_hosts(&self) -> bool {
         let ports = self.host_config["PortBindings"]
             .as_object()
             .into_iter()
             .flatten();
         ports
             .flat_map(|(_, bindings)| items(bindings))
-            .any(|binding| binding["HostIp"] == "")
+            .any(|binding| {
+                !text(&binding["HostIp"])
+                    .parse()
+                    .is_ok_and(|addr: IpAddr| addr.is_loopback())
+            })
     }
 
     /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
@@ -80,7 +84,7 @@ impl Stored {
         match text(&self.host_config["RestartPolicy"]["Name"]) {
             "on-failure" if is_unfinished => Some(Impact::RepeatWork(name)),
             "always" if was_stopped => Some(Impact::WakeContainer(name)),
-            "always" | "unless-stopped" if !was_stopped && self.has_port_without_address() => {
+            "always" | "unless-stopped" if !was_stopped && self.has_port_for_other_hosts() => {
                 Some(Impact::PublishAgain(name))
             }
             _ => None,
@@ -126,11 +130,26 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     impacts.extend(impacts_on_tasks(context));
+    impacts.extend(former_default_address(context).map(Impact::ForgetDefaultAddress));
     for (name, value) in context.system.engine_flags() {
         let value = swarm_redaction::redact(&value).into_owned();
         impacts.push(Impact::StartWithFlag { name, value });
     }
     impacts
+}
+
+/// The `ip` with which dockerd has last created its bridge. The database of its networks holds each one as JSON.
+fn former_default_address(context: &FixContext<'_>) -> Option<String> {
+    const KEY: &[u8] = br#""DefaultBindingIP":""#;
+    let path = data_root(&present_options(context)).join("network/files/local-kv.db");
+    let database = context.system.read(&path).ok()??;
+    memchr::memmem::find_iter(&database, KEY).find_map(|offset| {
+        let value = database[offset + KEY.len()..]
+            .split(|byte| *byte == b'"')
+            .next()?;
+        let addr: IpAddr = str::from_utf8(value).ok()?.parse().ok()?;
+        (!addr.is_unspecified()).then(|| addr.to_string())
+    })
 }
 
 /// A dockerd that stops removes its tasks, so only the state of a manager shows which of them come back.

@@ -238,6 +238,18 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
         Impact::StopUnit(unit) => format!(
             "systemd on {node} stops {unit} with dockerd, and the doctor cannot know what that removes"
         ),
+        Impact::ResumeUpdate(name) => {
+            let summary = format!(
+                "swarm goes on with the update of {name} as soon as {node} is back, and stops its next task"
+            );
+            return Some(Loss::new(LossKind::Stop, name, summary));
+        }
+        Impact::Reschedule { service, data } => {
+            let summary = format!(
+                "{service} is not pinned, so its next task may start on another node, without {data}"
+            );
+            return Some(Loss::unknown(LossKind::LocalData, service, summary));
+        }
         Impact::RepeatWork(name) => return Some(interrupted_work(name, site)),
         _ => return None,
     };

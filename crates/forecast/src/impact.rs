@@ -61,10 +61,16 @@ pub enum Impact {
     RepeatWork(String),
     /// The node comes back, and does not know itself which tasks swarm gives it again.
     ResumeTasks,
+    /// A manager comes back, and goes on with the update or rollback of this service at once.
+    ResumeUpdate(String),
+    /// A manager comes back, and may give the next task of this service to a node that lacks this data.
+    Reschedule { service: String, data: String },
     /// Swarm gives a new ingress network the next subnet of its pool.
     CreateIngress,
     /// This service or plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
     PublishAgain(String),
+    /// The last dockerd has published ports on this address, unless they named another.
+    ForgetDefaultAddress(String),
     /// A new task of this service pulls another image, because its tag has moved in the registry.
     PullOtherImage(String),
     /// A new task of this service pulls its tag again, and the registry has not said whether that has moved.

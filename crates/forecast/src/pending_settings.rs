@@ -26,7 +26,7 @@ const HARMLESS_OPTIONS: [&str; 11] = [
 ];
 
 /// Options whose removal hides all containers and the swarm state, each with its default.
-const STATE_OPTION_DEFAULTS: [(&str, &str); 2] =
+pub(crate) const STATE_OPTION_DEFAULTS: [(&str, &str); 2] =
     [("data-root", "/var/lib/docker"), ("userns-remap", "")];
 
 /// Options with which dockerd looks for its containers and images in another place.

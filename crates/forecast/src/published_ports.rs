@@ -42,6 +42,14 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
                 let publishing = services.filter(|service| !service.ports.is_empty());
                 publishing.map(|service| &service.name).collect()
             }
+            Impact::ForgetDefaultAddress(addr) => {
+                let summary = format!(
+                    "dockerd on {} has published ports only on {addr}, and may now open them on all addresses",
+                    site.name
+                );
+                forecast.add(Loss::unknown(LossKind::Opening, &site.name, summary));
+                continue;
+            }
             _ => continue,
         };
         if !site.host.is_none_or(may_drop_input) {

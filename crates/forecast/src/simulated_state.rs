@@ -101,6 +101,9 @@ impl<'a> SimulatedState<'a> {
             | Impact::ReloadEngine
             | Impact::AddAddress { .. }
             | Impact::RemoveAddress
+            | Impact::ResumeUpdate(_)
+            | Impact::Reschedule { .. }
+            | Impact::ForgetDefaultAddress(_)
             | Impact::CreateIngress
             | Impact::CorrectOption
             | Impact::ClosePorts(_)

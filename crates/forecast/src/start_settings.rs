@@ -2,14 +2,15 @@
 //!
 //! They may have been written together with that mistake, and no engine may ever have used them.
 
-use super::pending_settings::{STATE_HIDING_OPTIONS, is_active_or_harmless, written_options};
+use super::pending_settings::{
+    STATE_HIDING_OPTIONS, STATE_OPTION_DEFAULTS, is_active_or_harmless, written_options,
+};
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use serde_json::{Map, Value};
 use swarm_model::phrase::join_names;
 
 /// Options that let no caller in, lead no client elsewhere, and hide no data. A flag has the same name, without a final `s`.
-const NEUTRAL_OPTIONS: [&str; 15] = [
-    "bip",
+const NEUTRAL_OPTIONS: [&str; 14] = [
     "cgroup-parent",
     "containerd",
     "default-address-pools",
@@ -70,8 +71,13 @@ fn unblocked_settings(
     if !site.is_engine_down() && !is_refused {
         return Ok(Vec::new());
     }
-    // `Impact::HideState` has judged these by the folders on disk.
-    options.retain(|key, _| !STATE_HIDING_OPTIONS.contains(&key.as_str()));
+    // `Impact::HideState` has judged these by the folders on disk. A data root that exists may still be an old copy.
+    options.retain(|key, value| match key.as_str() {
+        "data-root" => !STATE_OPTION_DEFAULTS
+            .iter()
+            .any(|(_, default)| value == default),
+        key => !STATE_HIDING_OPTIONS.contains(&key),
+    });
 
     let in_file = options
         .iter()

@@ -197,6 +197,7 @@ fn a_repair_of_daemon_json_names_the_settings_that_it_unblocks() {
         (r#""hosts": ["unix:///run/docker.sock"]"#, &[]),
         (r#""hosts": ["fd://", "0.0.0.0:2375"]"#, &[Opening]),
         (r#""metrics-addr": "0.0.0.0:9323""#, &[PendingSetting]),
+        (r#""data-root": "/srv/copy""#, &[PendingSetting]),
         (r#""log-driver": "gelf""#, &[PendingSetting]),
     ] {
         let repair = [Impact::WriteDaemonJson(format!("{{{settings}}}"))];

@@ -2,7 +2,7 @@
 
 use super::{Consent, Situation};
 use swarm_checks::engine::log_shows_failed_engine;
-use swarm_facts::swarm::NodeState;
+use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, only};
 use swarm_forecast::{Loss, LossKind, denied_ports};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
@@ -144,7 +144,7 @@ fn for_firewall(
         match change.purpose() {
             FirewallPurpose::SwarmPort if is_node_in_doubt => {
                 return assuming(
-                    "a machine whose engine does not answer is still a node of the swarm",
+                    "a machine that is silent, or missing from the node list, is still a node of the swarm",
                 );
             }
             FirewallPurpose::SwarmPort => {}
@@ -159,18 +159,24 @@ fn for_firewall(
     consent
 }
 
-/// A machine that has left the swarm stays in the node list as down, and its engine's ports are closed.
+/// A machine that has left the swarm stays in the node list as down, and its engine's ports are closed. One that was removed
+/// from the list stays in gossip for a while.
 fn may_have_left(host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let is_down = |reach: &Reach<'_>| {
-        let mut nodes = ctx.snapshot.nodes.items().iter();
-        nodes.any(|node| {
-            Some(&node.id) == reach.peer.node_id.as_ref() && node.state == NodeState::Down
-        })
+    let nodes = ctx.snapshot.nodes.items();
+    let has_left = |reach: &Reach<'_>| {
+        let is_peer = |node: &&Node| {
+            Some(&node.id) == reach.peer.node_id.as_ref()
+                || node.addresses().any(|addr| addr == reach.peer.addr)
+        };
+        match nodes.iter().find(is_peer) {
+            Some(node) => node.state == NodeState::Down && !reach.engine_answers(),
+            None => !nodes.is_empty(),
+        }
     };
     let probes = host.probes.peek().map_or(&[][..], Vec::as_slice);
     probes_by_peer(probes)
         .iter()
-        .any(|reach| reach.looks_stopped() || (is_down(reach) && !reach.engine_answers()))
+        .any(|reach| reach.looks_stopped() || has_left(reach))
 }
 
 /// A rejected value gets the one form that dockerd accepts. A new key for it is a guess.

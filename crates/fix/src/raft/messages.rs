@@ -156,7 +156,7 @@ pub(super) struct Action {
     #[prost(message, optional, tag = 2)]
     pub(super) node: Option<Node>,
     #[prost(message, optional, tag = 3)]
-    pub(super) service: Option<Object>,
+    pub(super) service: Option<Service>,
     #[prost(message, optional, tag = 4)]
     pub(super) task: Option<Task>,
     #[prost(message, optional, tag = 5)]
@@ -175,7 +175,7 @@ pub(super) struct Objects {
     #[prost(message, repeated, tag = 1)]
     pub(super) nodes: Vec<Node>,
     #[prost(message, repeated, tag = 2)]
-    pub(super) services: Vec<Object>,
+    pub(super) services: Vec<Service>,
     #[prost(message, repeated, tag = 3)]
     pub(super) networks: Vec<Object>,
     #[prost(message, repeated, tag = 4)]
@@ -188,7 +188,34 @@ pub(super) struct Objects {
     pub(super) configs: Vec<Object>,
 }
 
-/// The fields that services, networks, secrets and configs have in common.
+/// An [`Object`] with the state of its last update.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Service {
+    #[prost(string, tag = 1)]
+    pub(super) id: String,
+    #[prost(message, required, tag = 2)]
+    pub(super) meta: Meta,
+    #[prost(message, required, tag = 3)]
+    pub(super) spec: Spec,
+    #[prost(message, required, tag = 5)]
+    update: UpdateStatus,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct UpdateStatus {
+    #[prost(uint64, tag = 1)]
+    state: u64,
+}
+
+impl Service {
+    pub(super) fn is_changing(&self) -> bool {
+        const UPDATING: u64 = 1;
+        const ROLLBACK_STARTED: u64 = 4;
+        matches!(self.update.state, UPDATING | ROLLBACK_STARTED)
+    }
+}
+
+/// The fields that networks, secrets and configs have in common.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Object {
     #[prost(string, tag = 1)]

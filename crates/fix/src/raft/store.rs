@@ -2,7 +2,7 @@
 
 use super::messages::{
     Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER,
-    REMOVE_OBJECT, Request, RootCa, SnapshotContent,
+    REMOVE_OBJECT, Request, RootCa, Service, SnapshotContent,
 };
 use super::tasks::Task;
 use super::{Log, RaftKeys};
@@ -47,6 +47,8 @@ pub(crate) struct Store {
     /// The address of each node, by its ID.
     pub(crate) node_addresses: BTreeMap<String, String>,
     pub(crate) root_ca: RootCa,
+    /// The name of each service whose update or rollback is under way, by its ID.
+    pub(super) changing: BTreeMap<String, String>,
     /// The tasks, by their ID.
     pub(super) tasks: BTreeMap<String, Task>,
 }
@@ -94,7 +96,6 @@ impl Store {
 
         let mut saved = Objects::decode(snapshot.objects.as_slice())?;
         for (kind, objects) in [
-            (ObjectKind::Service, saved.services),
             (ObjectKind::Network, saved.networks),
             (ObjectKind::Secret, saved.secrets),
             (ObjectKind::Config, saved.configs),
@@ -102,6 +103,9 @@ impl Store {
             for object in objects {
                 self.put(kind, object);
             }
+        }
+        for service in saved.services {
+            self.put_service(service);
         }
         for node in saved.nodes {
             self.put_node(node);
@@ -125,7 +129,6 @@ impl Store {
     fn apply(&mut self, action: Action) {
         let removes = action.kind == REMOVE_OBJECT;
         for (kind, object) in [
-            (ObjectKind::Service, action.service),
             (ObjectKind::Network, action.network),
             (ObjectKind::Secret, action.secret),
             (ObjectKind::Config, action.config),
@@ -137,6 +140,11 @@ impl Store {
             }
         }
 
+        match action.service {
+            Some(service) if removes => self.remove(ObjectKind::Service, &service.id),
+            Some(service) => self.put_service(service),
+            None => {}
+        }
         if let Some(task) = action.task {
             if removes {
                 self.tasks.remove(&task.id);
@@ -165,6 +173,17 @@ impl Store {
         }
     }
 
+    fn put_service(&mut self, service: Service) {
+        if service.is_changing() {
+            self.changing
+                .insert(service.id.clone(), service.spec.annotations.name);
+        } else {
+            self.changing.remove(&service.id);
+        }
+        let services = self.objects.entry(ObjectKind::Service).or_default();
+        services.insert(service.id, service.meta.version.index);
+    }
+
     fn put_node(&mut self, node: Node) {
         self.node_addresses
             .insert(node.id.clone(), node.status.addr);
@@ -177,5 +196,6 @@ impl Store {
     fn remove(&mut self, kind: ObjectKind, id: &str) {
         self.objects.entry(kind).or_default().remove(id);
         self.node_addresses.remove(id);
+        self.changing.remove(id);
     }
 }

@@ -65,6 +65,14 @@ struct TaskSpec {
     container: ContainerSpec,
     #[prost(message, optional, tag = 4)]
     restart: Option<RestartPolicy>,
+    #[prost(message, required, tag = 5)]
+    placement: Placement,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Placement {
+    #[prost(string, repeated, tag = 1)]
+    constraints: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -122,6 +130,22 @@ impl Task {
     fn is_replicated(&self) -> bool {
         self.slot > 0
     }
+
+    /// The data that a successor of this task does not get, if it may start on another node.
+    fn data_left_behind(&self) -> Option<String> {
+        let names_node = |constraint: &String| {
+            let key = constraint.split_once("==").map(|(key, _)| key.trim());
+            matches!(key, Some("node.hostname" | "node.id"))
+        };
+        if !self.is_replicated() || self.spec.placement.constraints.iter().any(names_node) {
+            return None;
+        }
+        self.spec
+            .container
+            .mounts
+            .iter()
+            .find_map(Mount::local_data)
+    }
 }
 
 impl Mount {
@@ -154,7 +178,8 @@ impl Mount {
 impl Store {
     /// What is at stake when the node with this ID gets its tasks again.
     pub(super) fn impacts_of_return(&self, own_id: &str) -> Vec<Impact> {
-        let mut impacts = Vec::new();
+        let mut impacts = Vec::from_iter(self.changing.values().cloned().map(Impact::ResumeUpdate));
+        let has_other_nodes = self.node_addresses.len() > 1;
         for task in self.tasks.values() {
             let name = || task.service.name.clone();
             let is_here = task.node_id == own_id;
@@ -169,6 +194,16 @@ impl Store {
                 policy.is_some_and(|policy| policy.condition == RESTART_ON_FAILURE);
             if is_unfinished_job || (may_start_here && runs_until_success) {
                 impacts.push(Impact::RepeatWork(name()));
+            }
+
+            if may_start_here
+                && has_other_nodes
+                && let Some(data) = task.data_left_behind()
+            {
+                impacts.push(Impact::Reschedule {
+                    service: name(),
+                    data,
+                });
             }
 
             let mut ports = task.endpoint.ports.iter();
