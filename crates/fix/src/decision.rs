@@ -173,7 +173,11 @@ impl PlanForecast {
     pub(crate) fn trusting<'p>(mut self, pins: impl IntoIterator<Item = &'p Pin>) -> Self {
         for pin in pins {
             self.forecast.losses.retain(|loss| {
-                !(loss.is_unknown && loss.kind == LossKind::LocalData && loss.object == pin.service)
+                let is_doubt = loss.is_unknown
+                    && loss.kind == LossKind::LocalData
+                    && loss.object == pin.service;
+                // The only guess of a forecast is the node for a pin, and the plan has its pins by now.
+                !is_doubt && loss.kind != LossKind::Guess
             });
         }
         self
@@ -251,7 +255,7 @@ impl Assessment {
         })
     }
 
-    /// The word that accepts a decision: a guessed value, the first thing at stake, or else the node. `None` if a yes is enough.
+    /// The word that accepts a decision: a guessed value, the first thing that is surely at stake, or else the node. `None` if a yes is enough.
     fn name_to_type<'s>(&'s self, terms: &ConsentTerms<'s>) -> Option<&'s str> {
         let node = terms.node.as_str();
         match self.consent {
@@ -263,7 +267,8 @@ impl Assessment {
             Consent::Decision { .. } => {
                 let losses = &self.forecast().losses;
                 let guess = losses.iter().find(|loss| loss.kind == LossKind::Guess);
-                match guess.or(losses.first()) {
+                let certain = losses.iter().find(|loss| !loss.is_unknown);
+                match guess.or(certain).or(losses.first()) {
                     Some(loss) => Some(&loss.object),
                     None => (!terms.is_asked_for).then_some(node),
                 }

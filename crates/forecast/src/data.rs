@@ -6,6 +6,7 @@
 //! The [`SimulatedState`] holds the swarm before and after the plan, and a [`Rescheduling`] says which tasks of one service stop or move.
 
 use super::anonymous_volumes;
+use super::likely_holder::pin_by_volumes;
 use super::{
     Forecast, Impact, Loss, LossKind, Pin, Prevention, Rescheduling, SimulatedState, Site,
     StrandedData,
@@ -206,16 +207,17 @@ fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Opti
     let ctx = outlook.ctx;
 
     let eligible = outlook.eligible_nodes(service);
-    let mut possible_holders = ctx
+    let possible_holders: Vec<&Node> = ctx
         .snapshot
         .nodes
         .items()
         .iter()
         .filter(|node| satisfies_constraints(&service.placement.constraints, node))
-        .map(|node| rejoined_entry(node, ctx).unwrap_or(node));
+        .map(|node| rejoined_entry(node, ctx).unwrap_or(node))
+        .collect();
     let may_miss_data = match eligible[..] {
         [] => false,
-        [next] => possible_holders.any(|holder| holder.id != next.id),
+        [next] => possible_holders.iter().any(|holder| holder.id != next.id),
         _ => true,
     };
     if may_miss_data && may_have_run(service, ctx) {
@@ -226,7 +228,8 @@ fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Opti
         let summary = format!(
             "{name} may start without {data}, because no task shows which node has that data{hint}"
         );
-        return Some(Loss::unknown(LossKind::LocalData, name, summary));
+        let doubt = Loss::unknown(LossKind::LocalData, name, summary);
+        return Some(pin_by_volumes(doubt, service, &possible_holders, outlook));
     }
 
     // The data may be older than the service, and only a removed constraint suggests that the task moves away from it.

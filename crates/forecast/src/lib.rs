@@ -25,6 +25,7 @@ mod displaced_rules;
 mod holdings;
 mod images;
 mod impact;
+mod likely_holder;
 mod loss;
 mod membership;
 mod memory;

@@ -4,6 +4,7 @@ use crate::fixes::harm::seen;
 use swarm_checks::BUILT_IN;
 use swarm_facts::TaskState::{self, Failed, Running, Shutdown};
 use swarm_facts::service::{Mount, Task};
+use swarm_facts::volume::Volume;
 use swarm_facts::{SignedDuration, Snapshot};
 use swarm_forecast::{Forecast, Impact, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_model::{Check as _, CheckContext, Findings, ServiceChange};
@@ -63,16 +64,18 @@ fn redis_with(runs: &[Run]) -> Snapshot {
     snapshot
 }
 
-fn forecast_update(snapshot: &Snapshot) -> Forecast {
+fn forecast_update(snapshot: &Snapshot, change: ServiceChange) -> Forecast {
     let ctx = CheckContext::new(snapshot);
-    let update = ServiceUpdate::with_changes("shop_db", vec![ServiceChange::Force]);
+    let update = ServiceUpdate::with_changes("shop_db", vec![change]);
     let site = Site::named(&"node1".into(), &ctx);
     Forecast::new(&[(site, Impact::UpdateService(update))], &ctx, &BUILT_IN)
 }
 
 /// The constraint that protects the data during an update. Without one, the data still has to count as a loss.
 fn pin_for_update(runs: &[Run]) -> Option<String> {
-    let mut losses = forecast_update(&redis_with(runs)).losses.into_iter();
+    let mut losses = forecast_update(&redis_with(runs), ServiceChange::Force)
+        .losses
+        .into_iter();
     let loss = losses.find(|loss| loss.kind == LossKind::LocalData);
     match loss.unwrap().prevention {
         Some(Prevention::Pin(pin)) => Some(pin.constraint),
@@ -100,6 +103,41 @@ fn a_service_is_not_pinned_to_a_node_where_it_has_only_crashed() {
 }
 
 #[test]
+fn without_that_task_the_age_of_the_volume_gives_a_guess() {
+    for (age_on_node1, expected) in [(3600, "node1"), (10, "node2")] {
+        let mut snapshot = redis_with(&[CRASHED_ON_NODE2; 5]);
+        seen(&mut snapshot.nodes).retain(|node| node.name.as_str() != "node3");
+        let now = snapshot.taken;
+        let ago = |seconds| Some(now - SignedDuration::from_secs(seconds));
+        seen(&mut snapshot.services)[0]
+            .update
+            .get_or_insert_default()
+            .started = ago(40);
+        let volume = Volume {
+            name: "keys".into(),
+            created: ago(age_on_node1),
+        };
+        let host = &mut snapshot.hosts[0];
+        host.volumes = host.info.clone().map(|_| vec![volume]);
+
+        let mut losses = forecast_update(&snapshot, ServiceChange::Force)
+            .losses
+            .into_iter();
+        let Some(Prevention::Pin(pin)) = losses.find_map(|loss| loss.prevention) else {
+            unreachable!("no pin is offered for {expected}")
+        };
+        assert_eq!(pin.constraint, format!("node.hostname=={expected}"));
+
+        let pinned = forecast_update(&snapshot, ServiceChange::Constraint(pin.constraint));
+        let guess = pinned
+            .losses
+            .iter()
+            .find(|loss| loss.kind == LossKind::Guess);
+        assert_eq!(guess.unwrap().object, expected);
+    }
+}
+
+#[test]
 fn a_running_service_is_moved_only_to_a_node_where_it_has_worked() {
     let id = "service/volume-left-behind";
     let check = swarm_checks::built_in().find(|check| check.meta.id == id);
@@ -115,6 +153,10 @@ fn a_running_service_is_moved_only_to_a_node_where_it_has_worked() {
         (&[WORKED_ON_NODE1, stand_in, on_node1], false),
         (&[crash, crash, crash, crash, on_node1], false),
         (&[crash, crash, crash, stand_in, on_node1], false),
+        (
+            &[crash, crash, WORKED_ON_NODE1, WORKED_ON_NODE1, on_node2],
+            true,
+        ),
     ] {
         let mut out = Findings::new(&check.meta);
         check.judge(&CheckContext::new(&redis_with(runs)), &mut out);
@@ -132,7 +174,9 @@ fn only_a_task_in_a_crash_loop_has_nothing_to_lose() {
     ] {
         let mut snapshot = redis_with(runs);
         seen(&mut snapshot.services)[0].image = image.into();
-        let mut losses = forecast_update(&snapshot).losses.into_iter();
+        let mut losses = forecast_update(&snapshot, ServiceChange::Force)
+            .losses
+            .into_iter();
         let stops = losses.any(|loss| matches!(loss.kind, LossKind::Stop | LossKind::Memory));
         assert_eq!(stops, is_at_stake, "{image} after {} tasks", runs.len());
     }

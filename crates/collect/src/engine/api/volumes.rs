@@ -5,10 +5,11 @@ use serde::Deserialize;
 use std::time::Duration;
 use swarm_facts::connection::Client;
 use swarm_facts::volume::Volume;
-use swarm_facts::{TaskState, Timestamp, artifact};
+use swarm_facts::{SignedDuration, TaskState, Timestamp, artifact};
 
 /// The engine also asks each volume plugin, which may hang.
 const LIST_TIMEOUT: Duration = Duration::from_millis(500);
+const RECENT_FAILURE: SignedDuration = SignedDuration::from_mins(2);
 /// An anonymous volume is named by this many hexadecimal digits.
 const ANONYMOUS_NAME_LENGTH: usize = 64;
 
@@ -26,7 +27,7 @@ struct VolumeSummary {
     created_at: Option<Timestamp>,
 }
 
-/// `docker volume ls`, if a task logs errors or waits for a node. It only adds detail to a finding, so a failure leaves no gap.
+/// `docker volume ls`, if a task logs errors, waits for a node or keeps crashing. It only adds detail to a finding, so a failure leaves no gap.
 pub(crate) async fn collect_volumes(session: &Session, clients: &[Client]) -> Option<Artifact> {
     let volumes = tokio::time::timeout(
         session.detail_timeout(LIST_TIMEOUT),
@@ -42,16 +43,20 @@ fn has_errors(client: &Client) -> bool {
     client.present_errors().next().is_some() || stalled_after_error
 }
 
-async fn has_pending_task(session: &Session) -> bool {
+async fn has_pending_or_failed_task(session: &Session) -> bool {
     let tasks = session.fact::<artifact::Tasks>().await;
-    tasks
-        .items()
-        .iter()
-        .any(|task| task.state == TaskState::Pending)
+    let now = Timestamp::now();
+    tasks.items().iter().any(|task| {
+        let has_just_failed = task.state == TaskState::Failed
+            && task
+                .since
+                .is_some_and(|since| now.duration_since(since) < RECENT_FAILURE);
+        task.state == TaskState::Pending || has_just_failed
+    })
 }
 
 async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Volume>> {
-    let is_needed = clients.iter().any(has_errors) || has_pending_task(session).await;
+    let is_needed = clients.iter().any(has_errors) || has_pending_or_failed_task(session).await;
     if !is_needed {
         return None;
     }
