@@ -299,6 +299,11 @@ impl std::fmt::Display for EngineAction {
     }
 }
 
+/// From 29.10, the namespaces of overlays are in this subfolder of [`namespace_folder`], and their names begin with `0-`.
+///
+/// Source: moby `daemon/libnetwork/drivers/overlay/ov_network.go`, `initSandbox`.
+pub const OVERLAY_NAMESPACE_FOLDER: &str = "overlay";
+
 /// The folder with the engine's network namespaces. They are mounts, so if the engine has its own mount namespace, the host can
 /// reach them only through `/proc`.
 pub fn namespace_folder(process: Option<&Process>, exec_root: Option<&str>) -> String {

@@ -10,6 +10,10 @@ pub mod network_names;
 
 /// The beginning of a command that runs in one of the engine's network namespaces.
 pub fn nsenter(host: &swarm_facts::Host, namespace: &str) -> String {
-    let path = format!("{}/{namespace}", host.namespace_folder());
+    let mut folder = host.namespace_folder();
+    if namespace.starts_with("0-") {
+        folder = format!("{folder}/{}", swarm_facts::engine::OVERLAY_NAMESPACE_FOLDER);
+    }
+    let path = format!("{folder}/{namespace}");
     format!("nsenter --net={}", crate::shell_quote(&path))
 }

@@ -25,6 +25,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use swarm_facts::container::Container;
+use swarm_facts::engine::OVERLAY_NAMESPACE_FOLDER;
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::network::Network;
 use swarm_facts::only;
@@ -182,7 +183,14 @@ pub(crate) async fn list_namespaces(
         return Ok(BTreeMap::new());
     }
     let directory = settings::namespace_folder(session).await;
-    spawn_detached(move || list_namespace_files(&directory)).await
+    spawn_detached(move || {
+        let mut namespaces = list_namespace_files(&directory)?;
+        if let Some(folder) = namespaces.remove(OVERLAY_NAMESPACE_FOLDER) {
+            namespaces.extend(list_namespace_files(&folder)?);
+        }
+        Ok(namespaces)
+    })
+    .await
 }
 
 fn list_namespace_files(directory: &Path) -> Result<BTreeMap<String, PathBuf>, GapReason> {
@@ -379,6 +387,7 @@ fn group_by_node(
 }
 
 /// A bridge's namespace is named like `1-` and the start of the network's ID. The number grows each time the engine recreates it.
+/// From 29.10 it is always 0, and the ID is whole.
 fn bridge_generation(namespace: &str, network: &Network) -> Option<u64> {
     let (number, short_id) = namespace.split_once('-')?;
     if !is_short_id_of(short_id, network) {
