@@ -212,7 +212,7 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
         $run --name import --restart on-failure lab/busybox:1 sleep 9999
         $run --name retired --restart always lab/busybox:1 sleep 9999; docker stop retired
         $run --name cache --restart unless-stopped -p 0.0.0.0:6379:6379 lab/busybox:1 sleep 9999
-        iptables -A INPUT -p tcp --dport 6379 -j DROP",
+        iptables -A INPUT -p tcp --dport 6379 -j DROP; iptables -I FORWARD -s 203.0.113.9 -j DROP",
     );
     wait_for(
         &lab,
@@ -231,11 +231,13 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
             "payout was interrupted",
             "migrate was interrupted",
             "goes on with the update of slow",
-            "rows is not pinned",
+            "no constraint of rows names its node",
             "queue may publish its port",
             "import was interrupted",
             "stopped the container retired",
             "cache may publish its port",
+            "cache starts with dockerd",
+            "would no longer guard containers",
         ],
     );
 

@@ -77,13 +77,9 @@ fn find_move<'a>(slot: &SlotHistory<'a>, position: usize) -> Option<(&'a Task, &
         .iter()
         .any(|run| run.has_worked && is_here(run));
     // Swarm may no longer list the task that shows the return. That is likely if somebody has moved the service on purpose,
-    // soon after it came to the other node. It is not if several tasks have worked there, and nobody has changed the service.
-    let has_stayed_there = earlier.task.template == current.task.template
-        && before_earlier
-            .iter()
-            .any(|run| run.has_worked && run.task.node == earlier.task.node);
+    // by an update soon after it came to the other node.
     let may_have_returned = slot.may_be_cut
-        && !has_stayed_there
+        && earlier.task.template != current.task.template
         && before_earlier
             .last()
             .is_none_or(|oldest| !oldest.has_worked)

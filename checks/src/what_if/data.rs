@@ -75,6 +75,7 @@ fn report_holdings(
                 remedy!("what-if/copy-files", &node.name, name).with_commands(loss.commands)
             }
             LossKind::Memory => remedy!("what-if/save-memory", &node.name, name),
+            LossKind::Rerun => remedy!("what-if/finish-work", &node.name, name),
             _ => continue,
         };
         let shown = Evidence::value(tasks, format!("{name} runs on {}", node.name));

@@ -77,18 +77,20 @@ impl Stored {
     }
 
     /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
-    fn impact_of_start(&self) -> Option<Impact> {
+    fn impacts_of_start(&self) -> Vec<Impact> {
         let (name, state) = (self.name(), &self.config["State"]);
         let was_stopped = self.config["HasBeenManuallyStopped"] == true;
         let is_unfinished = state["ExitCode"] != 0 || state["Running"] == true;
-        match text(&self.host_config["RestartPolicy"]["Name"]) {
-            "on-failure" if is_unfinished => Some(Impact::RepeatWork(name)),
-            "always" if was_stopped => Some(Impact::WakeContainer(name)),
-            "always" | "unless-stopped" if !was_stopped && self.has_port_for_other_hosts() => {
-                Some(Impact::PublishAgain(name))
-            }
-            _ => None,
-        }
+        let start = match text(&self.host_config["RestartPolicy"]["Name"]) {
+            "on-failure" if is_unfinished => Impact::RepeatWork(name.clone()),
+            "always" if was_stopped => Impact::WakeContainer(name.clone()),
+            "always" | "unless-stopped" if !was_stopped => Impact::ResumeContainer(name.clone()),
+            _ => return Vec::new(),
+        };
+        let port = self
+            .has_port_for_other_hosts()
+            .then_some(Impact::PublishAgain(name));
+        port.into_iter().chain([start]).collect()
     }
 }
 
@@ -116,6 +118,7 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
     if context.system.engine_pid().is_some() {
         return impacts;
     }
+    impacts.push(Impact::StartEngine);
     match Stored::all(context) {
         Ok(stored) => {
             let orphans = orphans_among(&stored, context).into_iter();
@@ -123,7 +126,7 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
                 name: orphan.name,
                 is_deleted: orphan.is_auto_removed,
             }));
-            impacts.extend(stored.iter().filter_map(Stored::impact_of_start));
+            impacts.extend(stored.iter().flat_map(Stored::impacts_of_start));
         }
         Err(error) => impacts.push(Impact::Unknown(format!(
             "the start of dockerd may stop containers that still run ({error})"

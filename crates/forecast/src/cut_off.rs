@@ -4,6 +4,7 @@
 
 use super::data::{pin_constraint, task_containers};
 use super::holdings::list_some;
+use super::published_ports::may_drop;
 use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
@@ -21,11 +22,19 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         }
     }
 
-    let reconnects = |impact: &Impact| match impact {
-        Impact::EditFirewall(edit) => edit.may_open(MANAGER_PORT),
-        _ => matches!(impact, Impact::AddAddress { .. }),
-    };
-    for site in outlook.sites_with(reconnects) {
+    for site in outlook.sites_with(|impact| matches!(impact, Impact::AwaitTask(_))) {
+        forecast.add_all(kept_out(site, outlook));
+    }
+
+    for site in outlook.sites_with(|_| true) {
+        let ports = manager_ports(site);
+        let reconnects = |impact: &Impact| match impact {
+            Impact::EditFirewall(edit) => ports.iter().any(|port| edit.may_open(*port)),
+            _ => matches!(impact, Impact::AddAddress { .. }),
+        };
+        if !outlook.impacts_on(site).any(reconnects) {
+            continue;
+        }
         if outlook.ctx.snapshot.tasks.peek().is_none() {
             let tasks = task_containers(site).unwrap_or_default().iter();
             forecast.add_all(tasks.filter_map(|task| possibly_replaced(task, site)));
@@ -41,15 +50,52 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 fn may_disconnect(impact: &Impact, site: &Site<'_>) -> bool {
     match impact {
         Impact::RemoveAddress => true,
-        Impact::ClosePorts(ports) => {
-            let managers = site
-                .host
-                .map_or(&[][..], |host| host.remembered_managers.items());
-            let mut used = managers.iter().map(|manager| manager.addr.port());
-            ports.contains(&MANAGER_PORT) || used.any(|port| ports.contains(&port))
-        }
+        Impact::ClosePorts(ports) => manager_ports(site).iter().any(|port| ports.contains(port)),
         _ => false,
     }
+}
+
+fn manager_ports(site: &Site<'_>) -> BTreeSet<u16> {
+    let mut ports = BTreeSet::from([MANAGER_PORT]);
+    if let Some(host) = site.host {
+        let reported = host
+            .info
+            .peek()
+            .map_or(&[][..], |info| &info.swarm.managers);
+        let managers = reported.iter().chain(host.remembered_managers.items());
+        ports.extend(managers.map(|manager| manager.addr.port()));
+    }
+    ports
+}
+
+/// The managers only know how far the task had come when they last heard of its node.
+fn may_run(task: &Task) -> bool {
+    use TaskState::{Accepted, Assigned, Preparing, Ready, Running, Starting};
+
+    matches!(
+        task.state,
+        Assigned | Accepted | Preparing | Ready | Starting | Running
+    )
+}
+
+/// A manager that comes back behind a closed port gives up the other nodes.
+fn kept_out(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+    let rules = site.host.and_then(|host| host.firewall.peek());
+    let may_be_closed = |port: &u16| rules.is_none_or(|rules| may_drop(rules, Some(*port)));
+    if !manager_ports(site).iter().any(may_be_closed) {
+        return None;
+    }
+
+    let services = outlook.impacts_on(site).filter_map(|impact| match impact {
+        Impact::AwaitTask(service) => Some(service.as_str()),
+        _ => None,
+    });
+    let summary = format!(
+        "if the firewall of {} keeps the other nodes out, swarm replaces their tasks of {} soon after this",
+        site.name,
+        list_some(services.collect())
+    );
+    Some(Loss::unknown(LossKind::ReplacedTask, &site.name, summary))
 }
 
 /// The tasks that swarm replaces if `site` loses its connections to the other nodes.
@@ -68,7 +114,7 @@ fn given_up(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
             let is_here = site
                 .node
                 .is_some_and(|node| task.node.as_ref() == Some(&node.id));
-            task.state == TaskState::Running
+            may_run(task)
                 && if is_here {
                     !is_only_manager
                 } else {
@@ -137,7 +183,7 @@ fn replaced(
     outlook: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let node = outlook.node_of(task)?;
-    let is_given_up = task.state == TaskState::Running && node.state == NodeState::Down;
+    let is_given_up = may_run(task) && node.state == NodeState::Down;
     if !is_given_up || !(changed.is_manager() || changed.name == node.name) {
         return None;
     }

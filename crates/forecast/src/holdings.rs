@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::inventory::TaskContainer;
 use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_model::CheckContext;
 use swarm_model::phrase::{join_names, joined};
-use swarm_model::tasks::purpose::{Purpose, purpose};
+use swarm_model::tasks::purpose::{Purpose, has_clients, purpose};
 use swarm_model::tasks::state::EXITS_IN_LOOP;
 
 /// The most names in one list.
@@ -161,6 +162,12 @@ fn add_stopped_task(
         forecast.add(Loss::new(LossKind::Memory, name, summary));
     }
 
+    if may_be_one_off(service, outlook.ctx) {
+        let summary =
+            format!("{name} may be work that is meant to run once, and a new task begins it again");
+        forecast.add(Loss::new(LossKind::Rerun, name, summary));
+    }
+
     // If all tasks of the node stop, one loss lists them.
     let stops_alone = emptied.iter().all(|other| other.name != site.name);
     if stops_alone && !is_store {
@@ -178,6 +185,12 @@ fn add_stopped_task(
         );
         forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary));
     }
+}
+
+/// A migration in a stack file often has the policy `on-failure`. So has many a server, which has clients or a health check.
+fn may_be_one_off(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let is_server = || !service.health_test.is_empty() || has_clients(service, ctx);
+    service.job || (service.restart == RestartCondition::OnFailure && !is_server())
 }
 
 fn own_files(task: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
@@ -238,6 +251,12 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
         Impact::StopUnit(unit) => format!(
             "systemd on {node} stops {unit} with dockerd, and the doctor cannot know what that removes"
         ),
+        Impact::ResumeContainer(name) => {
+            let summary = format!(
+                "{name} starts with dockerd on {node}, and runs its start command again. It may start before what it needs, or get another address"
+            );
+            return Some(Loss::unknown(LossKind::Rerun, name, summary));
+        }
         Impact::ResumeUpdate(name) => {
             let summary = format!(
                 "swarm goes on with the update of {name} as soon as {node} is back, and stops its next task"
@@ -246,7 +265,7 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
         }
         Impact::Reschedule { service, data } => {
             let summary = format!(
-                "{service} is not pinned, so its next task may start on another node, without {data}"
+                "no constraint of {service} names its node, so its next task may start on another one, without {data}"
             );
             return Some(Loss::unknown(LossKind::LocalData, service, summary));
         }
@@ -284,6 +303,8 @@ fn interrupted_jobs(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> 
         };
         match service.restart {
             _ if service.job => unfinished.any(is_here),
+            // The task of a global service gets no successor while its node is away.
+            RestartCondition::OnFailure if service.replicas.is_none() => unfinished.any(is_here),
             RestartCondition::OnFailure => unfinished.any(may_start_here),
             RestartCondition::None | RestartCondition::Any => false,
         }

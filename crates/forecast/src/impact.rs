@@ -35,6 +35,8 @@ pub enum Impact {
     StopUnit(String),
     /// The kernel starts to forward IPv4 packets.
     EnableForwarding,
+    /// The kernel no longer forwards IPv4 packets.
+    DisableForwarding,
     /// dockerd reads daemon.json again, and applies the settings that need no restart.
     ReloadEngine,
     /// An interface of the host gains an address.
@@ -47,6 +49,10 @@ pub enum Impact {
     StartWithFlag { name: String, value: String },
     /// dockerd may stop, with all its containers, and start again.
     RestartEngine,
+    /// dockerd starts, if it is down.
+    StartEngine,
+    /// This plain container starts with that dockerd, because of its restart policy.
+    ResumeContainer(String),
     /// The host boots, so dockerd starts only if its unit is enabled.
     Boot,
     /// This manager's key is encrypted on disk, so a restart locks it. That can be seen even if the swarm has no leader.
@@ -65,6 +71,8 @@ pub enum Impact {
     ResumeUpdate(String),
     /// A manager comes back, and may give the next task of this service to a node that lacks this data.
     Reschedule { service: String, data: String },
+    /// A manager comes back, and replaces a task of this service on another node unless that node reaches it soon.
+    AwaitTask(String),
     /// Swarm gives a new ingress network the next subnet of its pool.
     CreateIngress,
     /// This service or plain container starts with dockerd, and publishes a port on the address that daemon.json gives by then.
@@ -132,8 +140,12 @@ impl Impact {
     /// The impacts of setting a kernel parameter.
     pub fn of_sysctl(key: &str, value: &str) -> Vec<Self> {
         let mut impacts = vec![Self::Configure];
-        if KernelEffect::is_forwarding(key) && value == "1" {
-            impacts.push(Self::EnableForwarding);
+        if KernelEffect::is_forwarding(key) {
+            impacts.push(if value.trim() == "0" {
+                Self::DisableForwarding
+            } else {
+                Self::EnableForwarding
+            });
         }
         impacts
     }

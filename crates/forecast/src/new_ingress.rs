@@ -2,7 +2,7 @@
 
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use std::net::{IpAddr, Ipv4Addr};
-use swarm_facts::host::Address;
+use swarm_facts::host::{Address, Route};
 use swarm_facts::network::Network;
 use swarm_model::CheckContext;
 use swarm_model::links::local_addresses::is_docker_bridge;
@@ -75,12 +75,20 @@ fn networks_of_nodes(ctx: &CheckContext<'_>) -> Result<Vec<Address>, MissingFact
             .iter()
             .filter(|interface| !is_docker_bridge(interface));
         networks.extend(own.flat_map(|interface| &interface.addresses));
+        let leads_to_containers = |route: &Route| {
+            let mut bridges = host
+                .interfaces
+                .items()
+                .iter()
+                .filter(|interface| is_docker_bridge(interface));
+            bridges.any(|bridge| Some(&bridge.name) == route.interface.as_ref())
+        };
         // A VPN replaces the default route by two halves.
         let routed = host
             .routes
             .get()?
             .iter()
-            .filter(|route| route.gateway.is_some() && route.prefix > 1);
+            .filter(|route| route.prefix > 1 && !leads_to_containers(route));
         networks.extend(routed.map(|route| Address {
             addr: route.network,
             prefix: route.prefix,

@@ -42,14 +42,17 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
 ));
 
 pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    for site in outlook.restarted_sites() {
+    let mut starting = outlook.restarted_sites();
+    let started = outlook.sites_with(|impact| *impact == Impact::StartEngine);
+    starting.extend(started.into_iter().filter(|site| site.is_engine_down()));
+    for site in starting {
         // A boot loads the rules from their files, which `preflight --reboot` compares separately.
         if outlook.has_impact_on(site, &Impact::Boot) {
             continue;
         }
         let name = &site.name;
         let summary_if_unknown =
-            format!("a restart of dockerd on {name} may displace firewall rules");
+            format!("a start of dockerd on {name} may displace firewall rules");
         forecast.add_or_doubt(
             lost_guard(site),
             LossKind::Opening,
@@ -68,6 +71,19 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
             name,
             &summary_if_unknown,
         );
+    }
+
+    for site in outlook.sites_with(|impact| *impact == Impact::DisableForwarding) {
+        let name = &site.name;
+        let interfaces = site.host.and_then(|host| host.interfaces.peek());
+        let is_network =
+            |interface: &&Interface| is_uplink(interface) && routable_address(interface).is_some();
+        if interfaces.is_none_or(|all| all.iter().filter(is_network).count() > 1) {
+            let summary = format!(
+                "{name} may route between its networks, as for a VPN, and then stops doing so"
+            );
+            forecast.add(Loss::unknown(LossKind::Stop, name, summary));
+        }
     }
 
     for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {

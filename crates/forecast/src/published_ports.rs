@@ -152,7 +152,7 @@ pub fn denied_ports(
 }
 
 /// Whether a rule or a policy may drop some incoming packets, to this port or else to any.
-fn may_drop(rules: &Ruleset, port: Option<u16>) -> bool {
+pub(crate) fn may_drop(rules: &Ruleset, port: Option<u16>) -> bool {
     let is_input = |chain: &Chain| {
         chain
             .base

@@ -101,6 +101,10 @@ impl<'a> SimulatedState<'a> {
             | Impact::ReloadEngine
             | Impact::AddAddress { .. }
             | Impact::RemoveAddress
+            | Impact::StartEngine
+            | Impact::ResumeContainer(_)
+            | Impact::DisableForwarding
+            | Impact::AwaitTask(_)
             | Impact::ResumeUpdate(_)
             | Impact::Reschedule { .. }
             | Impact::ForgetDefaultAddress(_)

@@ -10,10 +10,9 @@ use serde_json::{Map, Value};
 use swarm_model::phrase::join_names;
 
 /// Options that let no caller in, lead no client elsewhere, and hide no data. A flag has the same name, without a final `s`.
-const NEUTRAL_OPTIONS: [&str; 14] = [
+const NEUTRAL_OPTIONS: [&str; 13] = [
     "cgroup-parent",
     "containerd",
-    "default-address-pools",
     "default-cgroupns-mode",
     "default-shm-size",
     "default-ulimits",

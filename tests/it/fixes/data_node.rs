@@ -146,20 +146,29 @@ fn a_running_service_is_moved_only_to_a_node_where_it_has_worked() {
     let crash = CRASHED_ON_NODE2;
     let [on_node1, on_node2] = ["node1", "node2"].map(|node| (node, &Running, 60));
     let stand_in = ("node2", &Shutdown, 600);
-    for (runs, is_offered) in [
-        (&[WORKED_ON_NODE1, on_node2][..], true),
-        (&[WORKED_ON_NODE1, crash, crash, on_node2], true),
-        (&[WORKED_ON_NODE1, crash, crash, on_node1], false),
-        (&[WORKED_ON_NODE1, stand_in, on_node1], false),
-        (&[crash, crash, crash, crash, on_node1], false),
-        (&[crash, crash, crash, stand_in, on_node1], false),
+    let (by_update, by_drain) = (true, false);
+    for (runs, is_updated, is_offered) in [
+        (&[WORKED_ON_NODE1, on_node2][..], by_update, true),
+        (&[WORKED_ON_NODE1, crash, crash, on_node2], by_update, true),
+        (&[WORKED_ON_NODE1, crash, crash, on_node1], by_update, false),
+        (&[WORKED_ON_NODE1, stand_in, on_node1], by_update, false),
+        (&[crash, crash, crash, crash, on_node1], by_update, false),
+        (&[crash, crash, crash, stand_in, on_node1], by_update, false),
         (
-            &[crash, crash, WORKED_ON_NODE1, WORKED_ON_NODE1, on_node2],
+            &[crash, crash, crash, WORKED_ON_NODE1, on_node2],
+            by_drain,
             true,
         ),
     ] {
+        let mut snapshot = redis_with(runs);
+        if is_updated {
+            // The newest task comes first.
+            for older in &mut seen(&mut snapshot.tasks)[1..] {
+                older.template = None;
+            }
+        }
         let mut out = Findings::new(&check.meta);
-        check.judge(&CheckContext::new(&redis_with(runs)), &mut out);
+        check.judge(&CheckContext::new(&snapshot), &mut out);
         assert_eq!(!out.found.is_empty(), is_offered, "{runs:?}");
     }
 }

@@ -235,6 +235,43 @@ fn a_new_ingress_network_hides_no_network_of_the_nodes() {
 }
 
 #[test]
+fn a_node_that_comes_back_loses_a_task_that_was_last_seen_at_its_start() {
+    let mut snapshot = with_own_files(Some(&[]));
+    let own_id = snapshot.hosts[0].own_id();
+    for node in seen(&mut snapshot.nodes) {
+        if Some(&node.id) == own_id.as_ref() {
+            node.state = swarm_facts::swarm::NodeState::Down;
+        }
+    }
+    for task in seen(&mut snapshot.tasks) {
+        task.state = TaskState::Starting;
+    }
+
+    let old_address = Impact::of_new_address("eth0", [192, 0, 2, 9].into(), 24);
+    assert!(kinds(&snapshot, &[old_address]).contains(&LossKind::ReplacedTask));
+}
+
+#[test]
+fn work_that_may_be_meant_to_run_once_is_named_when_it_is_stopped_or_resumed() {
+    let mut snapshot = with_own_files(Some(&[]));
+    let service = database(&mut snapshot);
+    service.restart = RestartCondition::OnFailure;
+    service.health_test.clear();
+    let node = snapshot.hosts[0].own_id().unwrap();
+    let drain = Impact::SetAvailability {
+        node,
+        to: "drain".into(),
+    };
+    assert!(kinds(&snapshot, &[drain]).contains(&LossKind::Rerun));
+
+    database(&mut snapshot).replicas = None;
+    for task in seen(&mut snapshot.tasks) {
+        task.desired = TaskState::Shutdown;
+    }
+    assert_eq!(kinds(&snapshot, &[Impact::ResumeTasks]), [LossKind::Rerun]);
+}
+
+#[test]
 fn a_tag_that_could_not_be_looked_up_is_unknown() {
     let pull = Impact::PullUnknownImage {
         service: DATABASE.into(),

@@ -52,10 +52,15 @@ pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
         } => assuming(&format!(
             "no other host expects the present address of {node}, whose packets will come from {addr}"
         )),
-        Step::RepairJson { .. }
-        | Step::AddAddress { .. }
-        | Step::CreateGatewayBridge { .. }
-        | Step::Unlock { .. } => Consent::Restoring,
+        Step::CreateGatewayBridge { subnet, .. } => guess(
+            subnet,
+            format!(
+                "only you know whether {node} has to reach a host in {subnet}, which the bridge would hide"
+            ),
+        ),
+        Step::RepairJson { .. } | Step::AddAddress { .. } | Step::Unlock { .. } => {
+            Consent::Restoring
+        }
         Step::EditJson {
             pointer,
             to,

@@ -114,8 +114,8 @@ impl Operation {
         Ok(match self {
             // A fix only ever opens a firewall, so reverting it exposes nothing.
             Self::Firewall(edit) => vec![closed_ports(&edit.argv)],
-            Self::Sysctl(_)
-            | Self::Module(_)
+            Self::Sysctl(edit) => Impact::of_sysctl(&edit.key, &edit.before),
+            Self::Module(_)
             | Self::Unit(_)
             | Self::Folder(_)
             | Self::Attachment(_)

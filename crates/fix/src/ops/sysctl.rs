@@ -17,7 +17,7 @@ const LAST_FILE: &str = "/etc/sysctl.conf";
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SysctlEdit {
     pub(super) key: String,
-    before: String,
+    pub(super) before: String,
     pub(super) after: String,
 }
 

@@ -162,10 +162,10 @@ impl Unversioned {
                 receipt_dir,
                 context,
             )?,
-            Undo::Sysctl { .. }
-            | Undo::Module(_)
-            | Undo::Ingress
-            | Undo::IngressAsBefore { .. } => vec![Impact::Configure],
+            Undo::Sysctl { key, before } => Impact::of_sysctl(key, before),
+            Undo::Module(_) | Undo::Ingress | Undo::IngressAsBefore { .. } => {
+                vec![Impact::Configure]
+            }
             Undo::Run { argv, .. } => vec![impacts::closed_ports(argv)],
             Undo::NftPut(nft) | Undo::NftTake(nft) => {
                 vec![impacts::closed_ports(std::slice::from_ref(&nft.rule))]

@@ -132,10 +132,14 @@ impl Task {
     }
 
     /// The data that a successor of this task does not get, if it may start on another node.
-    fn data_left_behind(&self) -> Option<String> {
-        let names_node = |constraint: &String| {
-            let key = constraint.split_once("==").map(|(key, _)| key.trim());
-            matches!(key, Some("node.hostname" | "node.id"))
+    fn data_left_behind(&self, is_only_manager: bool) -> Option<String> {
+        let names_node = |constraint: &String| match constraint
+            .split_once("==")
+            .map(|(key, value)| (key.trim(), value.trim()))
+        {
+            Some(("node.hostname" | "node.id", _)) => true,
+            Some(("node.role", "manager")) => is_only_manager,
+            _ => false,
         };
         if !self.is_replicated() || self.spec.placement.constraints.iter().any(names_node) {
             return None;
@@ -192,18 +196,25 @@ impl Store {
             let policy = task.spec.restart.as_ref();
             let runs_until_success =
                 policy.is_some_and(|policy| policy.condition == RESTART_ON_FAILURE);
-            if is_unfinished_job || (may_start_here && runs_until_success) {
+            // The task of a global service gets no successor while its node is away.
+            let is_interrupted =
+                may_start_here || (is_here && is_unfinished && !task.is_replicated());
+            if is_unfinished_job || (is_interrupted && runs_until_success) {
                 impacts.push(Impact::RepeatWork(name()));
             }
 
             if may_start_here
                 && has_other_nodes
-                && let Some(data) = task.data_left_behind()
+                && let Some(data) = task.data_left_behind(self.managers.len() == 1)
             {
                 impacts.push(Impact::Reschedule {
                     service: name(),
                     data,
                 });
+            }
+
+            if is_wanted && !may_start_here {
+                impacts.push(Impact::AwaitTask(name()));
             }
 
             let mut ports = task.endpoint.ports.iter();

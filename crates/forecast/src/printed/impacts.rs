@@ -18,11 +18,11 @@ pub(crate) fn impacts_of_step(
     match step {
         Step::SetSysctl { key, to, .. } => Impact::of_sysctl(key, to),
         Step::LoadModule { .. }
-        | Step::StartEngine { .. }
         | Step::StartUnit { .. }
         | Step::EnableUnit { .. }
         | Step::CreateGatewayBridge { .. } => vec![Impact::Configure],
         Step::CreateIngress { .. } => vec![Impact::CreateIngress],
+        Step::StartEngine { .. } => vec![Impact::StartEngine],
         Step::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
         Step::ReloadEngine { .. } => vec![Impact::ReloadEngine],
         Step::RemoveLiveRestoreFlag { .. } => vec![Impact::RemoveLiveRestoreFlag],
