@@ -17,7 +17,7 @@ use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios}
 const DATABASE: &str = "shop_db";
 
 /// Two nodes and one service, which runs on node1 without a mount or a constraint.
-fn swarm() -> Snapshot {
+pub(super) fn swarm() -> Snapshot {
     let mut snapshot = Snapshot::from_bundle(&folder_bundle(
         &fixtures().join("healthy/stack-on-29/node1"),
     ));
@@ -58,7 +58,7 @@ fn losses(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<Loss> {
     Forecast::new(&plan, &ctx, &BUILT_IN).losses
 }
 
-fn kinds(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<LossKind> {
+pub(super) fn kinds(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<LossKind> {
     losses(snapshot, impacts)
         .iter()
         .map(|loss| loss.kind)
@@ -86,7 +86,7 @@ fn a_stateless_swarm_loses_nothing() {
 }
 
 /// The swarm, whose examined node has a container with these files for each task.
-fn with_own_files(files: Option<&[&str]>) -> Snapshot {
+pub(super) fn with_own_files(files: Option<&[&str]>) -> Snapshot {
     let mut snapshot = swarm();
     let service = database(&mut snapshot).id.clone();
     let tasks = seen(&mut snapshot.tasks).iter();
@@ -209,46 +209,6 @@ fn a_repair_of_daemon_json_names_the_settings_that_it_unblocks() {
         write_daemon_json(&mut snapshot, &format!("{{{settings}}}"));
         assert_eq!(kinds(&snapshot, &repair), [], "{settings}");
     }
-}
-
-#[test]
-fn a_new_ingress_network_hides_no_network_of_the_nodes() {
-    for (lan, expected) in [
-        ("10.0.0.7/24", &[LossKind::Address][..]),
-        ("10.90.0.7/24", &[]),
-    ] {
-        let mut snapshot = swarm();
-        let host = &mut snapshot.hosts[0];
-        seen(&mut host.networks).retain(|network| !network.ingress);
-        let mut interfaces = seen(&mut host.interfaces).iter_mut();
-        let uplink = interfaces
-            .find(|interface| interface.name == "eth0")
-            .unwrap();
-        uplink.addresses.push(lan.parse().unwrap());
-
-        assert_eq!(
-            kinds(&snapshot, &[Impact::CreateIngress]),
-            expected,
-            "{lan}"
-        );
-    }
-}
-
-#[test]
-fn a_node_that_comes_back_loses_a_task_that_was_last_seen_at_its_start() {
-    let mut snapshot = with_own_files(Some(&[]));
-    let own_id = snapshot.hosts[0].own_id();
-    for node in seen(&mut snapshot.nodes) {
-        if Some(&node.id) == own_id.as_ref() {
-            node.state = swarm_facts::swarm::NodeState::Down;
-        }
-    }
-    for task in seen(&mut snapshot.tasks) {
-        task.state = TaskState::Starting;
-    }
-
-    let old_address = Impact::of_new_address("eth0", [192, 0, 2, 9].into(), 24);
-    assert!(kinds(&snapshot, &[old_address]).contains(&LossKind::ReplacedTask));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Remedies, what they cost, and how they are applied and undone.
 
+mod connections;
 mod data_node;
 mod forecast;
 pub(crate) mod harm;
