@@ -273,6 +273,8 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     dies.sees(QUESTION);
     node.kill_engine().unwrap();
     dies.types("y\n");
+    // Without the engine, the subnet that the network gets is unknown.
+    dies.decides("ingress");
     dies.sees("the engine does not answer");
     dies.child.kill().unwrap();
     dies.child.wait().unwrap();
