@@ -243,6 +243,12 @@ fn a_start_of_dockerd_names_what_it_would_repeat_wake_or_open() {
 
     shell(
         node,
+        "touch -d yesterday /var/lib/docker/swarm/docker-state.json",
+    );
+    expect_decision(node, check, &["did not use at its last start"]);
+
+    shell(
+        node,
         "mkdir /root/state; mv /var/lib/docker/swarm /root/state",
     );
     expect_decision(node, check, &["it may start empty"]);

@@ -133,6 +133,9 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     impacts.extend(impacts_on_tasks(context));
+    // dockerd writes this file whenever its swarm component starts.
+    let state = data_root(&present_options(context)).join("swarm/docker-state.json");
+    impacts.extend(context.system.written(&state).map(Impact::UseStateFrom));
     impacts.extend(former_default_address(context).map(Impact::ForgetDefaultAddress));
     for (name, value) in context.system.engine_flags() {
         let value = swarm_redaction::redact(&value).into_owned();

@@ -49,6 +49,11 @@ pub trait System {
     /// The size of a file in bytes. `None` if it does not exist.
     fn size(&self, path: &Path) -> Option<u64>;
 
+    /// When a file was last written. `None` if that is not known.
+    fn written(&self, _path: &Path) -> Option<Timestamp> {
+        None
+    }
+
     fn is_directory(&self, path: &Path) -> bool;
 
     fn remove_file(&self, path: &Path) -> Result<()>;

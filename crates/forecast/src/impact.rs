@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::Node;
-use swarm_facts::{Host, NodeId, NodeName, only};
+use swarm_facts::{Host, NodeId, NodeName, Timestamp, only};
 use swarm_model::{CheckContext, FirewallChange, KernelEffect};
 
 /// One effect of an operation. It can be serialized, because one node may make the plan and another decide on it.
@@ -53,6 +53,8 @@ pub enum Impact {
     StartEngine,
     /// This plain container starts with that dockerd, because of its restart policy.
     ResumeContainer(String),
+    /// That dockerd uses a data root with which a member of a swarm has last started at this time.
+    UseStateFrom(Timestamp),
     /// The host boots, so dockerd starts only if its unit is enabled.
     Boot,
     /// This manager's key is encrypted on disk, so a restart locks it. That can be seen even if the swarm has no leader.

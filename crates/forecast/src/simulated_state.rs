@@ -101,6 +101,7 @@ impl<'a> SimulatedState<'a> {
             | Impact::ReloadEngine
             | Impact::AddAddress { .. }
             | Impact::RemoveAddress
+            | Impact::UseStateFrom(_)
             | Impact::StartEngine
             | Impact::ResumeContainer(_)
             | Impact::DisableForwarding

@@ -7,7 +7,11 @@ use super::pending_settings::{
 };
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use serde_json::{Map, Value};
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_model::engine_history::engine_starts;
 use swarm_model::phrase::join_names;
+
+const LOG_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);
 
 /// Options that let no caller in, lead no client elsewhere, and hide no data. A flag has the same name, without a final `s`.
 const NEUTRAL_OPTIONS: [&str; 13] = [
@@ -40,6 +44,24 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         let answer = unblocked_settings(site, outlook);
         forecast.add_or_doubt(answer, LossKind::PendingSetting, name, &summary_if_unknown);
     }
+
+    for (site, impact) in outlook.plan {
+        if let Impact::UseStateFrom(written) = impact {
+            forecast.add_all(outdated_state(*written, site));
+        }
+    }
+}
+
+/// If `data-root` is gone from the file, the default folder may still hold the data from before its move.
+fn outdated_state(written: Timestamp, site: &Site<'_>) -> Option<Loss> {
+    let starts = engine_starts(site.host?.log.peek()?);
+    let last = starts.iter().rfind(|start| start.as_member)?;
+    let summary = format!(
+        "dockerd on {} would start on a data root that it did not use at its last start, and so with old volumes and services",
+        site.name
+    );
+    (last.started > written + LOG_TIME_TOLERANCE)
+        .then(|| Loss::unknown(LossKind::PendingSetting, &site.name, summary))
 }
 
 fn unblocked_settings(

@@ -112,6 +112,10 @@ impl System for RealSystem {
         Some(path.metadata().ok()?.len())
     }
 
+    fn written(&self, path: &Path) -> Option<Timestamp> {
+        path.metadata().ok()?.modified().ok()?.try_into().ok()
+    }
+
     fn is_directory(&self, path: &Path) -> bool {
         path.is_dir()
     }
