@@ -34,8 +34,8 @@ use swarm_facts::artifact::{Id, NodeCertificate, RootCertificate};
 pub use artifact::{Artifact, ArtifactLocation};
 pub use engine::api::{Engine, StoredObjects, filters};
 pub use engine::endpoint::{Endpoint, EndpointError};
-#[doc(hidden)]
 pub use engine::flags::configured_flags;
+#[doc(hidden)]
 pub use engine::log::named_file::read_named_file;
 pub use engine::process::{engine_unit, has_socket_unit};
 pub use engine::raft::raft_log;

@@ -44,10 +44,14 @@ fn find_opening(
     };
 
     let ports = ports_to_try(firewall);
-    if ports.len() > MAX_PORTS {
-        return Err(firewall.undecidable("the rules for so many ports").into());
+    let mut banned = Vec::from_iter(banned_addresses(firewall, &Field::Source));
+    banned.retain(|addr| addr.is_ipv4() == added.addr.is_ipv4());
+    if ports.len() > MAX_PORTS || banned.len() > MAX_BANS {
+        return Err(firewall
+            .undecidable("the rules for so many ports or senders")
+            .into());
     }
-    let opened = opened_ports(firewall, interface, added, &ports);
+    let opened = opened_ports(firewall, interface, added, &ports, banned);
     if opened.is_empty() {
         if may_match_original_address(firewall) {
             return Err(firewall.undecidable("what a conntrack rule matches").into());
@@ -80,6 +84,7 @@ fn opened_ports(
     interface: &Interface,
     added: Address,
     ports: &BTreeSet<u16>,
+    banned: Vec<IpAddr>,
 ) -> Vec<String> {
     let is_of_family = |addr: &IpAddr| addr.is_ipv4() == added.addr.is_ipv4();
     let present = interface.addresses.iter().map(|local| local.addr);
@@ -89,8 +94,7 @@ fn opened_ports(
             .filter(|addr| is_routable(*addr)),
     );
 
-    let banned = banned_addresses(rules, &Field::Source).into_iter();
-    let mut senders = Vec::from_iter(banned.filter(is_of_family).take(MAX_BANS));
+    let mut senders = banned;
     senders.push(outside_address(added));
     senders.extend(stranger_in(added, &present));
 

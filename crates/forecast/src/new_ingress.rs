@@ -8,9 +8,6 @@ use swarm_model::CheckContext;
 use swarm_model::links::local_addresses::is_docker_bridge;
 use swarm_model::networks::free_subnet::free_subnet;
 
-/// The size of the subnets that swarm gives out by default.
-const PREFIX: u8 = 24;
-
 pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
     for site in outlook.sites_with(|impact| *impact == Impact::CreateIngress) {
         let summary_if_unknown = "the new ingress network may overlap a network of the nodes";
@@ -22,9 +19,13 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 fn find_overlap(site: &Site<'_>, ctx: &CheckContext<'_>) -> Result<Option<Loss>, MissingFacts> {
     let networks = site.facts()?.networks.get()?;
     let used = Vec::from_iter(networks.iter().flat_map(Network::cidrs));
-    let pools = ctx.snapshot.cluster.get()?.address_pools.iter();
-    let pools = pools.filter_map(|pool| pool.parse().ok());
-    let candidates = Vec::from_iter(pools.flat_map(|pool| next_subnets(pool, &used)));
+    let cluster = ctx.snapshot.cluster.get()?;
+    let prefix = cluster.subnet_prefix;
+    let pools = cluster
+        .address_pools
+        .iter()
+        .filter_map(|pool| pool.parse().ok());
+    let candidates = Vec::from_iter(pools.flat_map(|pool| next_subnets(pool, prefix, &used)));
 
     let taken = networks_of_nodes(ctx)?;
     let overlapping = taken.iter().find_map(|own| {
@@ -37,27 +38,30 @@ fn find_overlap(site: &Site<'_>, ctx: &CheckContext<'_>) -> Result<Option<Loss>,
         );
         let command = format!(
             "docker network create --driver overlay --ingress --subnet {} ingress",
-            free_subnet(networks, &taken, PREFIX)
+            free_subnet(networks, &taken, prefix)
         );
         Loss::new(LossKind::Address, "ingress", summary).avoided_by([command])
     }))
 }
 
 /// Swarm takes the first free subnet of a pool, or one after the last that it gave out.
-fn next_subnets(pool: Address, used: &[Address]) -> Vec<Address> {
+fn next_subnets(pool: Address, prefix: u8, used: &[Address]) -> Vec<Address> {
     let IpAddr::V4(first) = pool.network() else {
         return Vec::new();
     };
-    let size = 1 << (32 - PREFIX);
     let after_used = used.iter().filter_map(|subnet| match subnet.network() {
-        IpAddr::V4(start) => start.to_bits().checked_add(size),
+        IpAddr::V4(start) => {
+            let larger = prefix.min(subnet.prefix);
+            let host_bits = u32::MAX.unbounded_shr(larger.into());
+            (start.to_bits() | host_bits).checked_add(1)
+        }
         IpAddr::V6(_) => None,
     });
 
     let starts = after_used.chain([first.to_bits()]);
     let subnets = starts.map(|start| Address {
         addr: Ipv4Addr::from_bits(start).into(),
-        prefix: PREFIX,
+        prefix,
     });
     let is_free = |subnet: &Address| !used.iter().any(|other| other.overlaps(subnet));
     subnets

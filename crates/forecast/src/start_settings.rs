@@ -8,7 +8,7 @@ use super::pending_settings::{
 use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site};
 use serde_json::{Map, Value};
 use swarm_facts::{SignedDuration, Timestamp};
-use swarm_model::engine_history::engine_starts;
+use swarm_model::engine_history::{EngineStart, engine_starts};
 use swarm_model::phrase::join_names;
 
 const LOG_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);
@@ -54,14 +54,23 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 
 /// If `data-root` is gone from the file, the default folder may still hold the data from before its move.
 fn outdated_state(written: Timestamp, site: &Site<'_>) -> Option<Loss> {
-    let starts = engine_starts(site.host?.log.peek()?);
-    let last = starts.iter().rfind(|start| start.as_member)?;
-    let summary = format!(
-        "dockerd on {} would start on a data root that it did not use at its last start, and so with old volumes and services",
-        site.name
-    );
-    (last.started > written + LOG_TIME_TOLERANCE)
-        .then(|| Loss::unknown(LossKind::PendingSetting, &site.name, summary))
+    let log = site.host.and_then(|host| host.log.peek());
+    let (name, written) = (&site.name, written + LOG_TIME_TOLERANCE);
+    let is_later = |start: &EngineStart| start.as_member && start.started > written;
+    let log_begins = log.and_then(|log| log.lines.iter().find_map(|line| line.at));
+
+    let summary = if log.is_some_and(|log| engine_starts(log).iter().any(is_later)) {
+        format!(
+            "dockerd on {name} would start on a data root that it did not use at its last start, and so with old volumes and services"
+        )
+    } else if log_begins.is_none_or(|begins| begins > written) {
+        format!(
+            "the log of {name} does not reach back to the last start of dockerd, so its data root may be an old copy"
+        )
+    } else {
+        return None;
+    };
+    Some(Loss::unknown(LossKind::PendingSetting, name, summary))
 }
 
 fn unblocked_settings(

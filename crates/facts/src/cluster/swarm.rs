@@ -203,6 +203,8 @@ pub struct Cluster {
     pub data_path_port: u16,
     /// `DefaultAddrPool`, or the default pool 10.0.0.0/8.
     pub address_pools: Vec<String>,
+    /// `SubnetSize`: the prefix length of the subnets that swarm takes from these pools.
+    pub subnet_prefix: u8,
     /// `Spec.EncryptionConfig.AutoLockManagers`.
     pub autolock: bool,
     /// `CAConfig.NodeCertExpiry`: how long node certificates are valid, in seconds.

@@ -154,6 +154,8 @@ pub(crate) struct ClusterAnswer {
     #[serde(default, deserialize_with = "or_default")]
     default_addr_pool: Vec<String>,
     #[serde(default, deserialize_with = "or_default")]
+    subnet_size: u8,
+    #[serde(default, deserialize_with = "or_default")]
     spec: ClusterSpec,
     #[serde(default)]
     created_at: Option<String>,
@@ -230,6 +232,10 @@ pub(crate) fn parse_cluster(answer: ClusterAnswer) -> Cluster {
         address_pools: match answer.default_addr_pool {
             pools if pools.is_empty() => vec!["10.0.0.0/8".to_owned()],
             pools => pools,
+        },
+        subnet_prefix: match answer.subnet_size {
+            0 => 24,
+            prefix => prefix,
         },
         autolock: answer.spec.encryption_config.autolock,
         certificate_seconds: answer
