@@ -128,28 +128,36 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
         "docker swarm leave; iptables -A INPUT -p tcp --dport 7946 -j DROP",
     );
     wait_for(&lab, manager, "docker node ls | grep Down");
-    expect_decision(manager, "host/firewall-drops-swarm", &["is still a node"]);
+    expect_decision(
+        manager,
+        "host/firewall-drops-swarm",
+        &["taken 192.0.2.2 out of the swarm"],
+    );
 }
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn a_node_that_was_removed_is_not_let_in_again() {
     needs_a_lab!();
-    let lab = swarm(1, 1);
-    let manager = lab.node("node1");
-    wait_for(
-        &lab,
-        manager,
-        "docker network inspect ingress | grep 192.0.2.2",
-    );
-    shell(
-        manager,
-        "docker node rm --force node2; iptables -A INPUT -i eth0 -p udp --dport 4789 -j DROP",
-    );
+    let lab = swarm(1, 2);
+    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    for node in [manager, worker] {
+        wait_for(
+            &lab,
+            node,
+            "docker network inspect ingress | grep 192.0.2.3",
+        );
+    }
+    shell(manager, "docker node rm --force node3");
 
-    let before = shell(manager, STATE);
-    let said = fix(manager, "disruptive", "");
-    assert_eq!(shell(manager, STATE), before, "{said}");
+    for node in [worker, manager] {
+        shell(
+            node,
+            "iptables -A INPUT -i eth0 -p udp --dport 4789 -j DROP",
+        );
+        let check = "host/firewall-drops-swarm";
+        expect_decision(node, check, &["taken 192.0.2.3 out of the swarm"]);
+    }
 }
 
 #[test]

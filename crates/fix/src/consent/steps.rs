@@ -1,6 +1,7 @@
 //! The consent that one step of a remedy needs, going by what the step is.
 
 use super::{Consent, Situation};
+use std::net::IpAddr;
 use swarm_checks::engine::log_shows_failed_engine;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, only};
@@ -32,8 +33,8 @@ pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
     match step {
         Step::ChangeFirewall { changes, .. } => {
             let host = situation.host_of(step);
-            let is_node_in_doubt = host.is_some_and(|host| may_have_left(host, situation.ctx));
-            for_firewall(changes, is_node_in_doubt, assuming)
+            let doubted = host.map_or_default(|host| doubted_peers(host, situation.ctx));
+            for_firewall(changes, &doubted, assuming)
         }
         Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
         // The forecast says what else a reload activates.
@@ -141,16 +142,17 @@ impl<'a> Situation<'a> {
 /// The forecast says whether a rule for the swarm lets in more than its nodes, or a node that was shut out.
 fn for_firewall(
     changes: &[FirewallChange],
-    is_node_in_doubt: bool,
+    doubted_peers: &[IpAddr],
     assuming: impl Fn(&str) -> Consent,
 ) -> Consent {
     let mut consent = Consent::Proven;
     for change in changes {
         match change.purpose() {
-            FirewallPurpose::SwarmPort if is_node_in_doubt => {
-                return assuming(
-                    "a machine that is silent, or missing from the node list, is still a node of the swarm",
-                );
+            FirewallPurpose::SwarmPort if !doubted_peers.is_empty() => {
+                return assuming(&format!(
+                    "nobody has taken {} out of the swarm. No manager has confirmed that",
+                    join_names(doubted_peers)
+                ));
             }
             FirewallPurpose::SwarmPort => {}
             FirewallPurpose::EngineNat => consent = Consent::Restoring,
@@ -164,24 +166,23 @@ fn for_firewall(
     consent
 }
 
-/// A machine that has left the swarm stays in the node list as down, and its engine's ports are closed. One that was removed
-/// from the list stays in gossip for a while.
-fn may_have_left(host: &Host, ctx: &CheckContext<'_>) -> bool {
+/// The peers that may no longer be nodes. One that has left the swarm stays in the node list as down, and its engine's ports are
+/// closed. One that was removed stays in gossip, so a worker can be sure only of its managers.
+fn doubted_peers(host: &Host, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
     let nodes = ctx.snapshot.nodes.items();
-    let has_left = |reach: &Reach<'_>| {
+    let may_have_left = |reach: &Reach<'_>| {
         let is_peer = |node: &&Node| {
             Some(&node.id) == reach.peer.node_id.as_ref()
                 || node.addresses().any(|addr| addr == reach.peer.addr)
         };
         match nodes.iter().find(is_peer) {
             Some(node) => node.state == NodeState::Down && !reach.engine_answers(),
-            None => !nodes.is_empty(),
+            None => !nodes.is_empty() || reach.peer.manager_port.is_none(),
         }
     };
-    let probes = host.probes.peek().map_or(&[][..], Vec::as_slice);
-    probes_by_peer(probes)
-        .iter()
-        .any(|reach| reach.looks_stopped() || has_left(reach))
+    let mut peers = probes_by_peer(host.probes.items());
+    peers.retain(|reach| reach.looks_stopped() || may_have_left(reach));
+    peers.iter().map(|reach| reach.peer.addr).collect()
 }
 
 /// A rejected value gets the one form that dockerd accepts. A new key for it is a guess.
