@@ -66,12 +66,20 @@ fn a_backup_that_fails_keeps_the_good_file_and_leaves_no_keys_behind() {
     let into_one_folder = "printf '%s\\n' a b c d | xargs -P4 -I@ swarm-doctor backup --state-dir /root/@ -f /root/@.tar.zst";
     ends(node, into_one_folder, 0, "Saved /root/d.tar.zst");
     let backup = format!("swarm-doctor backup --force -f {FILE}");
-    ends(
-        node,
-        &format!("{backup} --stop --yes"),
-        0,
-        "It has every change",
+    let create =
+        "docker service create -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s";
+    let stop = format!("{backup} --stop --yes");
+    let server = format!("{create} --name web lab/busybox:1 httpd -f");
+    node.shell(&server, &[]).unwrap();
+    let with_data = format!(
+        "{create} --name notes --mount dst=/data lab/busybox:1 sh -c 'date > /data/note; sleep 9999'"
     );
+    node.shell(&with_data, &[]).unwrap();
+    ends(node, &stop, 5, "--confirm backup=node1");
+
+    let gone = "docker service rm notes; while docker ps | grep notes; do sleep 0.2; done";
+    node.shell(gone, &[]).unwrap();
+    ends(node, &stop, 0, "It has every change");
     let good = node.read_file(FILE).unwrap();
 
     lab.wait("a leader", Duration::from_secs(90), || {

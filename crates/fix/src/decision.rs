@@ -95,7 +95,8 @@ impl<'a> ConsentTerms<'a> {
         if level > self.permission.limit_for(self.confirm_id) {
             return Err(self.above_level(level));
         }
-        if self.permission.yes && level == Level::Destructive && !self.confirms_node() {
+        let lacks_name = !self.is_ambiguous && !self.confirms_node();
+        if self.permission.yes && level == Level::Destructive && lacks_name {
             return Err(FixError::Refused(format!(
                 "it is destructive; confirm with --confirm {}={}",
                 self.confirm_id, self.node
@@ -169,6 +170,18 @@ impl PlanForecast {
         self
     }
 
+    /// Turns the certain losses of a kind into warnings, because the command line asks for just that.
+    pub(crate) fn asking_for(self, kind: LossKind) -> Self {
+        self.warning_of(|loss| loss.kind == kind && !loss.is_unknown)
+    }
+
+    fn warning_of(mut self, is_accepted: impl Fn(&Loss) -> bool) -> Self {
+        let Forecast { losses, notes } = &mut self.forecast;
+        let accepted = losses.extract_if(.., |loss| is_accepted(loss));
+        notes.extend(accepted.map(|loss| format!("Warning: {}.", loss.summary)));
+        self
+    }
+
     /// Leaves out the doubt where the data of these services is. Swarm soon forgets the task that has shown it, if later ones crash.
     pub(crate) fn trusting<'p>(mut self, pins: impl IntoIterator<Item = &'p Pin>) -> Self {
         for pin in pins {
@@ -192,19 +205,13 @@ impl PlanForecast {
     ///
     /// These are an error in the old settings, and a lost task of a workload that the fix was about (`is_fixed_object`).
     /// An uncertain loss still needs a decision.
-    pub(crate) fn tolerating_old_problem(mut self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
-        let is_old_problem = |loss: &mut Loss| match loss.kind {
+    pub(crate) fn tolerating_old_problem(self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
+        self.warning_of(|loss| match loss.kind {
             _ if loss.is_unknown => false,
             LossKind::NewError => true,
             LossKind::Task => is_fixed_object(&loss.object),
             _ => false,
-        };
-        for loss in self.forecast.losses.extract_if(.., is_old_problem) {
-            self.forecast
-                .notes
-                .push(format!("Warning: {}.", loss.summary));
-        }
-        self
+        })
     }
 
     /// Finds the consent that the plans need, which carry out `change`.
@@ -296,8 +303,7 @@ impl Assessment {
             )));
         }
 
-        // A node has only one place in the swarm to lose, so its name is enough for a destructive plan.
-        let (wanted, is_confirmed) = if terms.is_ambiguous && self.level() < Level::Destructive {
+        let (wanted, is_confirmed) = if terms.is_ambiguous {
             let wanted = format!("{name}{DIGEST_MARK}{}", self.digest_of_shown(terms.cluster));
             let is_confirmed = terms.confirms(&wanted);
             (wanted, is_confirmed)

@@ -21,6 +21,9 @@ pub struct Backup {
     /// Stop dockerd without asking
     #[arg(short, long, requires = "stop")]
     pub yes: bool,
+    /// Accept a loss of data with --yes: backup=HOSTNAME
+    #[arg(long, value_name = "backup=NODE", requires = "yes")]
+    pub confirm: Vec<String>,
     /// Data root of dockerd, for when it is down
     ///
     /// The default is the one in daemon.json. A running dockerd is asked instead.

@@ -13,9 +13,7 @@ pub use save::save;
 use crate::after_new_cluster::show_way_back;
 use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::{
-    Approval, Approved, Assessment, Change, ConsentTerms, PlanForecast, Preview,
-};
+use crate::decision::{Approval, Approved, Assessment, ConsentTerms, PlanForecast, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome, Receipt, ReceiptHeader};
 use crate::lock::StateLock;
@@ -95,15 +93,7 @@ fn is_unwritable(error: &io::Error) -> bool {
 }
 
 /// Prints a plan with its forecast.
-async fn show_plan(
-    title: &str,
-    change: &Change<'_>,
-    planned: &PlannedOperations,
-    context: &FixContext<'_>,
-    console: &Console,
-) -> Result<Assessment> {
-    let assessment = forecast(planned, context).await?.assess(change);
-
+fn show_plan(title: &str, assessment: &Assessment, planned: &PlannedOperations, console: &Console) {
     console.say(MessageKind::Plain, &format!("{title}:"));
     show::forecast(console, assessment.forecast());
     let operations: Vec<_> = planned.operations.iter().map(Operation::describe).collect();
@@ -111,7 +101,6 @@ async fn show_plan(
     for note in &planned.notes {
         console.say(MessageKind::Plain, note);
     }
-    Ok(assessment)
 }
 
 async fn forecast(planned: &PlannedOperations, context: &FixContext<'_>) -> Result<PlanForecast> {

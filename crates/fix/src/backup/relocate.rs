@@ -32,6 +32,7 @@ pub(crate) async fn relocate(
         force: false,
         stop: false,
         yes: true,
+        confirm: Vec::new(),
         data_root: None,
         source: source.clone(),
         receipts: fixing.receipts.clone(),

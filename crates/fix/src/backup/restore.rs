@@ -115,7 +115,8 @@ async fn restore_here(
         origin.host,
         origin.taken.strftime("%Y-%m-%d %H:%M UTC")
     );
-    let assessment = show_plan(&title, &Change::Restore, &planned, &context, console).await?;
+    let assessment = forecast(&planned, &context).await?.assess(&Change::Restore);
+    show_plan(&title, &assessment, &planned, console);
     if restore.dry_run {
         console.say(MessageKind::Plain, "Nothing was changed.");
         return Ok(ExitCode::Healthy);
@@ -130,8 +131,8 @@ async fn restore_here(
             Ok(renewed) => renewed,
             Err(why) => {
                 show::outdated(console, &why);
-                let later =
-                    show_plan(&title, &Change::Restore, &planned, &context, console).await?;
+                let later = forecast(&planned, &context).await?.assess(&Change::Restore);
+                show_plan(&title, &later, &planned, console);
                 get_consent(later, restore, &context, console).await?
             }
         };

@@ -2,8 +2,8 @@
 
 use super::archive::{self, Origin, Unpacked};
 use super::{
-    agree, apply, engine_info, freshness, is_unwritable, on_this_host, recover_interrupted,
-    show_plan,
+    agree, apply, engine_info, forecast, freshness, is_unwritable, on_this_host,
+    recover_interrupted, show_plan,
 };
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
@@ -27,7 +27,7 @@ use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 use tempfile::NamedTempFile;
 
-/// The command, as receipts name it.
+/// The command, as receipts and `--confirm` name it.
 const COMMAND: &str = "backup";
 const STOP_TITLE: &str = "Copy the swarm state while dockerd is stopped";
 /// How often the swarm state is read before it counts as damaged.
@@ -238,7 +238,10 @@ async fn plan_and_confirm_stop(
 ) -> Result<Approved<PlannedOperations>> {
     let planned = PlannedOperations::state_copy(info, context)?;
     planned.ensure_room(&lock.receipts, context)?;
-    let assessment = show_plan(STOP_TITLE, &Change::Stop, &planned, context, console).await?;
+    // `--stop` is the consent to the stop itself. It is none to the loss of data, or to work that runs twice.
+    let forecast = forecast(&planned, context).await?;
+    let assessment = forecast.asking_for(LossKind::Stop).assess(&Change::Stop);
+    show_plan(STOP_TITLE, &assessment, &planned, console);
 
     // A backup also works without a stop, so a stop that is certain to cost the quorum is refused.
     if let Some(quorum_loss) = assessment
@@ -253,12 +256,10 @@ async fn plan_and_confirm_stop(
         )));
     }
 
-    // The user asked for this stop explicitly, so `--yes` accepts its cost, as `--confirm` does elsewhere.
-    let confirm = &[format!("{COMMAND}={}", context.here)];
     let permission = Permission {
         yes: backup.yes,
-        level: Some(Level::Destructive),
-        confirm,
+        level: Some(Level::Disruptive),
+        confirm: &backup.confirm,
     };
     let terms = ConsentTerms {
         is_asked_for: true,

@@ -268,9 +268,21 @@ impl Conversation<'_> {
         let node = self
             .node_for_host_steps(plan)
             .map_or(&self.context.here, |(node, _)| node);
+        // A node has one place in the swarm to lose, and a swarm has one ingress network.
+        let is_unique = |step: &Step| {
+            matches!(
+                step,
+                Step::Leave { .. }
+                    | Step::Join { .. }
+                    | Step::Init { .. }
+                    | Step::ForceNewCluster { .. }
+                    | Step::RenewCertificate { .. }
+                    | Step::RecreateIngress { .. }
+            )
+        };
         ConsentTerms {
             node,
-            is_ambiguous: true,
+            is_ambiguous: !plan.here.iter().any(is_unique),
             ..ConsentTerms::new(self.session.permission, &plan.finding.check, self.context)
         }
     }
