@@ -69,13 +69,16 @@ fn a_backup_that_fails_keeps_the_good_file_and_leaves_no_keys_behind() {
     let create =
         "docker service create -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s";
     let stop = format!("{backup} --stop --yes");
-    let server = format!("{create} --name web lab/busybox:1 httpd -f");
-    node.shell(&server, &[]).unwrap();
     let with_data = format!(
         "{create} --name notes --mount dst=/data lab/busybox:1 sh -c 'date > /data/note; sleep 9999'"
     );
     node.shell(&with_data, &[]).unwrap();
-    ends(node, &stop, 5, "--confirm backup=node1");
+    ends(
+        node,
+        &format!("{stop} --confirm backup=node1"),
+        5,
+        "it needs your decision",
+    );
 
     let gone = "docker service rm notes; while docker ps | grep notes; do sleep 0.2; done";
     node.shell(gone, &[]).unwrap();

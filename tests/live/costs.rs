@@ -481,7 +481,7 @@ fn dockerd_restarts_last_and_each_server_saves_first() {
     };
     let before = state();
     shell(manager, "iptables -t nat -F");
-    expect(manager, UNATTENDED, 0, "Fixed 1");
+    decide(manager, "", 0, "Fixed 1");
     assert_eq!(state(), before);
 
     shell(manager, FLUSH_NAT);

@@ -54,20 +54,22 @@ fn no_repair_of_the_network_lets_in_whom_somebody_has_shut_out() {
     );
     expect_decision(manager, "host/docker-chains-missing", &["8000/tcp of site"]);
 
-    // A ban that comes while the question is open turns the yes into another question.
+    // A ban that comes while the question is open leads to another question.
     shell(manager, "nft delete table inet guard");
     let mut asked = Session::running(manager, "swarm-doctor fix host/docker-chains-missing");
-    asked.sees("[y/n");
+    asked.sees("Type node1 to confirm");
     shell(manager, "iptables -A INPUT -p tcp --dport 8000 -j DROP");
-    asked.types("y\n");
+    asked.types("node1\n");
     asked.sees("Not applied yet");
     asked.sees("Type node1 to confirm");
     asked.types("n\n");
     assert_eq!(asked.exit_code(), Some(1));
 
-    // Without a ban it is restoring, and the rule for one destination stays in front.
+    // The rule for one destination stays in front.
     shell(manager, "iptables -F INPUT");
-    let said = fix(manager, "disruptive", "host/docker-chains-missing");
+    let check = "host/docker-chains-missing";
+    let value = printed_confirmation(&fix(manager, "disruptive", check)).unwrap();
+    let said = fix(manager, "disruptive", &format!("{check} --confirm {value}"));
     let rules = shell(manager, "iptables -t nat -S POSTROUTING");
     let (own, of_bridge) = (
         rules.find("SNAT"),

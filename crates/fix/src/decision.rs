@@ -170,18 +170,6 @@ impl PlanForecast {
         self
     }
 
-    /// Turns the certain losses of a kind into warnings, because the command line asks for just that.
-    pub(crate) fn asking_for(self, kind: LossKind) -> Self {
-        self.warning_of(|loss| loss.kind == kind && !loss.is_unknown)
-    }
-
-    fn warning_of(mut self, is_accepted: impl Fn(&Loss) -> bool) -> Self {
-        let Forecast { losses, notes } = &mut self.forecast;
-        let accepted = losses.extract_if(.., |loss| is_accepted(loss));
-        notes.extend(accepted.map(|loss| format!("Warning: {}.", loss.summary)));
-        self
-    }
-
     /// Leaves out the doubt where the data of these services is. Swarm soon forgets the task that has shown it, if later ones crash.
     pub(crate) fn trusting<'p>(mut self, pins: impl IntoIterator<Item = &'p Pin>) -> Self {
         for pin in pins {
@@ -205,13 +193,19 @@ impl PlanForecast {
     ///
     /// These are an error in the old settings, and a lost task of a workload that the fix was about (`is_fixed_object`).
     /// An uncertain loss still needs a decision.
-    pub(crate) fn tolerating_old_problem(self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
-        self.warning_of(|loss| match loss.kind {
+    pub(crate) fn tolerating_old_problem(mut self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
+        let is_old_problem = |loss: &mut Loss| match loss.kind {
             _ if loss.is_unknown => false,
             LossKind::NewError => true,
             LossKind::Task => is_fixed_object(&loss.object),
             _ => false,
-        })
+        };
+        for loss in self.forecast.losses.extract_if(.., is_old_problem) {
+            self.forecast
+                .notes
+                .push(format!("Warning: {}.", loss.summary));
+        }
+        self
     }
 
     /// Finds the consent that the plans need, which carry out `change`.

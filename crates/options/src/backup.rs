@@ -21,8 +21,8 @@ pub struct Backup {
     /// Stop dockerd without asking
     #[arg(short, long, requires = "stop")]
     pub yes: bool,
-    /// Accept a loss of data with --yes: backup=HOSTNAME
-    #[arg(long, value_name = "backup=NODE", requires = "yes")]
+    /// Accept the losses for which this value was printed
+    #[arg(long, value_name = "backup=VALUE", requires = "yes")]
     pub confirm: Vec<String>,
     /// Data root of dockerd, for when it is down
     ///

@@ -33,7 +33,11 @@ pub(in crate::host) fn missing_nat_rules(
     let rules = host.firewall.peek()?;
     let networks = host.networks.peek()?.iter();
     let bridges = Vec::from_iter(networks.filter(|net| net.bridge.is_some() && !net.internal));
-    if !uses_proxies(host)? || bridges.iter().any(|network| network.has_custom_nat) {
+    // The rules for IPv6 are in a table of their own, and depend on more settings.
+    let is_plain = |network: &&Network| {
+        !network.has_custom_nat && network.cidrs().all(|subnet| subnet.addr.is_ipv4())
+    };
+    if !uses_proxies(host)? || !bridges.iter().all(is_plain) {
         return None;
     }
 
@@ -78,7 +82,7 @@ impl MissingRules<'_> {
     fn add_bridges(&mut self, bridges: &[&Network], version: EngineVersion) {
         for network in bridges.iter().filter(|network| network.masqueraded) {
             let bridge = network.bridge.as_deref().unwrap_or_default();
-            for subnet in network.cidrs().filter(|subnet| subnet.addr.is_ipv4()) {
+            for subnet in network.cidrs() {
                 if !has_source_nat(&subnet, bridge, self.rules) {
                     let source = format!("{}/{}", subnet.network(), subnet.prefix);
                     // Somebody's rule for a single destination stays in front.

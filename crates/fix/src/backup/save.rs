@@ -238,9 +238,7 @@ async fn plan_and_confirm_stop(
 ) -> Result<Approved<PlannedOperations>> {
     let planned = PlannedOperations::state_copy(info, context)?;
     planned.ensure_room(&lock.receipts, context)?;
-    // `--stop` is the consent to the stop itself. It is none to the loss of data, or to work that runs twice.
-    let forecast = forecast(&planned, context).await?;
-    let assessment = forecast.asking_for(LossKind::Stop).assess(&Change::Stop);
+    let assessment = forecast(&planned, context).await?.assess(&Change::Stop);
     show_plan(STOP_TITLE, &assessment, &planned, console);
 
     // A backup also works without a stop, so a stop that is certain to cost the quorum is refused.
@@ -263,6 +261,8 @@ async fn plan_and_confirm_stop(
     };
     let terms = ConsentTerms {
         is_asked_for: true,
+        // A recurring job must not accept the losses of tomorrow.
+        is_ambiguous: true,
         ..ConsentTerms::new(permission, COMMAND, context)
     };
     agree(assessment, &terms, "--yes confirms it", context, console)

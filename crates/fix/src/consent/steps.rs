@@ -145,7 +145,6 @@ fn for_firewall(
     doubted_peers: &[IpAddr],
     assuming: impl Fn(&str) -> Consent,
 ) -> Consent {
-    let mut consent = Consent::Proven;
     for change in changes {
         match change.purpose() {
             FirewallPurpose::SwarmPort if !doubted_peers.is_empty() => {
@@ -155,7 +154,11 @@ fn for_firewall(
                 ));
             }
             FirewallPurpose::SwarmPort => {}
-            FirewallPurpose::EngineNat => consent = Consent::Restoring,
+            FirewallPurpose::EngineNat => {
+                return assuming(
+                    "no connection depends on the missing rules. With them, published ports pass the forward chains of the firewall",
+                );
+            }
             FirewallPurpose::ContainerTraffic => {
                 return assuming("the firewall is not meant to keep containers in");
             }
@@ -163,7 +166,7 @@ fn for_firewall(
             FirewallPurpose::Removal => return assuming("the firewall rule is no longer wanted"),
         }
     }
-    consent
+    Consent::Proven
 }
 
 /// The peers that may no longer be nodes. One that has left the swarm stays in the node list as down, and its engine's ports are
