@@ -93,6 +93,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
 
+    if let Some((driver, option)) = find_foreign_log_option(config) {
+        let state = process.map_or(EngineState::Down, |_| EngineState::Running);
+        let summary = format!(
+            "dockerd does not start with {}, because the log driver {driver} has no option \"{option}\"",
+            file.path
+        );
+        let advice = "remove max-size, max-file and compress from log-opts, or use the driver json-file or local";
+        out.report(host, summary, quote_key(daemon_json, file, "log-opts"))
+            .remedy(correct_by_hand(host, file, advice, state));
+        return Ok(());
+    }
+
     // `swarm-doctor run FILE` asks only about the file, so there is no engine to consult.
     if host.vantage() == swarm_facts::Vantage::File {
         by_version::report(config, daemon_json, file, host, out);
@@ -119,6 +131,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         host.log.get()?;
     }
     Ok(())
+}
+
+/// The options for rotation often stay behind when the driver changes. Source: `ValidateLogOpt` of each driver in moby `daemon/logger`.
+fn find_foreign_log_option(
+    config: &serde_json::Map<String, serde_json::Value>,
+) -> Option<(&str, &'static str)> {
+    const WITHOUT_FILES: [&str; 6] = ["awslogs", "fluentd", "gelf", "journald", "splunk", "syslog"];
+
+    let driver = config
+        .get("log-driver")?
+        .as_str()
+        .filter(|driver| WITHOUT_FILES.contains(driver))?;
+    let options = config.get("log-opts")?.as_object()?;
+    let option = ["max-size", "max-file", "compress"]
+        .into_iter()
+        .find(|option| options.contains_key(*option))?;
+    Some((driver, option))
 }
 
 /// An engine that is newer than our table may know an unlisted key, so such keys only make the check incomplete.
