@@ -41,7 +41,6 @@ pub mod commands;
 pub mod debug_log;
 pub mod pager;
 pub mod preflight;
-pub mod report;
 pub mod serve;
 mod stack;
 mod user_file;
@@ -56,5 +55,5 @@ pub use swarm_rules::check_id;
 pub use swarm_terminal::{error, exit};
 pub use {
     swarm_bundle as bundle, swarm_collect as collect, swarm_examine as examine, swarm_fix as fix,
-    swarm_rules as rules, swarm_terminal as terminal,
+    swarm_report as report, swarm_rules as rules, swarm_terminal as terminal,
 };

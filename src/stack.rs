@@ -7,7 +7,7 @@ use swarm_collect::StackFile;
 use swarm_diagnosis::diagnose_snapshot;
 use swarm_diagnosis::judge::{Diagnosis, ExaminedHost, Extent};
 use swarm_diagnosis::policy::Policy;
-use swarm_examine::request::{self, ExtraFacts};
+use swarm_examine::{ExtraFacts, Inquiry};
 use swarm_facts::bundle::Manifest;
 use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
 use swarm_terminal::error::ExpectedError;
@@ -46,12 +46,17 @@ pub(crate) async fn examine_offline(
         stack: Some(stack),
         ..ExtraFacts::default()
     };
-    let bundle = request::collect(&cli::Source::default(), policy, asked).await?;
-    if let Some(path) = save {
-        swarm_bundle::write(&bundle, path)?;
-    }
-
-    let ExaminedHost { snapshot, manifest } = ExaminedHost::collected(bundle);
+    let inquiry = Inquiry {
+        asked,
+        save,
+        ..Inquiry::default()
+    };
+    let Some(ExaminedHost { snapshot, manifest }) = inquiry.record(policy).await?.members.pop()
+    else {
+        return Err(ExpectedError::usage(
+            "the files of the stack could not be read",
+        ));
+    };
     let policy = policy.clone().covering(cli::Coverage::default());
     let mut diagnosis = judge_stack(&snapshot, &manifest, &policy, "--offline")?;
     diagnosis.extent = Extent::Files(paths);

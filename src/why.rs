@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::{Deployment, Question, State, Streak};
-use swarm_examine::{examination_by, masking_listed, scope_for_question};
+use swarm_examine::Inquiry;
 use swarm_model::Interest;
-use swarm_options::{Scope, WhyArgs};
+use swarm_options::WhyArgs;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, MessageKind};
 
@@ -22,18 +22,23 @@ const MIN_SILENCE: Duration = Duration::from_secs(5);
 pub(crate) type Answered = (Explanation, Diagnosis);
 
 pub(crate) async fn examine_and_explain(
+    inquiry: Inquiry<'_>,
     why: &WhyArgs,
     subject: &str,
     policy: Policy,
 ) -> Result<Answered, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
-    let mut scope = scope_for_question(&scope_with_masked_urls(why, &policy), question.clone());
-    let policy = policy.for_question(question.interest());
+    let mut policy = policy.for_question(question.interest());
+    // The site of a service is a part of its answer. Other questions name their own path.
+    if matches!(question, Question::Name(_) | Question::Port(_)) {
+        policy = policy.with_sites(false);
+    }
+    let mut inquiry = inquiry.about(question);
     if why.no_request {
-        scope.source.request = None;
+        inquiry.scope.source.request = None;
     }
 
-    let examination = examination_by(&scope, why.save.as_deref(), &policy).await?;
+    let examination = inquiry.examine(&policy).await?.examination;
     let answer = explain(
         subject,
         why.target.as_deref(),
@@ -45,20 +50,21 @@ pub(crate) async fn examine_and_explain(
 
 /// Follows a deployment until its outcome is known or the time is over, and prints its progress. Each task has to run for `survival`.
 pub(crate) async fn follow_deployment(
-    why: &WhyArgs,
+    mut inquiry: Inquiry<'_>,
+    are_sites_asked: bool,
     name: &str,
     limit: Duration,
     survival: Duration,
     policy: Policy,
     console: &Console,
 ) -> Result<Answered, ExpectedError> {
-    let save = why.save.as_deref();
-    let mut scope = scope_with_masked_urls(why, &policy);
     let mut urls = policy.urls.clone().into_iter();
     let mut policy = policy.for_question(Interest::default());
+    let mut with_sites =
+        Some(policy.clone().with_sites(are_sites_asked)).filter(|policy| policy.sites.is_some());
     let began = Instant::now();
 
-    let mut examination = examination_by(&scope, save, &policy).await?;
+    let mut examination = inquiry.examine(&policy).await?.examination;
     while Deployment::awaits_managers(&examination) {
         if began.elapsed() >= limit {
             let answer = explain(name, None, &examination.snapshot, &examination.diagnosis)?;
@@ -66,7 +72,7 @@ pub(crate) async fn follow_deployment(
         }
         console.say(MessageKind::Plain, "Waiting for the managers to answer.");
         tokio::time::sleep(SLOW_POLL_INTERVAL).await;
-        examination = examination_by(&scope, save, &policy).await?;
+        examination = inquiry.examine(&policy).await?.examination;
     }
 
     let mut deployment = Deployment::find(name, &examination)?.surviving(survival);
@@ -83,7 +89,7 @@ pub(crate) async fn follow_deployment(
         let has_failed = progress.is_final && progress.answer.state() == State::Broken;
         let is_final = progress.is_final && (had_failed || !has_failed);
         had_failed |= has_failed;
-        if !works && scope.source.request.is_some() {
+        if !works && inquiry.scope.source.request.is_some() {
             streak = Streak::after_failure();
             let answer = deployment.conclude(deployment.verdict(&examination), limit, &examination);
             failed_request = Some((answer, examination.diagnosis.clone()));
@@ -97,22 +103,22 @@ pub(crate) async fn follow_deployment(
                 return Ok(failure);
             }
             streak.add_success();
-        } else if works && (urls.len() > 0 || why.sites != policy.sites) {
+        } else if works && (urls.len() > 0 || with_sites.is_some()) {
             answered_urls.extend(deployment.take_url_hops(&mut progress));
-            scope.source.request = urls.next();
-            if scope.source.request.is_some() {
+            inquiry.scope.source.request = urls.next();
+            if inquiry.scope.source.request.is_some() {
                 deployment.expect_request();
                 streak = Streak::for_replicas(deployment.most_replicas(&examination));
                 failed_request = None;
             }
-            policy = policy.with_sites(why.sites);
+            policy = with_sites.take().unwrap_or(policy);
         } else if is_final || !has_time {
             progress.answer.hops.append(&mut answered_urls);
             let answer = deployment.conclude(progress, limit, &examination);
             return Ok((answer, examination.diagnosis));
         } else {
             waiting.print(&progress.answer, console);
-            let sends_requests = scope.source.request.is_some() || policy.sites;
+            let sends_requests = inquiry.scope.source.request.is_some() || policy.sites.is_some();
             let pause = if sends_requests || has_failed {
                 SLOW_POLL_INTERVAL
             } else {
@@ -120,7 +126,7 @@ pub(crate) async fn follow_deployment(
             };
             tokio::time::sleep(pause).await;
         }
-        examination = examination_by(&scope, save, &policy).await?;
+        examination = inquiry.examine(&policy).await?.examination;
     }
 }
 
@@ -146,13 +152,5 @@ impl WaitingLine {
             console.say(MessageKind::Plain, &line);
             self.0 = Some((line, Instant::now()));
         }
-    }
-}
-
-/// The scope of the question, set to mask the secret parts of the configured URLs in logs.
-fn scope_with_masked_urls(why: &WhyArgs, policy: &Policy) -> Scope {
-    Scope {
-        source: masking_listed(&why.scope.source, policy),
-        ..why.scope.clone()
     }
 }

@@ -33,15 +33,7 @@ use std::sync::LazyLock;
 
 pub use renamed::{RENAMED, renamed};
 
-// The types of a finding, under the names that earlier releases gave them.
-pub use swarm_model::{
-    BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk,
-    Severity, Step, Str, Subject, Target, Thresholds,
-};
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::CheckContext as View;
+use swarm_model::{BuiltIn, Meta};
 
 /// Every built-in check. Findings of one severity are shown in this order.
 pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {

@@ -39,7 +39,7 @@ A CHECK is a topic such as ports, an id, or a file such as ./daemon.json.
 
   --all-nodes         Examine every node of the swarm
   --api-only          Ask only a manager's API; needs no root
-  --sites             Also request the start page of each site
+  --sites             Fail unless each site can be requested
   --bundle PATH       Examine saved facts instead of this node
   --fix               Apply the remedies, asking before each one
   -y, --yes           With --fix, apply the safe ones without asking

@@ -1,30 +1,25 @@
 //! `matrix`, `collect` and `diff`: the commands that show or save facts without judging them.
 
 use super::{block_on_interruptibly, print};
-use crate::cli::{Collect, Diff, Layout, Matrix};
+use crate::cli::{Collect, Diff, Layout, Matrix, Scope};
 use crate::cli::{CollectCommand, Coverage};
-use crate::report::{self, Progress};
+use crate::report;
 use std::io;
 use std::path::Path;
 use swarm_diagnosis::diff as difference;
 use swarm_diagnosis::policy::{Policy, Selection};
-use swarm_examine::fleet;
 use swarm_examine::request::ExtraFacts;
+use swarm_examine::{Inquiry, fleet};
 use swarm_facts::bundle::Bundle;
 use swarm_rules::Catalogue;
-use swarm_terminal::Terminal;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Progress, Terminal};
 
 pub(super) fn print_matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
     let output = &matrix.output;
     block_on_interruptibly(async {
-        // `--all-nodes` draws its own progress, with a line for each node.
-        let shows_progress = output.format == Layout::Table && !matrix.fleet.all_nodes;
-        let progress = Progress::start(shows_progress, "testing the paths to other nodes");
         let paths = swarm_examine::matrix(matrix).await?;
-        drop(progress);
-
         print(|out| match (paths.as_slice(), output.format) {
             ([one], Layout::Json) => report::matrix_json(one, out),
             ([one], Layout::Table) => report::matrix(one, Terminal::stdout(output.color), out),
@@ -46,7 +41,7 @@ pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedErro
     }
 
     let asked = ExtraFacts {
-        clocks: collect.clocks || collect.fleet.all_nodes,
+        clocks: collect.clocks,
         ..ExtraFacts::default()
     };
     if collect.fleet.all_nodes {
@@ -124,23 +119,24 @@ async fn collect_all_nodes(
         ));
     }
 
-    let wanted = fleet::Wanted {
+    let scope = Scope {
+        source: collect.source.clone(),
+        fleet: collect.fleet.clone(),
+        bundle: Vec::new(),
+    };
+    let inquiry = Inquiry {
+        asked,
         save: Some(&collect.file),
         log_lines: collect.log_lines,
-        progress: true,
+        shows_progress: true,
+        ..Inquiry::of(scope)
     };
-    let policy = installed_checks()?;
-    let additions = fleet::Additions {
-        hosts: &[],
-        policy: Some(&policy),
-    };
-    let gathered =
-        fleet::gather_with(&collect.source, &collect.fleet, asked, wanted, additions).await?;
+    let record = inquiry.record(&installed_checks()?).await?;
 
-    for missing in &gathered.missing {
+    for missing in &record.missing {
         notice(&format!("not examined: {missing}"));
     }
-    Ok(if gathered.missing.is_empty() {
+    Ok(if record.missing.is_empty() {
         ExitCode::Healthy
     } else {
         ExitCode::Unknown
@@ -152,7 +148,9 @@ fn is_stdout(path: &Path) -> bool {
 }
 
 pub(super) fn print_diff(diff: &Diff) -> Result<ExitCode, ExpectedError> {
+    let progress = Progress::start(diff.output.format == Layout::Table, "comparing");
     let difference = difference::of_files(&diff.before, &diff.after)?;
+    drop(progress);
     print(|out| match diff.output.format {
         Layout::Json => report::difference_json(&difference, out),
         Layout::Table => report::difference(&difference, Terminal::stdout(diff.output.color), out),

@@ -7,13 +7,21 @@ use swarm_diagnosis::policy::Policy;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
-pub(super) fn execute(options: &Merge, started: Instant) -> Result<ExitCode, ExpectedError> {
+pub(super) async fn execute(options: &Merge, started: Instant) -> Result<ExitCode, ExpectedError> {
     if let Some(file) = &options.file {
         swarm_bundle::merge(&options.bundles, file, options.anonymize)?;
         return Ok(ExitCode::Healthy);
     }
 
     let policy = Policy::of(&options.gate, &[])?;
-    let (_, diagnosis) = swarm_examine::offline(&options.bundles, &policy)?;
+    let scope = crate::cli::Scope {
+        bundle: options.bundles.clone(),
+        ..Default::default()
+    };
+    let diagnosis = swarm_examine::Inquiry::of(scope)
+        .examine(&policy)
+        .await?
+        .examination
+        .diagnosis;
     print_report(&diagnosis, &policy, &options.output, started)
 }

@@ -55,7 +55,7 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
         Command::Run(chosen) => run::execute(&chosen, started),
         Command::Why(question) => why::execute(&question),
         Command::Show(options) => show::execute(&options),
-        Command::Mcp(scope) => block_on_interruptibly(swarm_mcp::serve(&scope)),
+        Command::Mcp(scope) => block_on_interruptibly(swarm_mcp::serve(&scope, own_receipts())),
         Command::Timeline(options) => timeline::execute(&options),
         Command::Fix(fix) => fix::execute(fix, started),
         Command::Undo {
@@ -85,7 +85,7 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
             output,
             ..
         } => demo::demonstrate(command, name.as_deref(), &rules.rules, &output, started),
-        Command::Merge(merge) => block_on_interruptibly(async { merge::execute(&merge, started) }),
+        Command::Merge(merge) => block_on_interruptibly(merge::execute(&merge, started)),
         Command::Serve(serve) => serve::execute(&serve),
         Command::Matrix(matrix) => bundles::print_matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
@@ -112,6 +112,25 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
             container::enter_host()?;
             block_on_interruptibly(fleet::collect_as_lines(&collect))
         }
+    }
+}
+
+/// The receipts of this host, for a command that has no option for their folder.
+fn own_receipts() -> swarm_examine::Receipts {
+    swarm_fix::receipts_in(&swarm_options::Receipts::from_environment().state_dir)
+}
+
+/// A person who reads the report at a terminal is asked before a login to another node.
+fn logins<'a>(
+    output: &swarm_options::Output,
+    console: &'a swarm_terminal::Console,
+) -> swarm_examine::Logins<'a> {
+    use std::io::IsTerminal as _;
+
+    if io::stdin().is_terminal() && io::stdout().is_terminal() && output.wants_progress() {
+        swarm_examine::Logins::AfterQuestion(console)
+    } else {
+        swarm_examine::Logins::IfConfigured
     }
 }
 

@@ -4,7 +4,6 @@ use super::output::{print_report, print_stats};
 use super::repeat::{examine_until_passed, watch_changes};
 use super::runtime::block_on_interruptibly;
 use crate::cli::Preflight;
-use crate::report::Progress;
 use std::time::Instant;
 use swarm_diagnosis::policy::Policy;
 use swarm_terminal::error::{ExpectedError, notice};
@@ -27,12 +26,7 @@ async fn examine_and_report(
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let output = &options.output;
-    // `--all-nodes` draws its own progress, with a line for each node.
-    let shows_progress = output.wants_progress() && !options.fleet.all_nodes;
-    let examine = async || {
-        let _progress = Progress::start(shows_progress, "examining the target");
-        crate::preflight::preflight(options, policy).await
-    };
+    let examine = async || crate::preflight::preflight(options, policy).await;
 
     let diagnosis = examine_until_passed(&examine, policy, options.wait, output).await?;
     let code = print_report(&diagnosis, policy, output, started)?;

@@ -5,13 +5,13 @@ use super::output::{console_beside_report, print_live_report, print_report, prin
 use super::repeat::{examine_until_passed, watch_changes};
 use super::runtime::{block_on, block_on_interruptibly};
 use crate::cli::{Chosen, Run, Via};
-use crate::report::Progress;
 use clap::ValueEnum as _;
 use std::io::{self, IsTerminal as _};
 use std::time::Instant;
+use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
-use swarm_examine::request::ExtraFacts;
+use swarm_examine::{Inquiry, Logins};
 use swarm_facts::Vantage;
 use swarm_fix::{Level, Plan, Scope};
 use swarm_notify::Notifier;
@@ -142,12 +142,36 @@ async fn examine_and_report(
         Some(_) => Some(Notifier::start(&run.notify, policy.fail_on, state_dir)?),
         None => None,
     };
-    let examine = async || examine_once(run, policy, notifier.as_ref()).await;
+    let console = console_beside_report(&run.output);
+    let is_repeated = run.wait.is_some() || run.watch.is_some();
+    let inquiry = Inquiry {
+        shows_progress: run.output.wants_progress(),
+        logins: if is_repeated {
+            Logins::IfConfigured
+        } else {
+            super::logins(&run.output, &console)
+        },
+        receipts: Some(swarm_fix::receipts_in(state_dir)),
+        ..Inquiry::of_run(run)
+    };
+    let examine = async || {
+        let Examination {
+            snapshot,
+            diagnosis,
+            ..
+        } = inquiry.examine(policy).await?.examination;
+        if let Some(notifier) = &notifier {
+            notifier.observe(&diagnosis);
+        }
+        // Freeing the facts of thousands of nodes takes a while, and the report need not wait for it.
+        let _ = std::thread::Builder::new().spawn(move || drop(snapshot));
+        Ok(diagnosis)
+    };
 
     let diagnosis = examine_until_passed(&examine, policy, run.wait, &run.output).await?;
 
     let is_about_this_node =
-        swarm_examine::is_live(run) && diagnosis.header.vantage == Vantage::Node;
+        inquiry.is_about_this_host() && diagnosis.header.vantage == Vantage::Node;
     let code = if is_about_this_node {
         print_live_report(&diagnosis, policy, &run.output, started)?
     } else {
@@ -156,74 +180,16 @@ async fn examine_and_report(
 
     // `--fix` gets here only with `--all-nodes`, when it cannot fix the other nodes itself.
     if run.fix.is_some() {
-        print_fix_command_for_each_node(&diagnosis, &console_beside_report(&run.output));
+        print_fix_command_for_each_node(&diagnosis, &console);
     }
     if run.stats {
         print_stats(&diagnosis, &run.output);
-    }
-
-    if is_about_this_node && wants_other_nodes(run, &diagnosis).await {
-        let mut everywhere = run.clone();
-        everywhere.fleet.all_nodes = true;
-        let started = Instant::now();
-        let diagnosis = examine_once(&everywhere, policy, None).await?;
-        return print_report(&diagnosis, policy, &run.output, started);
     }
 
     match run.watch {
         Some(interval) => watch_changes(examine, diagnosis, interval, policy, &run.output).await,
         None => Ok(code),
     }
-}
-
-/// At a terminal, offers to examine the node whose settings may explain the first cause.
-async fn wants_other_nodes(run: &Run, diagnosis: &Diagnosis) -> bool {
-    let is_single_run = !run.fleet.all_nodes && run.wait.is_none() && run.watch.is_none();
-    let has_reader =
-        io::stdin().is_terminal() && io::stdout().is_terminal() && run.output.wants_progress();
-    let first = diagnosis.findings.first();
-    let nodes = first.map_or(&[][..], |cause| &cause.finding.unread_on);
-    if !is_single_run || !has_reader || nodes.is_empty() {
-        return false;
-    }
-
-    let question = format!(
-        "The settings are on {}. Go on with all nodes, over ssh? [y/n]",
-        swarm_model::phrase::join_names(nodes)
-    );
-    let answer = console_beside_report(&run.output).ask(&question).await;
-    answer.is_some_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
-}
-
-async fn examine_once(
-    run: &Run,
-    policy: &Policy,
-    notifier: Option<&Notifier>,
-) -> Result<Diagnosis, ExpectedError> {
-    // `--all-nodes` draws its own progress, with a line for each node.
-    let shows_progress = run.output.wants_progress() && !run.fleet.all_nodes;
-    let progress = Progress::start(shows_progress, "examining the swarm");
-    let (snapshot, mut diagnosis) =
-        swarm_examine::examine(run, policy, ExtraFacts::default()).await?;
-    drop(progress);
-
-    let state_dir = &run.fixing.receipts.state_dir;
-    // Receipts are files on a host, so neither a saved bundle nor the API shows whether a fix is interrupted now.
-    let may_have_receipts = run.bundle.is_empty() && diagnosis.header.vantage != Vantage::Api;
-    if may_have_receipts
-        && let Some(findings) =
-            swarm_fix::interrupted_fixes_on(&snapshot.hosts, &run.source, state_dir)
-    {
-        diagnosis.add_first(findings, policy);
-    }
-
-    if let Some(notifier) = notifier {
-        notifier.observe(&diagnosis);
-    }
-
-    // Freeing the facts of thousands of nodes takes a while, and the report need not wait for it.
-    let _ = std::thread::Builder::new().spawn(move || drop(snapshot));
-    Ok(diagnosis)
 }
 
 fn print_fix_command_for_each_node(diagnosis: &Diagnosis, console: &Console) {

@@ -3,20 +3,26 @@
 use super::{block_on_interruptibly, print};
 use crate::cli::{SheetFormat, Show};
 use crate::report;
+use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::Question;
-use swarm_examine::scope_for_question;
+use swarm_examine::Inquiry;
 use swarm_terminal::Terminal;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 
 pub(super) fn execute(show: &Show) -> Result<ExitCode, ExpectedError> {
     block_on_interruptibly(async {
-        let scope = match &show.name {
-            Some(name) => scope_for_question(&show.scope, Question::Name(name.clone())),
-            None => show.scope.clone(),
+        let mut inquiry = Inquiry {
+            keeps_node_facts: true,
+            shows_progress: show.format == SheetFormat::Table,
+            receipts: Some(super::own_receipts()),
+            ..Inquiry::of(show.scope.clone())
         };
+        if let Some(name) = &show.name {
+            inquiry = inquiry.about(Question::Name(name.clone()));
+        }
 
-        let examination = swarm_examine::examination(&scope, None).await?;
+        let examination = inquiry.examine(&Policy::default()).await?.examination;
         for (node, gap) in examination.diagnosis.not_examined() {
             notice(&format!("{node} was not examined: {}", gap.why));
         }

@@ -1,15 +1,14 @@
 //! `timeline`: prints the outages, elections and updates of a period.
 
 use super::{block_on_interruptibly, print};
-use crate::cli::{self, Layout, Source};
+use crate::cli::{self, Layout, Scope};
 use crate::report;
 use jiff::tz::{Offset, TimeZone};
 use std::path::Path;
 use swarm_diagnosis::judge::ExaminedHost;
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::timeline::{self, DAY, Timeline, TimelineGap, window};
-use swarm_examine::fleet;
-use swarm_examine::request::ExtraFacts;
+use swarm_examine::{Inquiry, Record};
 use swarm_facts::{SignedDuration, Timestamp};
 use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
@@ -23,7 +22,9 @@ pub(super) fn execute(options: &cli::Timeline) -> Result<ExitCode, ExpectedError
 }
 
 async fn examine_and_print(options: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
-    let (members, missing) = collect_members(options).await?;
+    let Record {
+        members, missing, ..
+    } = collect_members(options).await?;
     let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
     let now = timeline::end_of(&snapshots)
         .ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
@@ -71,13 +72,7 @@ fn has_no_log(member: &ExaminedHost) -> bool {
         .any(|host| host.log.get().is_err())
 }
 
-async fn collect_members(
-    options: &cli::Timeline,
-) -> Result<(Vec<ExaminedHost>, Vec<fleet::Missing>), ExpectedError> {
-    if !options.bundle.is_empty() {
-        return Ok((swarm_examine::read_hosts(&options.bundle)?, Vec::new()));
-    }
-
+async fn collect_members(options: &cli::Timeline) -> Result<Record, ExpectedError> {
     let now = Timestamp::now();
     // A copy below `--root` has its own "now", which is not known yet. A time such as 03:00 may then fall on another day, so two
     // more days of the log are read.
@@ -86,28 +81,20 @@ async fn collect_members(
     } else {
         DAY * 2
     };
-    let start = window(options.from, options.until, now, &cli::local_zone())?.since;
-    let source = Source {
-        since: (now.duration_since(start) + margin).unsigned_abs(),
-        ..options.source.clone()
-    };
-
-    let save = options.save.as_deref();
-    if options.fleet.all_nodes {
-        let wanted = fleet::Wanted {
-            save,
-            progress: options.output.format == Layout::Table,
-            ..fleet::Wanted::default()
-        };
-        let extra = ExtraFacts {
-            clocks: true,
-            ..ExtraFacts::default()
-        };
-        let gathered = fleet::gather(&source, &options.fleet, extra, wanted).await?;
-        return Ok((gathered.members, gathered.missing));
+    let mut source = options.source.clone();
+    if options.bundle.is_empty() {
+        let start = window(options.from, options.until, now, &cli::local_zone())?.since;
+        source.since = (now.duration_since(start) + margin).unsigned_abs();
     }
 
-    let member =
-        swarm_examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?;
-    Ok((vec![member], Vec::new()))
+    let inquiry = Inquiry {
+        save: options.save.as_deref(),
+        shows_progress: options.output.format == Layout::Table,
+        ..Inquiry::of(Scope {
+            source,
+            fleet: options.fleet.clone(),
+            bundle: options.bundle.clone(),
+        })
+    };
+    inquiry.record(&Policy::default()).await
 }

@@ -1,12 +1,12 @@
 //! `why`: follows one service, connection or URL, and prints where it fails.
 
 use super::{block_on_interruptibly, output, print};
-use crate::cli::{Format, Output, Receipts, WhyArgs, WhyCommand};
+use crate::cli::{Format, Output, WhyCommand};
 use crate::report;
 use std::time::Instant;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
-use swarm_model::Findings;
+use swarm_examine::{Inquiry, Logins};
 use swarm_options::Gate;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
@@ -19,7 +19,8 @@ pub(super) fn execute(command: &WhyCommand) -> Result<ExitCode, ExpectedError> {
         rules: question.rules.clone(),
         ..Gate::default()
     };
-    let policy = Policy::of(&gate, &[])?.covering(command.coverage);
+    let mut policy = Policy::of(&gate, &[])?.covering(command.coverage);
+    policy.forbids_requests |= question.no_request;
     let output = Output {
         format: command.output.format,
         reports: command.reports.clone(),
@@ -28,17 +29,30 @@ pub(super) fn execute(command: &WhyCommand) -> Result<ExitCode, ExpectedError> {
         color: command.output.color,
     };
 
+    let console = output::console_beside_report(&output);
+    let inquiry = Inquiry {
+        save: question.save.as_deref(),
+        shows_progress: output.wants_progress() && question.wait.is_none(),
+        logins: match question.wait {
+            Some(_) => Logins::IfConfigured,
+            None => super::logins(&output, &console),
+        },
+        receipts: Some(super::own_receipts()),
+        ..Inquiry::of(question.scope.clone())
+    };
+
     match &question.subject {
         Some(subject) => {
-            block_on_interruptibly(answer_question(command, subject, &output, &policy))
+            block_on_interruptibly(answer_question(command, subject, inquiry, &output, &policy))
         }
-        None => block_on_interruptibly(list_all_that_is_broken(question, &output, &policy)),
+        None => block_on_interruptibly(list_all_that_is_broken(&inquiry, &output, &policy)),
     }
 }
 
 async fn answer_question(
     command: &WhyCommand,
     subject: &str,
+    inquiry: Inquiry<'_>,
     output: &Output,
     policy: &Policy,
 ) -> Result<ExitCode, ExpectedError> {
@@ -50,18 +64,27 @@ async fn answer_question(
             let console = Console::new(terminal, Stream::Error);
             let survival = command.survive.unwrap_or_default();
             let policy = policy.clone();
-            crate::why::follow_deployment(question, subject, limit, survival, policy, &console)
-                .await?
+            crate::why::follow_deployment(
+                inquiry,
+                question.sites,
+                subject,
+                limit,
+                survival,
+                policy,
+                &console,
+            )
+            .await?
         }
-        None => crate::why::examine_and_explain(question, subject, policy.clone()).await?,
+        None => crate::why::examine_and_explain(inquiry, question, subject, policy.clone()).await?,
     };
-    if let Some(interrupted) = interrupted_fixes(question, &diagnosis) {
-        for finding in &interrupted.found {
-            notice(&format!(
-                "{}; `swarm-doctor run --fix` completes it or rolls it back",
-                finding.draft()
-            ));
-        }
+    let interrupted = diagnosis
+        .all_findings()
+        .filter(|finding| finding.check == swarm_checks::interrupted_fix::META.id);
+    for finding in interrupted {
+        notice(&format!(
+            "{}; `swarm-doctor run --fix` completes it or rolls it back",
+            finding.summary
+        ));
     }
 
     let narrowed = answer.narrow(diagnosis, policy);
@@ -87,17 +110,13 @@ async fn answer_question(
 }
 
 async fn list_all_that_is_broken(
-    question: &WhyArgs,
+    inquiry: &Inquiry<'_>,
     output: &Output,
     policy: &Policy,
 ) -> Result<ExitCode, ExpectedError> {
     let started = Instant::now();
-    let examination =
-        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy).await?;
-    let mut diagnosis = examination.diagnosis;
-    if let Some(findings) = interrupted_fixes(question, &diagnosis) {
-        diagnosis.add_first(findings, policy);
-    }
+    let policy = &policy.clone().with_sites(false);
+    let diagnosis = inquiry.examine(policy).await?.examination.diagnosis;
 
     write_report(output, &diagnosis, policy, started)?;
     Ok(output::exit_code(output, &diagnosis, policy))
@@ -112,15 +131,4 @@ fn write_report(
     let may_suggest_fix = false;
     let out = &mut std::io::stdout().lock();
     output::write(output, diagnosis, policy, may_suggest_fix, started, out)
-}
-
-/// Finds the fixes that were left unfinished. Their receipts are files on the host, which neither a bundle nor the API shows.
-fn interrupted_fixes(question: &WhyArgs, diagnosis: &Diagnosis) -> Option<Findings<'static>> {
-    if !question.scope.bundle.is_empty() || diagnosis.header.vantage == swarm_facts::Vantage::Api {
-        return None;
-    }
-    swarm_fix::interrupted_fixes(
-        &question.scope.source,
-        &Receipts::from_environment().state_dir,
-    )
 }

@@ -3,15 +3,15 @@
 mod inputs;
 mod next_steps;
 
-use crate::cli::Preflight;
+use crate::cli::{Preflight, Scope};
 use crate::stack::{examine_offline, judge_stack, note_unread};
 use crate::user_file;
 use inputs::StackInput;
-use swarm_diagnosis::diagnose_snapshot;
-use swarm_diagnosis::judge::{Cause, Diagnosis, ExaminedHost, Verdict};
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::judge::{Cause, Diagnosis, Verdict};
 use swarm_diagnosis::policy::Policy;
+use swarm_examine::Inquiry;
 use swarm_examine::request::ExtraFacts;
-use swarm_examine::{live, offline};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{FactGroup, Host, Snapshot};
 use swarm_model::{Finding, Severity, Subject};
@@ -20,7 +20,7 @@ use swarm_terminal::error::ExpectedError;
 /// Examines this host, or bundles, for a join or a deployment.
 pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     if preflight.change.is_asked() {
-        return crate::what_if::examine_and_predict(preflight, policy).await;
+        return crate::what_if::examine_and_predict(inquiry_of(preflight), preflight, policy).await;
     }
 
     let join = inputs::read_join_target(&preflight.join)?;
@@ -119,24 +119,41 @@ fn has_finding_in(verdict: &Verdict, causes: &[Cause]) -> bool {
         .any(|finding| finding.check == verdict.check)
 }
 
+fn inquiry_of(preflight: &Preflight) -> Inquiry<'_> {
+    Inquiry {
+        save: preflight.save.as_deref(),
+        shows_progress: preflight.output.wants_progress(),
+        ..Inquiry::of(Scope {
+            source: preflight.source.clone(),
+            fleet: preflight.fleet.clone(),
+            bundle: preflight.bundle.clone(),
+        })
+    }
+}
+
 async fn examine_target(
     preflight: &Preflight,
     policy: &Policy,
     asked: ExtraFacts,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    if !preflight.bundle.is_empty() {
-        return offline(&preflight.bundle, policy);
-    }
-
-    let save = preflight.save.as_deref();
     if let Some(stack) = asked.stack.as_ref().filter(|stack| stack.offline) {
-        return examine_offline(stack.clone(), save, policy).await;
+        return examine_offline(stack.clone(), preflight.save.as_deref(), policy).await;
     }
 
     let is_for_stack = asked.stack.is_some();
-    let ExaminedHost { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
+    let inquiry = Inquiry {
+        asked,
+        ..inquiry_of(preflight)
+    };
+    let Examination {
+        snapshot,
+        mut diagnosis,
+        manifest,
+        ..
+    } = inquiry.examine(policy).await?.examination;
+    // What has happened so far does not bear on the next step.
+    diagnosis.timeline = None;
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
-        let mut diagnosis = diagnose_snapshot(&snapshot, &manifest, policy);
         if is_for_stack {
             note_unread(&mut diagnosis);
         }

@@ -1,13 +1,12 @@
 //! Routes a request, and builds the response.
 
-use super::cache::Cache;
+use super::latest::Latest;
 use super::token::Token;
 use crate::report::{Format, Html, Json, Prometheus};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
-use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
@@ -50,15 +49,11 @@ enum Representation {
     Metrics,
 }
 
-pub(super) async fn answer_request<B, Examine, F>(
+pub(super) async fn answer_request<B>(
     request: &Request<B>,
     access: &Access,
-    cache: &Cache<Examine>,
-) -> Response<Full<Bytes>>
-where
-    Examine: Fn() -> F,
-    F: Future<Output = Result<Diagnosis, String>>,
-{
+    latest: &Latest,
+) -> Response<Full<Bytes>> {
     if access.clients == Clients::Here && !names_this_host(request.headers()) {
         let text = "this server answers on this host only; use localhost or its address\n";
         return text_response(StatusCode::MISDIRECTED_REQUEST, text);
@@ -80,7 +75,7 @@ where
     let has_token = token.is_some_and(|token| token.is_in(request.headers()));
     // Every page is made from this diagnosis.
     let readable_diagnosis = async || {
-        let (whole, age) = cache.diagnosis().await?;
+        let (whole, age) = latest.diagnosis().await?;
         let readable = if has_token {
             whole
         } else {
@@ -91,11 +86,17 @@ where
 
     let path = request.uri().path();
     if let Some(service) = path.strip_prefix("/health/") {
-        let (status, text) = match readable_diagnosis().await {
-            Ok((diagnosis, _)) => service_health(&diagnosis, service),
-            Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+        return match readable_diagnosis().await {
+            Ok((diagnosis, age)) => {
+                let (status, text) = service_health(&diagnosis, service);
+                let response = text_response(status, &format!("{}\n", Printable::line(&text)));
+                with_header(response, header::AGE, age.as_secs().into())
+            }
+            Err(why) => text_response(
+                StatusCode::SERVICE_UNAVAILABLE,
+                &format!("{}\n", Printable::line(&why)),
+            ),
         };
-        return text_response(status, &format!("{}\n", Printable::line(&text)));
     }
 
     let representation = match (path, negotiate_representation(request.headers())) {
@@ -110,13 +111,13 @@ where
         return login_response();
     }
     let (diagnosis, age) = match readable_diagnosis().await {
-        Ok(cached) => cached,
+        Ok(readable) => readable,
         Err(why) => return text_response(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
     };
 
     let mut response = report_response(&diagnosis, representation, age);
     if matches!(representation, Representation::Html) {
-        let refresh_seconds = cache.max_age.as_secs().max(MIN_REFRESH_SECONDS);
+        let refresh_seconds = latest.interval.as_secs().max(MIN_REFRESH_SECONDS);
         response = with_header(response, header::REFRESH, refresh_seconds.into());
     }
     with_header(response, header::AGE, age.as_secs().into())

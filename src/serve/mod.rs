@@ -1,30 +1,31 @@
-//! Reports and metrics over HTTP. It is read-only, and without notifications the checks run on request only.
+//! Reports and metrics over HTTP. It is read-only.
 
 mod answer;
-mod cache;
+mod latest;
 mod token;
 
-use crate::cli::Serve;
+use crate::cli::{Scope, Serve};
 use answer::{Access, Clients, answer_request};
-use cache::Cache;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use std::future::Future;
+use latest::Latest;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
-use swarm_examine::fleet::{self, Login, Wanted};
+use swarm_examine::fleet::Login;
 use swarm_examine::request::{self, ExtraFacts};
+use swarm_examine::{Inquiry, Logins};
 use swarm_terminal::error::ExpectedError;
 use token::Token;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
 
+/// The shortest pause between two examinations.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
 /// How many connections are served at once; more wait.
 const MAX_CONNECTIONS: usize = 32;
 /// Timeout of a request's header.
@@ -53,15 +54,27 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<!, E
         swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
 
-    let shared = Rc::new((serve.clone(), policy));
-    let examine = move || {
-        let shared = Rc::clone(&shared);
-        async move {
-            let (serve, policy) = &*shared;
-            diagnose(serve, policy)
-                .await
-                .map_err(|error| error.to_string())
-        }
+    let scope = Scope {
+        source: serve.source.clone(),
+        fleet: serve.fleet.clone(),
+        bundle: Vec::new(),
+    };
+    let inquiry = Inquiry {
+        logins: Logins::IfConfigured,
+        receipts: Some(swarm_fix::receipts_in(&serve.receipts.state_dir)),
+        ..Inquiry::of(scope)
+    };
+    let examine = async || {
+        let examined = inquiry
+            .examine(&policy)
+            .await
+            .map_err(|error| error.to_string());
+        let diagnosis = examined
+            .inspect_err(|why| swarm_terminal::error::notice(why))?
+            .examination
+            .diagnosis;
+        notifier.observe(&diagnosis);
+        Ok(diagnosis)
     };
     let clients = if bound.ip().is_loopback() {
         Clients::Here
@@ -69,51 +82,15 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<!, E
         Clients::Anywhere
     };
     let access = Access { clients, token };
-    let cache = Rc::new(Cache::new(serve.fresh, examine));
+    let latest = Rc::new(Latest::new(serve.fresh.max(MIN_INTERVAL)));
 
-    // Notifications need regular runs, even if no client asks.
-    let watch = async {
-        loop {
-            match cache.diagnosis().await {
-                Ok((diagnosis, _)) => notifier.observe(&diagnosis),
-                Err(why) => swarm_terminal::error::notice(&why),
-            }
-            tokio::time::sleep(serve.fresh.max(Duration::from_secs(1))).await;
-        }
-    };
     tokio::select! {
-        never = listen(listener, access, Rc::clone(&cache)) => never,
-        never = watch, if notifier.is_active() => never,
+        never = listen(listener, access, Rc::clone(&latest)) => never,
+        never = latest.keep_fresh(examine) => never,
     }
 }
 
-async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
-    let asked = ExtraFacts {
-        clocks: serve.fleet.all_nodes,
-        ..ExtraFacts::default()
-    };
-    let source = swarm_examine::requesting(&serve.source, policy);
-
-    let mut diagnosis = if serve.fleet.all_nodes {
-        let gathered = fleet::gather(&source, &serve.fleet, asked, Wanted::default()).await?;
-        let (_, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
-        diagnosis
-    } else {
-        let member = swarm_examine::live(&source, None, policy, asked).await?;
-        swarm_diagnosis::diagnose_snapshot(&member.snapshot, &member.manifest, policy)
-    };
-
-    if let Some(findings) = swarm_fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
-        diagnosis.add_first(findings, policy);
-    }
-    Ok(diagnosis)
-}
-
-async fn listen<Examine, F>(listener: TcpListener, access: Access, cache: Rc<Cache<Examine>>) -> !
-where
-    Examine: Fn() -> F + 'static,
-    F: Future<Output = Result<Diagnosis, String>>,
-{
+async fn listen(listener: TcpListener, access: Access, latest: Rc<Latest>) -> ! {
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let accept = async {
         loop {
@@ -124,9 +101,9 @@ where
                 continue;
             };
 
-            let (access, cache) = (access.clone(), Rc::clone(&cache));
+            let (access, latest) = (access.clone(), Rc::clone(&latest));
             tokio::task::spawn_local(async move {
-                serve_connection(stream, &access, &cache).await;
+                serve_connection(stream, &access, &latest).await;
                 drop(permit);
             });
         }
@@ -134,14 +111,10 @@ where
     LocalSet::new().run_until(accept).await
 }
 
-async fn serve_connection<Examine, F>(stream: TcpStream, access: &Access, cache: &Cache<Examine>)
-where
-    Examine: Fn() -> F,
-    F: Future<Output = Result<Diagnosis, String>>,
-{
+async fn serve_connection(stream: TcpStream, access: &Access, latest: &Latest) {
     let service =
         service_fn(
-            |request| async move { Ok::<_, !>(answer_request(&request, access, cache).await) },
+            |request| async move { Ok::<_, !>(answer_request(&request, access, latest).await) },
         );
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())

@@ -4,48 +4,28 @@ use swarm_diagnosis::demo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Counts the diagnoses that a server starts.
-#[derive(Default)]
-struct Diagnoses {
-    started: Cell<u32>,
-    running: Cell<u32>,
-    most_at_once: Cell<u32>,
-}
-
-impl Diagnoses {
-    async fn run_one(self: Rc<Self>) -> Result<Diagnosis, String> {
-        self.started.set(self.started.get() + 1);
-        self.running.set(self.running.get() + 1);
-        self.most_at_once
-            .set(self.most_at_once.get().max(self.running.get()));
-
-        // The pause gives other requests time to start a second diagnosis.
-        tokio::time::sleep(Duration::from_millis(20)).await;
-
-        self.running.set(self.running.get() - 1);
-        Ok(swarm_examine::diagnose(&demo::without_leader().unwrap()))
-    }
-}
-
-/// Runs a test against a server on a free local port, which keeps a report for `cache_time`.
-async fn with_server<T, F: Future<Output = T>>(
-    cache_time: Duration,
-    test: impl FnOnce(SocketAddr, Rc<Diagnoses>) -> F,
-) -> T {
+/// Runs a test against a server on a free local port. Its first examination succeeds, and each later one never ends.
+async fn with_server<T>(interval: Duration, test: impl AsyncFnOnce(SocketAddr) -> T) -> T {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
 
-    let diagnoses = Rc::new(Diagnoses::default());
-    let counter = Rc::clone(&diagnoses);
-    let cache = Cache::new(cache_time, move || Rc::clone(&counter).run_one());
+    let latest = Rc::new(Latest::new(interval));
+    let has_examined = Cell::new(false);
+    let examine = async || {
+        if has_examined.replace(true) {
+            std::future::pending::<()>().await;
+        }
+        Ok(swarm_examine::diagnose(&demo::without_leader().unwrap()))
+    };
 
     let access = Access {
         clients: Clients::Here,
         token: None,
     };
     tokio::select! {
-        never = listen(listener, access, Rc::new(cache)) => match never {},
-        outcome = test(address, diagnoses) => outcome,
+        never = listen(listener, access, Rc::clone(&latest)) => match never {},
+        never = latest.keep_fresh(examine) => match never {},
+        outcome = test(address) => outcome,
     }
 }
 
@@ -68,16 +48,11 @@ async fn get(address: SocketAddr, path: &str, accept: &str) -> String {
 
 #[tokio::test]
 async fn each_route_serves_its_content_type() {
-    with_server(Duration::from_secs(60), |address, diagnoses| async move {
+    with_server(Duration::from_secs(60), async |address| {
         assert!(
             get(address, "/healthz", "*/*")
                 .await
                 .ends_with("\r\n\r\nok\n")
-        );
-        assert_eq!(
-            diagnoses.started.get(),
-            0,
-            "/healthz must not start a diagnosis"
         );
 
         for (path, accept, kind, word) in [
@@ -118,14 +93,13 @@ async fn each_route_serves_its_content_type() {
                 "{path}: {answer}"
             );
         }
-        assert_eq!(diagnoses.started.get(), 1);
     })
     .await;
 }
 
 #[tokio::test]
 async fn a_bad_request_gets_a_clear_answer() {
-    with_server(Duration::from_secs(60), |address, diagnoses| async move {
+    with_server(Duration::from_secs(60), async |address| {
         for (request, status, word) in [
             (
                 "GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n",
@@ -184,37 +158,30 @@ async fn a_bad_request_gets_a_clear_answer() {
             head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"),
             "{head}"
         );
-        assert_eq!(diagnoses.started.get(), 0);
     })
     .await;
 }
 
 #[tokio::test]
-async fn diagnoses_run_one_at_a_time_and_only_when_the_cache_is_stale() {
-    with_server(Duration::from_secs(60), |address, diagnoses| async move {
-        let asked = (0..20).map(|_| get(address, "/metrics", "*/*"));
-        let answers = futures_util::future::join_all(asked).await;
+async fn a_hung_examination_delays_no_answer_and_its_old_result_ends_as_503() {
+    let interval = Duration::from_secs(1);
+    with_server(interval, async |address| {
+        let answer = get(address, "/metrics", "*/*").await;
         assert!(
-            answers
-                .iter()
-                .all(|answer| answer.starts_with("HTTP/1.1 200"))
+            answer.starts_with("HTTP/1.1 200") && answer.contains("\r\nage: "),
+            "{answer}"
         );
-        assert_eq!(diagnoses.started.get(), 1);
-        assert_eq!(diagnoses.most_at_once.get(), 1);
-    })
-    .await;
 
-    with_server(Duration::ZERO, |address, diagnoses| async move {
-        futures_util::future::join_all((0..4).map(|_| get(address, "/metrics", "*/*"))).await;
-        assert_eq!(diagnoses.started.get(), 4);
-        assert_eq!(diagnoses.most_at_once.get(), 1);
+        tokio::time::sleep(interval * 3).await;
+        let answer = get(address, "/metrics", "*/*").await;
+        assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
     })
     .await;
 }
 
 #[tokio::test]
 async fn silent_clients_do_not_block_other_clients() {
-    with_server(Duration::from_secs(60), |address, _| async move {
+    with_server(Duration::from_secs(60), async |address| {
         let silent: Vec<_> =
             futures_util::future::join_all((0..8).map(|_| TcpStream::connect(address))).await;
         assert!(get(address, "/healthz", "*/*").await.ends_with("ok\n"));
@@ -230,9 +197,8 @@ async fn pages(token: Option<&str>, authorization: &str) -> [String; 5] {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let crashing = swarm_support::Scenario::named("service/crash-loop/fires-last-error");
-    let cache = Cache::new(Duration::from_secs(60), move || async move {
-        Ok(swarm_examine::diagnose(&crashing.bundle))
-    });
+    let latest = Rc::new(Latest::new(Duration::from_secs(60)));
+    let examine = async || Ok(swarm_examine::diagnose(&crashing.bundle));
     let access = Access {
         clients: Clients::Here,
         token: token.map(|token| Token::new(token).unwrap()),
@@ -250,7 +216,8 @@ async fn pages(token: Option<&str>, authorization: &str) -> [String; 5] {
         send_request(address, &request).await
     });
     tokio::select! {
-        never = listen(listener, access, Rc::new(cache)) => match never {},
+        never = listen(listener, access, Rc::clone(&latest)) => match never {},
+        never = latest.keep_fresh(examine) => match never {},
         answers = futures_util::future::join_all(requests) => answers.try_into().unwrap(),
     }
 }

@@ -73,8 +73,6 @@ enum Xtask {
     },
     /// Build the files of a release: static binaries, .deb, .rpm, tar.gz, images, checksums
     Package(Forwarded),
-    /// Compare the library's reachable API with that of the last two releases
-    ApiDiff(Forwarded),
     /// Write the pages that are generated from the code
     Generate(Forwarded),
     /// Create a check with its fixtures, ready to fill in
@@ -156,7 +154,6 @@ fn run(command: Xtask) -> anyhow::Result<ExitCode> {
         Xtask::Generate(_) | Xtask::UpgradeBundle(_) | Xtask::Upstream(_) => {
             forward::to_program("xtask-maintain")?
         }
-        Xtask::ApiDiff(_) => forward::to_program("xtask-api")?,
         Xtask::Package(_) => forward::to_packager()?,
     }
     Ok(ExitCode::SUCCESS)

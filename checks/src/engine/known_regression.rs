@@ -42,7 +42,7 @@ pub fn regressions_behind(check: &str) -> Vec<&'static str> {
 
 /// Adds each known regression to the findings of other checks that show its effect (`seen_by` in the table of regressions).
 /// This check's own finding about that regression and node is then redundant, and is dropped.
-pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
+pub fn with_regressions(mut found: Vec<Finding>, snapshot: &Snapshot) -> Vec<Finding> {
     // A regression that causes a panic is recognised by its stack trace instead, in the checks that report crashes.
     for regression in REGRESSIONS
         .iter()
@@ -74,6 +74,7 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
             }
         }
     }
+    found
 }
 
 /// Whether this is the finding of `engine/known-regression` itself about this regression and node.

@@ -36,7 +36,7 @@ use swarm_model::BuiltIn;
 pub use directives::{has_mostly_daemon_options, is_daemon_option, note_on_new_options};
 pub use exit_reason::log_shows_failed_engine;
 pub use known_errors::{Known, known_line};
-pub use known_regression::{name_in_effects, regressions_behind};
+pub use known_regression::{regressions_behind, with_regressions};
 pub use unreachable::lacks_docker;
 
 /// The checks that can judge a daemon.json without its host.

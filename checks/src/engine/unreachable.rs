@@ -58,7 +58,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         // None of these reasons shows a fault of the engine.
         GapReason::NotAsked { .. }
         | GapReason::NotApplicable { .. }
-        | GapReason::Starting { .. } => {
+        | GapReason::Starting { .. }
+        | GapReason::Undecidable { .. } => {
             return Err(gap);
         }
         // A failed dockerd leaves its socket behind, so a permission error does not prove that it runs.
@@ -81,7 +82,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             report_rejected_certificate(host, &gap, what, engine, out)
         }
         GapReason::Unreachable { .. } => return report_no_connection(host, gap, ctx, out),
-        GapReason::Refused { .. } | GapReason::Undecidable { .. } | GapReason::Malformed { .. } => {
+        GapReason::Refused { .. } | GapReason::Malformed { .. } => {
             let summary = format!(
                 "the endpoint of the engine returns an invalid answer: {}",
                 gap.why

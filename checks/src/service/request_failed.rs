@@ -10,19 +10,20 @@ use swarm_model::links::detour::Detour;
 use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, UrlProbes, describe_exchange, unsent_requests, visits};
+use swarm_model::vitals::{Component, Health, fails_while_starting};
 use swarm_model::{
-    CausalLinks, CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Severity,
-    Subject, Target,
+    CausalLinks, CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Look,
+    Severity, Subject, Target,
 };
 
 check! {
-    /// A request that you asked for with `why URL`, the configured `urls` or `--sites` fails.
+    /// A request fails: that for the start page of a site, for one of the configured `urls`, or that of `why URL`.
     ///
     /// ## Why it matters
     /// Only a request shows that a site works. The check compares the answers at the public address, at the published port
     /// and at each backend, and reports where they differ. If another check has found an error at that hop, that error is
-    /// the cause. Otherwise the finding names a limit, the error in the log, and what the last update changed. A plain
-    /// `run` sends no request, and skips this check.
+    /// the cause. Otherwise the finding names a limit, the error in the log, and what the last update changed. A site
+    /// that the run has found by itself fails only if a second request agrees, and not with a 4xx of its backend.
     ///
     /// ## How to fix it
     /// Fix the problem shown in the finding. `swarm-doctor why URL` shows each hop.
@@ -52,14 +53,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     report_unsent(ctx, out);
 
     let visits = visits(ctx);
-    // A plain `run` sends no request, so the check counts as skipped and not as passed.
+    // Without a request, the check counts as skipped and not as passed.
     if visits.is_empty()
         && let Some(host) = ctx.snapshot.hosts.first()
     {
-        return Err(host
-            .clients
-            .get()?
-            .not_asked("no request was sent; add --sites or configure urls"));
+        return Err(host.clients.get()?.not_asked("no request was sent"));
     }
 
     let ignore_unread_facts = |_, _| ();
@@ -111,6 +109,17 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         }
 
         match visit.outcome(self.ctx) {
+            Outcome::Failed if fails_while_starting(visit, self.ctx) => {
+                let what = format!(
+                    "the request for {} fails while its service starts",
+                    visit.name()
+                );
+                let gap = Gap {
+                    source: visit.sent.source.clone(),
+                    why: GapReason::Starting { what },
+                };
+                return out.inconclusive(visit.subject(), gap);
+            }
             Outcome::Failed if visit.has_arrived() => backends::report_failure(self, out),
             Outcome::Failed if visit.sent.request.is_default_site => {
                 self.report_default_site(Severity::Error, out)
@@ -121,6 +130,12 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
                 backends::report_delay(self, out)
             }
             Outcome::Served | Outcome::ServedInFront => {}
+            Outcome::Undecided(_) if visit.sent.request.is_cut_short => {
+                if !self.is_way_broken() {
+                    out.wants(Look::SlowSites);
+                }
+                return;
+            }
             Outcome::Undecided(_) => self.mark_inconclusive(&visit.answer(self.ctx).evidence, out),
             Outcome::DefaultSite { is_placeholder } => {
                 let severity = if is_placeholder {
@@ -135,6 +150,25 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         }
         backends::report_behind_login(self, out);
         entrance::report_obstacles(self, out);
+    }
+
+    /// Whether a probe has shown why the site is silent, so that a longer wait would only delay the answer.
+    fn is_way_broken(&self) -> bool {
+        let is_entrance = |name: &str| Some(name) == self.visit.workload;
+        let mut vitals = self.ctx.port_vitals().iter().map(|port| &port.vital).chain(
+            self.ctx
+                .connection_vitals()
+                .iter()
+                .map(|connection| &connection.vital),
+        );
+        vitals.any(|vital| {
+            let is_on_way = match &vital.part {
+                Component::Port { workload, .. } => is_entrance(workload),
+                Component::Route(to) | Component::Dependency(to) => is_entrance(&to.client),
+                _ => false,
+            };
+            is_on_way && vital.health == Health::Broken
+        })
     }
 
     fn report_redirect_loop(&self, out: &mut Findings<'_>) {
@@ -297,6 +331,18 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
     /// The start of a summary. It names the site unless the user has just typed it.
     fn request_to(&self, server: &str) -> String {
         match &self.visit.url {
+            Some(url) if self.visit.is_nameless() => format!(
+                "the request for {} to port {} of {server}",
+                url.path,
+                self.visit.port()
+            ),
+            Some(url) if self.visit.sent.request.is_discovered && url.path != "/" => {
+                format!(
+                    "the request for {}{} to {server}",
+                    url.authority(),
+                    url.path
+                )
+            }
             Some(url) if !self.visit.sent.is_typed => {
                 format!("the request for {} to {server}", url.authority())
             }

@@ -54,6 +54,9 @@ fn check_data(
         report_holdings(prediction.change, node, ctx, out)?;
         if let Err(gap) = ensure_tasks_seen(prediction.change, node, ctx) {
             out.inconclusive(Subject::Node(node.name.clone()), gap);
+            if examined_host(node, ctx).is_none() {
+                out.wants(swarm_model::Look::Node(node.name.clone()));
+            }
         }
     }
     Ok(())
@@ -107,14 +110,14 @@ pub(super) fn ensure_tasks_seen(
 
     let name = &node.name;
     let how = match examined_host(node, ctx).map(|host| host.inventory.get()) {
-        None => format!("examine {name} too, with --all-nodes over ssh or with --bundle"),
+        None => format!("{name} was not examined"),
         Some(Ok(seen)) if seen.tasks.iter().any(|task| task.own_files.is_none()) => {
             "their own files could not be listed. That needs root on the node, and overlay storage"
                 .into()
         }
         Some(Ok(_)) => "a task has started since the containers were listed, so try again".into(),
         Some(Err(gap)) if matches!(gap.why, GapReason::NotAsked { .. }) => {
-            format!("collect all facts of {name}, without --api-only and with this release")
+            format!("the facts of {name} lack the list of its containers")
         }
         Some(Err(gap)) => gap.why.to_string(),
     };

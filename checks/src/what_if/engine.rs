@@ -131,10 +131,8 @@ fn check_next_start(
 
     for node in prediction.change.nodes(ctx)? {
         if examined_host(node, ctx).is_none() {
-            let what = format!(
-                "{} was not examined: reach it with --all-nodes over ssh, or pass its facts with --bundle",
-                node.name
-            );
+            let what = format!("{} was not examined", node.name);
+            out.wants(swarm_model::Look::Node(node.name.clone()));
             out.inconclusive(
                 Subject::Node(node.name.clone()),
                 Gap {

@@ -176,9 +176,10 @@ impl Check for Prediction<'_> {
         if let Err(Gap { source, why }) = (self.hazard.run)(self, ctx, out) {
             // Other checks are skipped if a fact does not apply, as on a worker. A prediction has to be inconclusive instead.
             let why = match why {
-                GapReason::NotApplicable { reason } => GapReason::Undecidable {
-                    what: format!("{reason}; add --all-nodes to ask a manager over ssh"),
-                },
+                GapReason::NotApplicable { reason } => {
+                    out.wants(swarm_model::Look::Manager);
+                    GapReason::Undecidable { what: reason }
+                }
                 why if why.is_inconclusive() => why,
                 why => GapReason::Undecidable {
                     what: why.to_string(),

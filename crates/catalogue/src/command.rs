@@ -76,6 +76,10 @@ pub enum Examined {
     ThisNode,
     /// The whole swarm.
     AllNodes,
+    /// What has happened on all nodes.
+    History,
+    /// The whole swarm, in order to repair it.
+    AllNodesToFix,
 }
 
 impl Command {
@@ -127,6 +131,12 @@ impl Command {
             Self::Examine {
                 nodes: Examined::AllNodes,
             } => "swarm-doctor run --all-nodes".to_owned(),
+            Self::Examine {
+                nodes: Examined::History,
+            } => "swarm-doctor timeline --all-nodes".to_owned(),
+            Self::Examine {
+                nodes: Examined::AllNodesToFix,
+            } => "sudo swarm-doctor run --all-nodes --fix".to_owned(),
         }
     }
 

@@ -43,10 +43,6 @@ use std::sync::LazyLock;
 use swarm_facts::only;
 use swarm_rows::Text;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{ErrorClass as Kind, ErrorMatch as Found, ErrorSource as Place};
-
 /// The user's rows, followed by the built-in ones. The first row that matches a text explains it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KnownErrors {

@@ -15,6 +15,7 @@
 
 mod artifact;
 mod concurrency;
+mod descriptors;
 mod engine;
 mod host;
 mod kernel;
@@ -49,10 +50,6 @@ pub use swarm_facts::program::Program;
 pub use vantage::SocketOwner;
 pub use workloads::connections::request::entrance;
 pub use workloads::stack::StackFile;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::ArtifactLocation as Place;
 
 /// Runs the collector of an artifact, which may return related artifacts too.
 fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
@@ -133,6 +130,8 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::RecordedVantage => Box::pin(async { Vec::new() }),
         // The fixer reads its own journal.
         Id::OpenReceipts => Box::pin(async { Vec::new() }),
+        // The run adds it once it has tried them.
+        Id::OtherNodes => Box::pin(async { Vec::new() }),
         Id::Programs => Box::pin(host::programs::collect_programs(session)),
     }
 }
@@ -148,6 +147,12 @@ fn io_gap(error: &std::io::Error, doing: &str) -> GapReason {
         std::io::ErrorKind::PermissionDenied => GapReason::Denied {
             what: doing.to_owned(),
         },
+        // That says nothing about the thing that was to be opened.
+        _ if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) => {
+            GapReason::Undecidable {
+                what: format!("{doing}: {error}"),
+            }
+        }
         _ => GapReason::Unreachable {
             what: format!("{doing}: {error}"),
         },

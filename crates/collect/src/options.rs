@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use swarm_facts::FactGroup;
-use swarm_facts::connection::request::Url;
+use swarm_facts::connection::request::{Sites, Url};
 
 /// What to collect, and from where.
 #[derive(Clone, Debug)]
@@ -42,8 +42,8 @@ pub struct Options {
     pub request: Option<Url>,
     /// The URLs of the configuration.
     pub listed_urls: Vec<Url>,
-    /// Request each site that the proxies have a route for.
-    pub sites: bool,
+    /// How the sites that the swarm serves are requested, if they are.
+    pub sites: Option<Sites>,
     /// A node that serves the port of `request`, for a worker that knows of none.
     pub request_at: Option<IpAddr>,
     /// Further URLs whose secret parts are masked in logs.
@@ -61,8 +61,13 @@ pub struct Options {
 }
 
 impl Options {
-    /// Whether the user asks for any HTTP request.
+    /// Whether the run may send an HTTP request.
     pub(crate) fn has_requests(&self) -> bool {
-        self.request.is_some() || self.sites || !self.listed_urls.is_empty()
+        self.asks_for_request() || self.sites.is_some()
+    }
+
+    /// Whether the user has asked for one.
+    pub(crate) fn asks_for_request(&self) -> bool {
+        self.request.is_some() || self.sites == Some(Sites::Asked) || !self.listed_urls.is_empty()
     }
 }

@@ -125,6 +125,9 @@ impl Session {
 
     async fn collect_group(&self, need: FactGroup) -> Vec<Artifact> {
         let place = gap_location(need);
+        if let Some(why) = crate::descriptors::shortage() {
+            return vec![place.unavailable(why)];
+        }
         let deadline = self.deadline_for(need);
         let ids = Id::ALL.iter().filter(|id| id.need() == need);
         let collectors = join_all(ids.map(|id| collect(*id, self)));
@@ -263,7 +266,7 @@ impl Session {
 
     /// Extends the timeout of an optional detail if the user has asked a question, because the answer may depend on that detail.
     pub(crate) fn detail_timeout(&self, usual_timeout: Duration) -> Duration {
-        let is_question = self.options.has_requests() || self.options.focus.is_some();
+        let is_question = self.options.asks_for_request() || self.options.focus.is_some();
         if is_question {
             usual_timeout.max(self.options.request_deadline)
         } else {

@@ -1,5 +1,6 @@
 //! From the bundles of one or more nodes to their diagnosis.
 
+use crate::Examination;
 use crate::judge::{Diagnosis, ExaminedHost, HostSummary, judge_each, judge_swarm, run_checks};
 use crate::policy::Policy;
 use crate::timeline::{self, Timeline};
@@ -14,11 +15,36 @@ use swarm_terminal::error::ExpectedError;
 
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
 pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let judged = match skim(paths)? {
-        Contents::OneNode(bundle) => diagnose_hosts(vec![ExaminedHost::of(*bundle)], policy),
-        Contents::Profiles(profiles) => judge_while_reading(paths, profiles, policy)?,
-    };
-    judged.ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
+    let Examination {
+        snapshot,
+        diagnosis,
+        ..
+    } = Examination::of_bundles(paths, policy)?;
+    Ok((snapshot, diagnosis))
+}
+
+impl Examination {
+    /// Judges saved bundles [for a report](Self::for_report), with only a few of them in memory at once.
+    ///
+    /// # Errors
+    /// If they cannot be read, or hold no node.
+    pub fn of_bundles(paths: &[PathBuf], policy: &Policy) -> Result<Self, ExpectedError> {
+        let no_node = || ExpectedError::usage("the bundle contains no node");
+        let (manifest, profiles) = match skim(paths)?.ok_or_else(no_node)? {
+            Contents::OneNode(bundle) => {
+                return Self::for_report(vec![ExaminedHost::of(*bundle)], policy);
+            }
+            Contents::Several(manifest, profiles) => (*manifest, profiles),
+        };
+        let (snapshot, diagnosis) =
+            judge_while_reading(paths, profiles, policy)?.ok_or_else(no_node)?;
+        Ok(Self {
+            snapshot,
+            diagnosis,
+            manifest,
+            node_snapshots: Vec::new(),
+        })
+    }
 }
 
 /// Reads the bundles a second time, now that all node names are known, so that only a few are in memory at once.
@@ -72,11 +98,12 @@ impl From<UnparsedMember<'_>> for ExaminedHost {
 enum Contents {
     /// A single node, which can be judged without a second pass.
     OneNode(Box<Bundle>),
-    Profiles(Vec<HostSummary>),
+    /// The manifest of the first node, and the profile of each.
+    Several(Box<Manifest>, Vec<HostSummary>),
 }
 
 /// Makes the first pass over the bundles. One thread reads them while this one parses them.
-fn skim(paths: &[PathBuf]) -> Result<Contents, ExpectedError> {
+fn skim(paths: &[PathBuf]) -> Result<Option<Contents>, ExpectedError> {
     const MAX_WAITING_BUNDLES: usize = 4;
     let (sender, bundles) = mpsc::sync_channel(MAX_WAITING_BUNDLES);
     thread::scope(|scope| {
@@ -95,16 +122,18 @@ fn skim(paths: &[PathBuf]) -> Result<Contents, ExpectedError> {
     })
 }
 
-fn collect_contents(mut bundles: impl Iterator<Item = Bundle>) -> Contents {
-    let Some(first) = bundles.next() else {
-        return Contents::Profiles(Vec::new());
-    };
+fn collect_contents(mut bundles: impl Iterator<Item = Bundle>) -> Option<Contents> {
+    let first = bundles.next()?;
     let Some(second) = bundles.next() else {
-        return Contents::OneNode(Box::new(first));
+        return Some(Contents::OneNode(Box::new(first)));
     };
 
+    let manifest = Box::new(first.manifest.clone());
     let bundles = [first, second].into_iter().chain(bundles);
-    Contents::Profiles(bundles.map(HostSummary::of_bundle).collect())
+    Some(Contents::Several(
+        manifest,
+        bundles.map(HostSummary::of_bundle).collect(),
+    ))
 }
 
 /// Reads the nodes in these bundles, one after the other.
@@ -160,7 +189,7 @@ pub fn read_hosts(paths: &[PathBuf]) -> Result<Vec<ExaminedHost>, ExpectedError>
 /// Judges a bundle. The same bundle always gives the same diagnosis.
 ///
 /// The diagnosis may quote any value in the bundle. For a bundle that was just collected, and so still has the values that
-/// a written one withholds, use [`together`] with [`ExaminedHost::collected`].
+/// a written one withholds, use [`diagnose_hosts`] with [`ExaminedHost::collected`].
 pub fn diagnose(bundle: &Bundle) -> Diagnosis {
     diagnose_by(bundle, &Policy::default())
 }

@@ -1,4 +1,4 @@
-//! A diagnosis together with all the facts behind it, for several questions.
+//! A diagnosis together with the facts behind it.
 
 use crate::judge::{Diagnosis, ExaminedHost};
 use crate::policy::Policy;
@@ -14,12 +14,12 @@ pub struct Examination {
     pub diagnosis: Diagnosis,
     /// The manifest of the first node.
     pub manifest: Manifest,
-    /// The complete facts of each node. Empty for a single node, whose facts are in `snapshot`.
-    node_snapshots: Vec<Snapshot>,
+    /// The complete facts of each node, if there are several and they were kept.
+    pub(crate) node_snapshots: Vec<Snapshot>,
 }
 
 impl Examination {
-    /// Judges these nodes with the built-in checks.
+    /// Judges these nodes with the built-in checks, and keeps all their facts.
     ///
     /// # Errors
     /// If there is no node.
@@ -27,35 +27,42 @@ impl Examination {
         Self::with_policy(members, &Policy::default())
     }
 
-    /// Judges these nodes with the user's configuration.
+    /// Judges these nodes with the user's configuration, and keeps all their facts.
     ///
     /// # Errors
     /// If there is no node.
     pub fn with_policy(members: Vec<ExaminedHost>, policy: &Policy) -> Result<Self, ExpectedError> {
-        let manifest = members.first().map(|member| member.manifest.clone());
-        let node_snapshots = if members.len() > 1 {
-            members
+        let node_snapshots = match members[..] {
+            [_] => Vec::new(),
+            _ => members
                 .iter()
                 .map(|member| member.snapshot.clone())
-                .collect()
-        } else {
-            Vec::new()
+                .collect(),
         };
+        Ok(Self {
+            node_snapshots,
+            ..Self::for_report(members, policy)?
+        })
+    }
 
-        let (Some(manifest), Some((snapshot, diagnosis))) =
-            (manifest, crate::diagnose_hosts(members, policy))
-        else {
-            return Err(ExpectedError::usage("no node could be examined"));
-        };
+    /// Judges these nodes, and drops the facts that only the checks of one host read.
+    ///
+    /// # Errors
+    /// If there is no node.
+    pub fn for_report(members: Vec<ExaminedHost>, policy: &Policy) -> Result<Self, ExpectedError> {
+        let manifest = members.first().map(|member| member.manifest.clone());
+        let judged = manifest.zip(crate::diagnose_hosts(members, policy));
+        let (manifest, (snapshot, diagnosis)) =
+            judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
         Ok(Self {
             snapshot,
             diagnosis,
             manifest,
-            node_snapshots,
+            node_snapshots: Vec::new(),
         })
     }
 
-    /// All facts of each node.
+    /// All facts of each node, unless it was made only [for a report](Self::for_report).
     pub fn nodes(&self) -> &[Snapshot] {
         if self.node_snapshots.is_empty() {
             std::slice::from_ref(&self.snapshot)

@@ -1,7 +1,7 @@
 //! Runs the checks on facts, and answers questions from their result. Nothing here contacts a node.
 //!
 //! Begin with [`diagnose`], which turns the bundle of one node into a [`judge::Diagnosis`]: the findings grouped under their
-//! root causes, and a verdict for each check. [`together`] does the same for several nodes. A [`policy::Policy`] holds the
+//! root causes, and a verdict for each check. [`diagnose_hosts`] does the same for several nodes. A [`policy::Policy`] holds the
 //! user's choices, such as which checks run and which findings are ignored. An [`Examination`] keeps the facts beside the
 //! diagnosis, for further questions.
 //!

@@ -1,7 +1,7 @@
 //! Predicts what a drain, a reboot or an upgrade would break. If nothing would, lists the steps to carry it out.
 
 use crate::Examination;
-use crate::judge::{Diagnosis, run_checks};
+use crate::judge::{Diagnosis, NOT_EXAMINED, run_checks};
 use crate::policy::Policy;
 use swarm_checks::what_if::Change;
 use swarm_facts::{NodeId, Snapshot};
@@ -52,6 +52,15 @@ pub fn predict(
         .into_iter()
         .find_map(|(verb, object)| Some(format!("{verb} {}", object.as_ref()?)));
     diagnosis.services = None;
+    // A node that was not reached matters only if the prediction needs it.
+    if diagnosis
+        .open()
+        .all(|verdict| verdict.check == NOT_EXAMINED)
+    {
+        diagnosis
+            .verdicts
+            .retain(|verdict| verdict.check != NOT_EXAMINED);
+    }
     diagnosis.header = current.header.clone();
 
     let has_obstacle = diagnosis

@@ -1,11 +1,13 @@
 //! Collects the facts for `swarm-doctor matrix`, which shows the paths between the nodes.
 
-use crate::{ExtraFacts, fleet};
+use crate::{ExtraFacts, Inquiry};
 use std::time::Duration;
 use swarm_diagnosis::judge::{ExaminedHost, HostSummary};
 use swarm_diagnosis::matrix::Matrix;
 use swarm_diagnosis::policy::Policy;
-use swarm_options::{Layout, Source};
+use swarm_facts::Timestamp;
+use swarm_facts::other_nodes::Missing;
+use swarm_options::{Layout, Scope, Source};
 use swarm_terminal::error::ExpectedError;
 
 /// How long packets are captured, unless `--listen` is given.
@@ -13,29 +15,35 @@ const DEFAULT_CAPTURE_TIME: Duration = Duration::from_secs(30);
 
 /// Measures the paths from each node that the options name, and returns one matrix for each.
 pub async fn matrix(options: &swarm_options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
-    if !options.bundle.is_empty() {
-        return Ok(build_matrices(crate::read_hosts(&options.bundle)?));
-    }
-
-    let asked = ExtraFacts::with_clocks();
     let source = Source {
         listen: options.source.listen.or(Some(DEFAULT_CAPTURE_TIME)),
         ..options.source.clone()
     };
-    if !options.fleet.all_nodes {
-        let bundle = fleet::collect(&source, &Policy::default(), asked).await?;
-        return Ok(vec![build_matrix(&ExaminedHost::of(bundle))]);
-    }
-
-    let wanted = fleet::Wanted {
-        progress: options.output.format == Layout::Table,
-        ..fleet::Wanted::default()
+    let inquiry = Inquiry {
+        asked: ExtraFacts::with_clocks(),
+        shows_progress: options.output.format == Layout::Table,
+        ..Inquiry::of(Scope {
+            source,
+            fleet: options.fleet.clone(),
+            bundle: options.bundle.clone(),
+        })
     };
-    let gathered = fleet::gather(&source, &options.fleet, asked, wanted).await?;
+    let record = inquiry.record(&Policy::default()).await?;
 
-    let mut matrices = build_matrices(gathered.members);
-    matrices.extend(gathered.missing.iter().map(fleet::Missing::matrix));
+    let mut matrices = build_matrices(record.members);
+    matrices.extend(record.missing.iter().map(empty_matrix));
     Ok(matrices)
+}
+
+fn empty_matrix(missing: &Missing) -> Matrix {
+    Matrix {
+        host: missing.name().into(),
+        taken: Timestamp::now(),
+        took_ms: 0,
+        listened_ms: None,
+        peers: Vec::new(),
+        why: Some(format!("not examined: {}", missing.why)),
+    }
 }
 
 fn build_matrix(member: &ExaminedHost) -> Matrix {

@@ -9,10 +9,6 @@ use swarm_model::Check as _;
 use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::ExtraFacts as Asked;
-
 /// Timeout of one probe of another node.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 /// A collector may take this much longer than one of its requests.
@@ -30,6 +26,7 @@ pub struct ExtraFacts {
 }
 
 impl ExtraFacts {
+    /// Nothing but the clocks of the other nodes.
     pub(crate) fn with_clocks() -> Self {
         Self {
             clocks: true,

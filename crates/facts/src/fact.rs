@@ -135,6 +135,18 @@ pub struct Gap {
     pub why: GapReason,
 }
 
+impl Gap {
+    /// Takes the withheld words out of a reason that may quote a value.
+    pub fn withhold(&mut self, withheld: &crate::hidden::Withheld) {
+        if let GapReason::Undecidable { what }
+        | GapReason::Starting { what }
+        | GapReason::Malformed { what, .. } = &mut self.why
+        {
+            *what = withheld.mask(what);
+        }
+    }
+}
+
 /// Why a fact is missing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]

@@ -32,7 +32,6 @@ mod fact;
 mod ids;
 mod net;
 mod node;
-mod released;
 mod secrets;
 mod system;
 mod util;
@@ -40,7 +39,7 @@ mod util;
 // The private folders only group the sources. Other crates use their modules directly, as in `swarm_facts::service`.
 pub use cluster::{hidden, join, join_progress, panel, raft_frame, service, swarm};
 pub use compose::{dotenv, stack};
-pub use examination::{detail, own_service, program};
+pub use examination::{detail, other_nodes, own_service, program};
 pub use net::{gossip_capture, link, loss, network, overlay};
 pub use node::{balancer, container, engine, events, inventory, usage, volume};
 pub use secrets::{messages, redact};
@@ -62,7 +61,3 @@ pub use swarm_netfilter as firewall;
 pub use util::json_repair::{JsonRepair, JsonRepairKind, repair_json};
 pub use util::only::only;
 pub use util::text::Text;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{FactGroup as Need, GapReason as Why, Sourced as Seen};

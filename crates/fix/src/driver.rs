@@ -73,6 +73,7 @@ pub fn fix<'a>(
                 run_options: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only_check.is_none(),
                 further_hosts: Vec::new(),
+                looks: swarm_examine::Looks::default(),
                 state_lock: OnceCell::new(),
                 unlock_key: OnceCell::new(),
                 fix_options: fixing,

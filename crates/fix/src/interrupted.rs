@@ -12,13 +12,16 @@ use swarm_facts::bundle::Bundle;
 use swarm_model::Findings;
 use swarm_options::{Receipts, Source};
 
-/// The findings about interrupted fixes on this host. `None` if there are none, a fix is still running, or another host is examined.
-pub fn interrupted_fixes(source: &Source, state_dir: &Path) -> Option<Findings<'static>> {
-    interrupted_fixes_on(&[], source, state_dir)
+/// Lets an examination report the interrupted fixes in this folder, and on the other hosts that it examines.
+pub fn receipts_in(state_dir: &Path) -> swarm_examine::Receipts {
+    swarm_examine::Receipts {
+        state_dir: state_dir.to_owned(),
+        find_interrupted,
+    }
 }
 
-/// Like [`interrupted_fixes`], but includes the open receipts that `hosts` have reported.
-pub fn interrupted_fixes_on(
+/// `None` if there are none, or a fix is still running.
+fn find_interrupted(
     hosts: &[Host],
     source: &Source,
     state_dir: &Path,

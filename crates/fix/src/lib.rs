@@ -65,7 +65,7 @@ pub use context::FixContext;
 pub use driver::{Scope, fix};
 pub use fix_result::FixResult;
 pub use history::history;
-pub use interrupted::{interrupted_fixes, interrupted_fixes_on, note_interrupted_fixes};
+pub use interrupted::{note_interrupted_fixes, receipts_in};
 pub use order::serve_order;
 pub use plan::Plan;
 pub use recording::{HostRecord, Recording};

@@ -6,7 +6,7 @@
 use crate::context::FixContext;
 use crate::decision::{Approval, Preview};
 use crate::error::{Expected, FixError, Result};
-use crate::journal::{self, Outcome};
+use crate::journal::Outcome;
 use crate::lock::StateLock;
 use crate::node_changes::{HostSteps, LocalExecutor, NodeChanges};
 use crate::ops::PlannedOperations;
@@ -32,7 +32,7 @@ use swarm_terminal::{Console, Stream, Terminal};
 
 /// How long to wait for an answer. The node finishes or rolls back its operations even if the connection is lost.
 const TIMEOUT: Duration = Duration::from_secs(900);
-/// An order may hold a secret, so it is sent on standard input. Version 1.0.0 sends it as an argument.
+/// An order may hold a secret, so it is sent on standard input.
 const FROM_STDIN: &str = "-";
 const MAX_BYTES: u64 = 1 << 20;
 
@@ -49,18 +49,14 @@ pub(crate) enum Order {
         #[serde(flatten)]
         heading: Box<FixDescription>,
     },
-    /// Closes that receipt, or rolls it back. The answer is the [`Outcome`]. 1.0.0 sends only `is_fixed`.
+    /// Closes that receipt, or rolls it back. The answer is the [`Outcome`].
     Close {
         receipt: String,
-        is_fixed: bool,
         outcome: Option<Outcome>,
-        #[serde(default)]
         is_interrupted: bool,
     },
     /// The answer is the names of the plain containers that have finished since that time.
     FinishedContainers(swarm_facts::Timestamp),
-    /// The answer is what the user was shown for the fix in the newest receipt. Only 1.0.0 asks for it.
-    Recall,
 }
 
 impl Order {
@@ -105,14 +101,12 @@ impl Order {
             }
             Self::Close {
                 receipt,
-                is_fixed,
                 outcome,
                 is_interrupted,
             } => {
-                // An error makes `close` roll the receipt back. `is_fixed` without an outcome comes from version 1.0.0.
+                // An error makes `close` roll the receipt back.
                 let outcome_or_failure = match outcome {
                     Some(outcome) => Ok(outcome),
-                    None if is_fixed => Ok(Outcome::Fixed),
                     None if is_interrupted => Err(FixError::Declined),
                     None => Err(failed("it did not help")),
                 };
@@ -125,12 +119,6 @@ impl Order {
             Self::FinishedContainers(since) => Ok(json!(
                 restart::finished_containers(since, executor.context).await?
             )),
-            Self::Recall => {
-                match journal::records(executor.receipts, executor.context.system)?.pop() {
-                    Some((_, newest)) => Ok(json!(newest?.begun.shown)),
-                    None => Ok(json!(journal::ShownChanges::default())),
-                }
-            }
         }
     }
 

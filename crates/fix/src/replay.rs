@@ -43,6 +43,7 @@ pub async fn replay(
         interrupts: interrupts.clone(),
         may_offer_ssh: false,
         further_hosts: Vec::new(),
+        looks: swarm_examine::Looks::default(),
         stack_file: None,
         state_lock: OnceCell::new(),
         unlock_key: OnceCell::new(),

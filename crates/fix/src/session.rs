@@ -67,6 +67,8 @@ pub(super) struct Session<'a> {
     pub(super) may_offer_ssh: bool,
     /// The hosts that the user has agreed to log in to, although the swarm may not list them.
     pub(super) further_hosts: Vec<IpAddr>,
+    /// The further looks that its examinations have taken.
+    pub(super) looks: swarm_examine::Looks,
     pub(super) stack_file: Option<StackFile>,
     /// The lock on the receipts, taken on first use. A host that is not a node needs it only to edit a stack file.
     pub(super) state_lock: OnceCell<StateLock>,

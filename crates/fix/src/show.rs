@@ -252,6 +252,10 @@ pub(crate) fn forecast(console: &Console, forecast: &swarm_forecast::Forecast) {
         for loss in &forecast.losses {
             swarm_report::loss(writer, 2, &loss.to_string(), &loss.commands)?;
         }
+        if let Some(look) = forecast.losses.iter().find_map(|loss| loss.wanted.as_ref()) {
+            let text = format!("To look at {look} first, {}.", look.advice());
+            writer.flow(Indent(2, 4), &[Span::plain(text)])?;
+        }
         for note in &forecast.notes {
             writer.flow(Indent(2, 4), &[Span::plain(note.as_str())])?;
         }

@@ -77,17 +77,11 @@ fn possible_loss_without_container(
         return None;
     }
 
-    let is_node_unexamined = site.host.is_none();
-    let hint = if is_node_unexamined {
-        ". Add --all-nodes to look there"
-    } else {
-        ""
-    };
     let summary = format!(
-        "{name} may have files in an anonymous volume on {}, which a new task would not get{hint}",
+        "{name} may have files in an anonymous volume on {}, which a new task would not get",
         site.name
     );
-    Some(Loss::unknown(LossKind::AnonymousVolume, name, summary))
+    Some(Loss::unknown(LossKind::AnonymousVolume, name, summary).wanting(site.missing_look()))
 }
 
 /// Docker creates an anonymous volume for each `VOLUME` of the image that no mount covers, and for a mount without a source.

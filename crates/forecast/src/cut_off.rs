@@ -210,10 +210,10 @@ fn replaced(
             lost_with_container(containers.find(|own| Some(&own.id) == task.container.as_ref())?)
         }
         None => {
-            let summary = format!(
-                "{event}. It may hold data in memory or outside its volumes. Add --all-nodes to look there"
+            let summary = format!("{event}. It may hold data in memory or outside its volumes");
+            return Some(
+                Loss::unknown(LossKind::ReplacedTask, name, summary).wanting(site.missing_look()),
             );
-            return Some(Loss::unknown(LossKind::ReplacedTask, name, summary));
         }
     };
     Some(Loss::new(

@@ -390,14 +390,10 @@ fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Op
         MountKind::Anonymous => None,
     })?;
 
-    let hint = if site.is_manager() {
-        ""
-    } else {
-        ". With --all-nodes, --fix checks that and pins it"
-    };
+    let wanted = (!site.is_manager()).then_some(swarm_model::Look::Manager);
     let summary = format!(
-        "{} keeps {data} on {}, and may start elsewhere without that data unless it is pinned{hint}",
+        "{} keeps {data} on {}, and may start elsewhere without that data unless it is pinned",
         container.service, site.name
     );
-    Some(Loss::new(LossKind::LocalData, &container.service, summary))
+    Some(Loss::new(LossKind::LocalData, &container.service, summary).wanting(wanted))
 }

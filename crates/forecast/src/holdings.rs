@@ -180,10 +180,10 @@ fn add_stopped_task(
         forecast.add_all(changed_file(name, container.newer_file.as_ref(), &site));
     } else if containers.is_none() {
         let summary = format!(
-            "{name} may have written files outside its volumes on {}, which was not examined. Add --all-nodes to look there",
+            "{name} may have written files outside its volumes on {}, which was not examined",
             site.name
         );
-        forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary));
+        forecast.add(Loss::unknown(LossKind::OwnFiles, name, summary).wanting(site.missing_look()));
     }
 }
 
@@ -287,10 +287,12 @@ fn interrupted_jobs(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> 
     let ctx = outlook.ctx;
     let Some(node) = site.node.filter(|_| ctx.snapshot.tasks.peek().is_some()) else {
         let summary = format!(
-            "if the stop of dockerd has interrupted a job on {}, that job does its work again. Only a manager can tell: add --all-nodes",
+            "if the stop of dockerd has interrupted a job on {}, that job does its work again. Only a manager can tell",
             site.name
         );
-        return vec![Loss::unknown(LossKind::Rerun, &site.name, summary)];
+        return vec![
+            Loss::unknown(LossKind::Rerun, &site.name, summary).wanting(swarm_model::Look::Manager),
+        ];
     };
 
     let is_interrupted = |service: &&Service| {

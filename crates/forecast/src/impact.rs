@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeId, NodeName, Timestamp, only};
-use swarm_model::{CheckContext, FirewallChange, KernelEffect};
+use swarm_model::{CheckContext, FirewallChange, KernelEffect, Look};
 
 /// One effect of an operation. It can be serialized, because one node may make the plan and another decide on it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -201,6 +201,11 @@ impl<'a> Site<'a> {
             host,
             node: Some(node),
         }
+    }
+
+    /// The look that this machine needs, unless it was examined.
+    pub(crate) fn missing_look(&self) -> Option<Look> {
+        self.host.is_none().then(|| Look::Node(self.name.clone()))
     }
 
     /// Whether dockerd was seen to be down, so that a restart stops nothing.

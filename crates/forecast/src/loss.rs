@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use swarm_model::{Finding, Repair};
+use swarm_model::{Finding, Look, Repair};
 
 /// Something that a change loses, or may lose.
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct Loss {
     pub prevention: Option<Prevention>,
     /// The finding that predicts it, if a check does.
     pub finding: Option<Box<Finding>>,
+    /// What would show whether it happens, or how to prevent it.
+    pub wanted: Option<Look>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +114,7 @@ impl Loss {
             commands: Vec::new(),
             prevention: None,
             finding: None,
+            wanted: None,
         }
     }
 
@@ -125,6 +128,13 @@ impl Loss {
     pub(crate) fn avoided_by(self, commands: impl Into<Vec<String>>) -> Self {
         Self {
             commands: commands.into(),
+            ..self
+        }
+    }
+
+    pub(crate) fn wanting(self, look: impl Into<Option<Look>>) -> Self {
+        Self {
+            wanted: look.into(),
             ..self
         }
     }

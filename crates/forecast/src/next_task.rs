@@ -132,10 +132,11 @@ fn bind_source_on_unexamined_node(
     let mount = mounts.find(|mount| mount.kind == "bind" && !is_system_path(&mount.source))?;
 
     let summary = format!(
-        "a new task of {name} starts only if {} still exists on {}. Add --all-nodes to look there",
+        "a new task of {name} starts only if {} still exists on {}, which was not examined",
         mount.source, node.name
     );
-    Some(Loss::unknown(LossKind::Start, name, summary))
+    let wanted = swarm_model::Look::Node(node.name.clone());
+    Some(Loss::unknown(LossKind::Start, name, summary).wanting(wanted))
 }
 
 pub(crate) fn is_system_path(path: &str) -> bool {

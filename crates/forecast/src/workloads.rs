@@ -63,10 +63,11 @@ fn add_direct_losses(
     if let Impact::LimitedRestart(service) = impact
         && outlook.ctx.snapshot.tasks.peek().is_none()
     {
-        let summary = format!(
-            "the restart policy of {service} may keep swarm from replacing its task. With --all-nodes, --fix checks that"
+        let summary =
+            format!("the restart policy of {service} may keep swarm from replacing its task");
+        forecast.add(
+            Loss::unknown(LossKind::Task, service, summary).wanting(swarm_model::Look::Manager),
         );
-        forecast.add(Loss::unknown(LossKind::Task, service, summary));
     }
 
     forecast.add_all(other_image(impact, outlook));

@@ -10,7 +10,7 @@ use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::timeline::Timeline;
 use swarm_diagnosis::why::{Question, explain};
 use swarm_diagnosis::{Examination, show};
-use swarm_examine::scope_for_question;
+use swarm_examine::{Inquiry, Logins, Receipts};
 use swarm_model::CheckContext;
 use swarm_options::{Gate, Moment, Scope};
 use swarm_report::{Format as _, Human, Page};
@@ -28,27 +28,26 @@ type Answer = Result<String, ExpectedError>;
 pub(super) struct Answers {
     scope: Scope,
     policy: Policy,
+    receipts: Receipts,
     /// The examination of the bundles that the command line names. `None` for a live swarm, which each call examines again.
     recorded: Option<Arc<Examination>>,
 }
 
 impl Answers {
-    pub(super) async fn new(scope: &Scope) -> Result<Self, ExpectedError> {
+    pub(super) async fn new(scope: &Scope, receipts: Receipts) -> Result<Self, ExpectedError> {
         let gate = Gate {
             config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into),
             ..Gate::default()
         };
         let policy = Policy::of(&gate, &[])?;
-        let mut scope = Scope {
-            source: swarm_examine::masking_listed(&scope.source, &policy),
-            ..scope.clone()
-        };
+        let mut scope = scope.clone();
         // The collectors may contact only the swarm, and the hosts that its services name.
         scope.source.swarm_only = true;
 
         let mut answers = Self {
             scope,
             policy,
+            receipts,
             recorded: None,
         };
         if !answers.scope.bundle.is_empty() {
@@ -74,14 +73,23 @@ impl Answers {
             .policy
             .clone()
             .for_question(interest.unwrap_or_default());
-        let scope = match question {
-            Some(question) => scope_for_question(&self.scope, question),
-            None => self.scope.clone(),
+        // A question about one URL or one service is not about the other sites.
+        let policy = if question.is_none() {
+            policy.with_sites(false)
+        } else {
+            policy
         };
-        let save_to = None;
-        swarm_examine::examination_by(&scope, save_to, &policy)
-            .await
-            .map(Arc::new)
+
+        let mut inquiry = Inquiry {
+            keeps_node_facts: true,
+            logins: Logins::IfConfigured,
+            receipts: Some(self.receipts.clone()),
+            ..Inquiry::of(self.scope.clone())
+        };
+        if let Some(question) = question {
+            inquiry = inquiry.about(question);
+        }
+        Ok(Arc::new(inquiry.examine(&policy).await?.examination))
     }
 
     pub(super) async fn answer(&self, call: Call) -> Answer {

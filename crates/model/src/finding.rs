@@ -88,8 +88,6 @@ pub struct Finding {
     pub(crate) sentence: sentence::Sentence,
     /// Whether its texts may have values of any length, and so are cut once they are masked.
     pub(crate) has_long_values: bool,
-    /// What the library has put into `summary`, which tells whether a program has changed that.
-    own_summary: String,
     /// Whether the cause of the subject's failure was searched for.
     #[doc(hidden)]
     pub is_searched: bool,
@@ -137,9 +135,8 @@ pub struct Finding {
     pub grounds: Option<crate::EvidenceKind>,
     /// Names something unknown that may be the real root cause, and how to find out.
     pub unsettled: Option<String>,
-    /// The nodes that hold settings which may be the cause, and were not examined.
-    #[doc(hidden)]
-    pub unread_on: Vec<NodeName>,
+    /// What would show more about its cause.
+    pub wanted: Vec<crate::Look>,
     /// Differences and changes that may be the cause, and that no second fact confirms.
     pub leads: Vec<String>,
     /// The nearby parts that were seen to work, if the cause of the failure is unknown.

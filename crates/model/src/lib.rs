@@ -31,7 +31,7 @@ mod firewall_change;
 mod index;
 mod kernel_effect;
 mod listed;
-mod released;
+mod look;
 mod steps;
 mod target;
 mod thresholds;
@@ -74,7 +74,8 @@ pub use index::Index;
 pub use kernel_effect::KernelEffect;
 pub use links::overlay_echo::OverlayEcho;
 pub use links::table::{Path, paths};
-pub use remedies::fit::fit_remedies;
+pub use look::{Look, Wanted};
+pub use remedies::fit::with_fitted_remedy;
 pub use remedy::Remedy;
 pub use service_change::{ServiceChange, UpdateOption};
 pub use steps::{
@@ -86,10 +87,3 @@ pub use swarm_catalogue::{Risk, Severity, shell_quote};
 pub use swarm_facts::JsonRepair;
 pub use target::Target;
 pub use thresholds::Thresholds;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{
-    CausalLinks as Role, CheckContext as View, CheckResult as Judged, EvidenceKind as Grounds,
-    ExplanationDepth as Depth,
-};

@@ -2,10 +2,10 @@
 
 use crate::service_value::ServiceValue;
 use crate::steps::Instruction;
-use crate::{Evidence, Finding, Findings, ServiceChange, Step};
+use crate::{Evidence, Finding, ServiceChange, Step};
+use swarm_facts::Snapshot;
 use swarm_facts::hidden::Withheld;
 use swarm_facts::service::Service;
-use swarm_facts::{GapReason, Snapshot};
 
 /// The most characters of a text with long values.
 const MAX_TEXT_CHARS: usize = 400;
@@ -57,20 +57,6 @@ impl Finding {
         }
         for step in &mut remedy.steps {
             withhold_in_step(step, withheld, snapshot);
-        }
-    }
-}
-
-impl Findings<'_> {
-    /// Takes the withheld words out of the reasons why the check could not decide.
-    pub fn withhold_in_gaps(&mut self, withheld: &Withheld) {
-        for (_, gap) in &mut self.unknown {
-            if let GapReason::Undecidable { what }
-            | GapReason::Starting { what }
-            | GapReason::Malformed { what, .. } = &mut gap.why
-            {
-                *what = withheld.mask(what);
-            }
         }
     }
 }

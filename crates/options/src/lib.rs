@@ -49,14 +49,10 @@ pub use relay::Relay;
 pub use run::{Chosen, Run};
 pub use serve::Serve;
 pub use show::{Scope, SheetFormat, Show};
-pub use source::{App, Source};
+pub use source::{App, Sites, Source};
 pub use timeline::Timeline;
 pub use values::duration;
 pub use why::{WhyArgs, WhyCommand, WhyOutput};
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::WhyArgs as Why;
 
 /// The path of the configuration file, unless another one is named.
 pub const CONFIGURATION: &str = "/etc/swarm-doctor.toml";

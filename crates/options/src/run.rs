@@ -60,9 +60,9 @@ pub struct Run {
         hide_short_help = true
     )]
     pub save: Option<PathBuf>,
-    /// Also request the start page of each site
+    /// Fail unless each site can be requested
     ///
-    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    /// Sites are requested anyway. This also waits for a slow one at once, and overrides `requests = false` and a choice of checks.
     #[arg(long, conflicts_with = "bundle", help_heading = "Source options")]
     pub sites: bool,
     /// How the report is written.

@@ -23,12 +23,14 @@ pub struct Serve {
         help_heading = "Server options"
     )]
     pub address: std::net::SocketAddr,
-    /// Maximum age of a report before the checks run again
+    /// Pause between two examinations
+    ///
+    /// A result that is older than three times this is answered with 503.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = values::duration, help_heading = "Server options")]
     pub fresh: Duration,
-    /// Also request the start page of each site
+    /// Fail unless each site can be requested
     ///
-    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    /// Sites are requested anyway. This also waits for a slow one at once, and overrides `requests = false` and a choice of checks.
     #[arg(long, help_heading = "Source options")]
     pub sites: bool,
     /// Where changes are sent.

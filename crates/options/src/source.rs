@@ -86,8 +86,8 @@ pub struct Source {
     #[arg(long = "request-listed", value_name = "URL", hide = true)]
     pub listed_urls: Vec<swarm_facts::connection::request::Url>,
     /// Have each node request the sites that it finds
-    #[arg(long, hide = true)]
-    pub request_sites: bool,
+    #[arg(long, value_name = "HOW", hide = true)]
+    pub request_sites: Option<Sites>,
     /// A URL whose secret parts are taken out of logs
     #[arg(long = "mask-url", value_name = "URL", hide = true)]
     pub masked_urls: Vec<swarm_facts::connection::request::Url>,
@@ -100,6 +100,8 @@ pub struct Source {
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     pub focus: Option<String>,
 }
+
+pub use swarm_facts::connection::request::Sites;
 
 impl Default for Source {
     /// This host, as without options.
@@ -117,7 +119,7 @@ impl Default for Source {
             request: None,
             request_at: None,
             listed_urls: Vec::new(),
-            request_sites: false,
+            request_sites: None,
             masked_urls: Vec::new(),
             swarm_only: false,
             focus: None,

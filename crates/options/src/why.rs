@@ -23,9 +23,9 @@ pub struct WhyArgs {
     /// Run it after `docker stack deploy`. It exits with 0 once the new version runs, with 1 if it has failed, and with 3 if the time is over.
     #[arg(long, value_name = "DURATION", value_parser = super::values::duration, requires = "subject", conflicts_with_all = ["target", "bundle", "save"])]
     pub wait: Option<std::time::Duration>,
-    /// With --wait, also request the start page of each site
+    /// With --wait, fail unless each site can be requested
     ///
-    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    /// Sites are requested anyway. This also waits for a slow one at once, and overrides `requests = false`.
     #[arg(long, requires = "wait")]
     pub sites: bool,
     /// What is examined.

@@ -157,7 +157,7 @@ fn write_healthy(
         peers::write(writer, &diagnosis.header, page.verbose)?;
     }
 
-    summary::suggest_all_nodes(writer, diagnosis)?;
+    summary::write_open_look(writer, diagnosis)?;
     ignored::write(writer, diagnosis, page.verbose)?;
     summary::write_remaining_steps(writer, diagnosis)
 }
@@ -183,7 +183,7 @@ fn write_quiet(
         }
     }
 
-    summary::suggest_all_nodes(writer, diagnosis)?;
+    summary::write_open_look(writer, diagnosis)?;
     let first_problem = groups.first().filter(|group| group.is_problem());
     match first_problem.and_then(|group| group.first.finding.remedy.as_ref()) {
         Some(remedy) => summary::write_first_step(writer, remedy, diagnosis, page)?,

@@ -15,7 +15,6 @@ mod human;
 mod machine;
 mod markdown;
 mod parts;
-mod progress;
 mod steps;
 
 use std::io::{self, Write};
@@ -41,7 +40,6 @@ pub use machine::junit::Junit;
 pub use machine::nagios::Nagios;
 pub use machine::prometheus::Prometheus;
 pub use markdown::Markdown;
-pub use progress::Progress;
 #[doc(hidden)]
 pub use steps::{loss, losses, risk_label, risk_line, steps};
 pub use swarm_terminal::Terminal;

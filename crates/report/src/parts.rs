@@ -7,6 +7,7 @@ pub(crate) mod headline;
 pub(crate) mod incomplete;
 pub(crate) mod leads;
 pub(crate) mod names;
+pub(crate) mod open_looks;
 pub(crate) mod remedy;
 pub(crate) mod tally;
 pub(crate) mod verdicts;

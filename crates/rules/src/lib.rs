@@ -39,9 +39,5 @@ pub use rule::Rule;
 pub use rule_error::RuleError;
 pub use schema::facts_schema;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::RuleError as Fault;
-
 /// A commented rule for users to start from.
 pub const TEMPLATE: &str = include_str!("template.toml");

@@ -7,6 +7,7 @@
 mod console;
 pub mod error;
 pub mod exit;
+mod progress;
 pub mod spelling;
 pub mod text;
 pub mod toml_place;
@@ -17,6 +18,7 @@ use std::env;
 use std::io::{self, IsTerminal};
 
 pub use console::{Console, MessageKind, Stream};
+pub use progress::Progress;
 pub use text::Printable;
 
 /// When to use colour.

@@ -11,9 +11,9 @@ use swarm_diagnosis::diagnose;
 use swarm_diagnosis::judge::{Diagnosis, ExaminedHost};
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::explain;
-use swarm_examine::fleet::{Gathered, Missing};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::connection::request::{Reply, SiteRequests};
+use swarm_facts::other_nodes::{Missing, OtherNodes};
 use swarm_facts::{Fact, FactGroup, GapReason};
 use swarm_notify::Notifier;
 use swarm_support::{Scenario, fixtures, folder_bundle, hide};
@@ -139,12 +139,15 @@ async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
             origin: "ssh".into(),
             why,
         }];
-        let gathered = Gathered {
-            members: members.iter().copied().cloned().collect(),
+        let mut members = Vec::from_iter(members.iter().copied().cloned());
+        let tried = OtherNodes {
+            are_all_asked: true,
+            examined: members.len(),
             missing,
-            reach: Vec::new(),
         };
-        swarm_examine::all_nodes(gathered, &Policy::default()).unwrap()
+        let host = &mut members[0].snapshot.hosts[0];
+        host.other_nodes = host.info.clone().map(|_| tried);
+        swarm_examine::diagnose_hosts(members, &Policy::default()).unwrap()
     };
     let [node1, node2] = ["three-managers/node1", "three-managers/node2"]
         .map(|path| ExaminedHost::of(healthy(path)));

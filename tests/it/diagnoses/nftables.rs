@@ -213,5 +213,5 @@ fn a_vip_that_could_not_be_tried_is_listed_and_fails_nothing() {
     let untried = shown.split_once("Not tried:").unwrap().1;
     assert!(untried.contains("the VIP of guarded"), "{shown}");
     assert!(!untried.contains("the VIP of web"), "{shown}");
-    assert_eq!(diagnosis.outcome(), Outcome::Healthy);
+    assert_eq!(diagnosis.outcome(), Outcome::NoFaultFound);
 }

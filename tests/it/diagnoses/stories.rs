@@ -8,7 +8,7 @@ use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_facts::connection::{Client, Dependency, Origin};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot, TaskState};
-use swarm_model::remedies::after_all_nodes::replace_hint;
+use swarm_model::remedies::after_all_nodes::without_hint;
 use swarm_model::{Finding, Severity};
 use swarm_support::{fixtures, scenario};
 
@@ -279,7 +279,9 @@ fn a_run_on_all_nodes_does_not_recommend_itself() {
     );
     for unreached in [vec![], vec!["node1".into()]] {
         let mut finding = finding.clone();
-        replace_hint(&mut finding, &unreached);
+        finding.remedy = finding
+            .remedy
+            .map(|remedy| without_hint(remedy, &finding.on_nodes, &unreached));
         assert!(!said(&finding).contains("run --all-nodes"));
         assert_eq!(
             said(&finding).contains("log in to node1"),

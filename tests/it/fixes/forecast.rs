@@ -9,7 +9,7 @@ use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer, TaskC
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
-use swarm_forecast::printed::{forecast_steps, review_remedies, step_indexes_by_alternative};
+use swarm_forecast::printed::{forecast_steps, reviewed, step_indexes_by_alternative};
 use swarm_forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_model::{CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
@@ -384,12 +384,13 @@ fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagno
     let finding = &mut diagnosis.findings[0].finding;
     let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, "update it", None)
         .with_commands([Command::parse(command.to_owned())]);
-    finding.remedy = Some(Remedy::new("Update it", "", vec![step]));
-    review_remedies(
-        std::slice::from_mut(finding),
+    let remedy = Remedy::new("Update it", "", vec![step]);
+    finding.remedy = Some(reviewed(
+        remedy,
+        &finding.check,
         &CheckContext::new(snapshot),
         &BUILT_IN,
-    );
+    ));
     diagnosis
 }
 

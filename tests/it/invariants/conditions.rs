@@ -140,19 +140,6 @@ fn few_edges_are_written_by_hand() {
 }
 
 #[test]
-fn a_guess_is_shown_once() {
-    let mut finding = finding("network/gossip-port-blocked", Subject::Cluster);
-    finding.summary = "7946/tcp is blocked".into();
-    finding.suspect("the firewall of node1 is the first suspect".into());
-    finding.reveal_suspicion();
-    finding.reveal_suspicion();
-    assert_eq!(
-        finding.summary,
-        "7946/tcp is blocked; the firewall of node1 is the first suspect"
-    );
-}
-
-#[test]
 fn each_condition_that_a_row_names_exists() {
     let rows = swarm_catalogue::ErrorSource::ALL
         .iter()

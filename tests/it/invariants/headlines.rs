@@ -69,14 +69,3 @@ fn clauses_reach_the_summary_only_when_it_is_written() {
     finding.write_summary();
     assert_eq!(finding.summary, "web fails; db is down");
 }
-
-#[test]
-fn a_summary_that_a_program_has_set_is_the_one_that_counts() {
-    let diagnosis = swarm_support::sample::rich();
-    let mut finding = diagnosis.findings[0].finding.clone();
-    finding.summary = "other words".to_owned();
-    assert_eq!(finding.wording().text(), "other words");
-    finding.suspect("and more".to_owned()).reveal_suspicion();
-    assert_eq!(finding.summary, "other words; and more");
-    assert_eq!(finding.wording().text(), finding.summary);
-}

@@ -7,6 +7,7 @@ mod contract;
 mod headlines;
 mod imports;
 mod laws;
+mod looks;
 mod no_engine;
 mod scenarios;
 mod vitals;

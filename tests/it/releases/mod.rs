@@ -2,8 +2,6 @@
 //! `fixtures/releases/`; what needs an engine is in `tests/live/one_manager`.
 
 mod formats;
-mod library;
-mod programs;
 
 use clap::CommandFactory as _;
 use std::path::Path;

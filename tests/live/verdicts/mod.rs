@@ -389,7 +389,7 @@ fn collected(machine: &Machine) -> Ruleset {
             request: None,
             request_at: None,
             listed_urls: Vec::new(),
-            sites: false,
+            sites: None,
             masked_urls: Vec::new(),
             swarm_only: false,
             focus: None,

@@ -22,7 +22,7 @@ struct Group {
 /// Its text, the answers that it counts, and whether one of them fails the bench.
 type Row = (&'static str, fn(&Answers) -> bool, bool);
 
-const GROUPS: [Group; 6] = [
+const GROUPS: [Group; 7] = [
     Group {
         title: "curl fails",
         has: |trial| trial.outcome == Outcome::Broken,
@@ -56,6 +56,14 @@ const GROUPS: [Group; 6] = [
         ],
     },
     Group {
+        title: "curl fails at the start page",
+        has: |trial| trial.outcome == Outcome::Broken && trial.start_page_symptom.is_some(),
+        rows: &[
+            ("run exits with 0", |answers| answers.run.exit == 0, false),
+            ("run exits with 3", |answers| answers.run.exit == 3, false),
+        ],
+    },
+    Group {
         title: "curl fails at a port, route or connection",
         has: |trial| {
             let kind = trial.change.as_ref().map(|change| change.kind);
@@ -76,6 +84,7 @@ const GROUPS: [Group; 6] = [
         has: |trial| trial.outcome == Outcome::Healthy,
         rows: &[
             ("run exits with 1", |answers| answers.run.exit == 1, true),
+            ("run exits with 3", |answers| answers.run.exit == 3, false),
             (
                 "why URL exits with 1",
                 |answers| answers.url.exit == 1,

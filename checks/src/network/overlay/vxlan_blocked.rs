@@ -9,8 +9,8 @@ use swarm_model::links::overlay_echo::{
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Finding, Findings, Flow, Headline,
-    Remedy, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Headline, Remedy,
+    Step, Subject, Target,
 };
 
 check! {
@@ -307,11 +307,9 @@ impl Blockage<'_> {
 
         let mut remedy = open_port(here.clone(), port, Direction::In, host);
         remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
-        let text = "examine the other nodes over ssh, or run swarm-doctor on each. If it finds nothing there, check the network between them";
-        let examine = ["sudo swarm-doctor run --all-nodes".to_owned()];
         remedy
             .steps
-            .insert(0, Step::manual(host, Effect::Reads, text, examine));
+            .insert(0, step!("shared/examine-other-nodes", host));
 
         out.report(Subject::Node(here), summary, evidence)
             .between(nodes.iter().cloned())

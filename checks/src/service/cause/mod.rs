@@ -30,7 +30,7 @@ pub(super) use lines::{known_cause, remedy_for, without_time};
 pub use overload::find_overload;
 pub(super) use quoted_setting::port_setting;
 pub(super) use relayed::Relayed;
-pub use remaining::explain_remaining;
+pub use remaining::with_cause;
 pub use route::{explain_missing_route, scaled_down};
 
 use swarm_model::paths::RunningWorkload;

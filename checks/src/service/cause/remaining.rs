@@ -8,19 +8,19 @@ use swarm_model::{CheckContext, Clause, ExplanationDepth, Finding, Severity, Sub
 const MAX_WORKING_PARTS: usize = 4;
 
 /// Adds the cause, or else some leads, to a finding about a service.
-pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
+pub fn with_cause(mut finding: Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> Finding {
     let Subject::Service(name) = finding.subject.clone() else {
-        return;
+        return finding;
     };
     if finding.severity == Severity::Info {
-        return;
+        return finding;
     }
 
-    let server_update = changes::describe_server_update(finding, vitals, ctx);
+    let server_update = changes::describe_server_update(&finding, vitals, ctx);
     finding.add_clauses(server_update);
     if finding.depth < ExplanationDepth::Setting
         && !finding.is_searched
-        && let Some(failure) = Failure::behind(finding, &name, ctx)
+        && let Some(failure) = Failure::behind(&finding, &name, ctx)
     {
         let mut cause = failure.find_cause(ctx);
         // The check may have named a change or a server already.
@@ -28,7 +28,7 @@ pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckCont
             .clauses
             .retain(|clause| !finding.clauses().contains(clause));
         if cause.is_reason || failure.ended().is_some() {
-            cause.write(finding, failure.depth);
+            cause.write(&mut finding, failure.depth);
         }
     }
     finding.named_update = finding.clauses().iter().find_map(|clause| match clause {
@@ -38,7 +38,7 @@ pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckCont
 
     match finding.depth {
         ExplanationDepth::Symptom => {
-            finding.leads = find_leads(&name, Some(finding), ctx);
+            finding.leads = find_leads(&name, Some(&finding), ctx);
             finding.working = list_working_parts(&name, vitals);
         }
         ExplanationDepth::Meaning => {
@@ -46,6 +46,7 @@ pub fn explain_remaining(finding: &mut Finding, vitals: &Vitals, ctx: &CheckCont
         }
         ExplanationDepth::Setting => {}
     }
+    finding
 }
 
 /// Describes the ports and connections of the service that do work.

@@ -36,6 +36,8 @@ pub(crate) async fn collect_engine_process(session: &Session) -> Vec<Artifact> {
     let origin = format!("/proc and {endpoint}");
     session
         .collect_in::<artifact::EngineProcess>(Scope::Processes, &origin, move || {
+            // Without the list of processes, dockerd would seem to be dead.
+            std::fs::read_dir("/proc").map_err(|error| crate::io_gap(&error, "list /proc"))?;
             Ok(read_engine_process(&endpoint))
         })
         .await

@@ -30,10 +30,6 @@ use swarm_model::conditions::{CausalLinks, Layer};
 use swarm_model::{Condition, Effect, Meta, Severity};
 use swarm_terminal::error::ExpectedError;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::ExplainedError as Answer;
-
 /// The most different messages that are looked up.
 const MAX_MESSAGES: usize = 400;
 /// A message that is harmless now and then stops being routine when it occurs this often.

@@ -1,30 +1,23 @@
 //! Findings that come from outside the facts, such as from the receipts of this host.
 
-use super::conclude::{override_severity, verdict};
+use super::stages::verdict;
 use super::{Cause, Diagnosis, Ignored};
 use crate::policy::Policy;
-use std::time::Duration;
 use swarm_model::Findings;
 
 impl Diagnosis {
     /// Puts these findings first among those of their severity, unless the policy excludes their check by name or ignores them.
-    pub fn add_first(&mut self, mut out: Findings<'_>, policy: &Policy) {
+    #[must_use]
+    pub fn with_first(mut self, out: Findings<'_>, policy: &Policy) -> Self {
         if out.found.is_empty() || policy.selection.excludes(out.meta) {
-            return;
+            return self;
         }
-        override_severity(&mut out, policy);
-
+        let found = Vec::from_iter(out.found.into_iter().map(|finding| policy.weigh(finding)));
         // No check is called complete here, because that only matters for the notes, which are dropped.
-        let (excuses, _notes) = policy.ignore_reason(&out.found, self.header.taken, |_| false);
-        let is_counted: Vec<bool> = excuses.iter().map(Option::is_none).collect();
-        self.verdicts.push(verdict(
-            &out,
-            out.found.iter().zip(&is_counted),
-            Duration::ZERO,
-        ));
+        let (excuses, _notes) = policy.ignore_reason(&found, self.header.taken, |_| false);
 
         // Each finding is inserted at the front of its severity, so going backwards keeps their order.
-        for (mut finding, excuse) in out.found.into_iter().zip(excuses).rev() {
+        for (mut finding, excuse) in found.into_iter().zip(excuses).rev() {
             finding.write_summary();
             match excuse {
                 Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
@@ -32,15 +25,20 @@ impl Diagnosis {
                     let position = self
                         .findings
                         .partition_point(|cause| cause.severity() > finding.severity);
+                    let consequences = Vec::new();
                     self.findings.insert(
                         position,
                         Cause {
                             finding,
-                            consequences: Vec::new(),
+                            consequences,
                         },
                     );
                 }
             }
         }
+        let counting = Vec::from_iter(self.all_findings());
+        let verdict = verdict(out.meta, out.unknown, &counting, &self.ignored);
+        self.verdicts.push(verdict);
+        self
     }
 }

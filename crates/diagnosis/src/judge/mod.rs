@@ -1,8 +1,6 @@
 //! Runs the checks on a snapshot, and turns their findings into a diagnosis.
 
 mod added;
-mod by_vitals;
-mod conclude;
 mod config_drift;
 mod examined_host;
 mod gather;
@@ -10,7 +8,6 @@ mod header;
 mod host_notes;
 mod map;
 mod mounted_secrets;
-mod open_questions;
 mod outcome;
 mod output;
 mod particulars;
@@ -18,43 +15,35 @@ mod profile;
 mod result;
 mod runner;
 mod scattered;
-mod selected;
 mod service_map;
 mod shared;
 mod sighting;
-mod sites;
+mod stages;
 mod swarm;
-mod too_early;
-mod unread;
-mod upgrades;
 
 use crate::policy::Policy;
-use conclude::conclude;
 use map::HostMeasurements;
 use runner::run_all;
+use stages::Case;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Manifest;
 use swarm_model::{Check, CheckContext};
 
 pub use crate::policy::Extent;
-pub(crate) use conclude::LIMITS_OF_API;
 pub use examined_host::ExaminedHost;
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, MapNode, Role};
 pub use mounted_secrets::MountedSecrets;
-pub use open_questions::{NO_SWARM, NOT_SEEN};
 pub use outcome::Outcome;
 pub use output::ApplicationOutput;
 pub use profile::{HostSummary, names};
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
 pub use service_map::{Branch, MappedService, ServiceMap};
 pub use sighting::{Requested, Sighting};
+pub(crate) use stages::LIMITS_OF_API;
+pub use stages::{NO_SWARM, NOT_SEEN};
 pub use swarm::{judge_each, judge_swarm};
 pub use swarm_model::conditions::Cause;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{ExaminedHost as Member, MapNode as Spot, MappedService as Mapped};
 
 /// Runs the checks that the policy selects, and those that may find their causes.
 pub fn run_checks<'a>(
@@ -87,15 +76,13 @@ pub fn run_checks<'a>(
     };
 
     let results = run_all(&checks, &ctx);
-    let diagnosis = conclude(
-        results,
-        measured,
-        &ctx,
-        header,
-        Map::of(snapshot, paths),
+    let case = Case {
+        ctx: &ctx,
+        header: &header,
         manifest,
         policy,
-    );
+    };
+    let diagnosis = case.conclude(results, measured, Map::of(snapshot, paths));
 
     // Freeing the index of thousands of tasks is slow, so leave that to another thread.
     let index = ctx.index;

@@ -4,7 +4,7 @@ use super::{Diagnosis, Status, Verdict};
 use crate::policy::{Extent, Topic};
 use swarm_facts::{GapReason, Vantage};
 use swarm_model::Severity;
-use swarm_model::vitals::{Health, Vital};
+use swarm_model::vitals::{Component, Health, Vital};
 use swarm_terminal::exit::{ExitCode, FailOn};
 
 /// How a run ends, from the worst to the best.
@@ -74,15 +74,19 @@ impl Diagnosis {
             self.header.vantage,
             Vantage::Node | Vantage::Ssh | Vantage::Container
         );
-        let has_broken_vital = self
-            .vitals
-            .iter()
-            .any(|vital| vital.health == Health::Broken);
+        let is_unproven = |vital: &Vital| match vital.part {
+            Component::Dependency(_) | Component::Route(_) | Component::Site(_)
+                if !vital.is_unused =>
+            {
+                vital.health != Health::Holds
+            }
+            _ => vital.health == Health::Broken,
+        };
         self.extent == Extent::Whole
             && sees_host
             && !self.header.is_idle_worker
             && self.count(Status::Healthy) > 0
-            && !has_broken_vital
+            && !self.vitals.iter().any(is_unproven)
     }
 
     /// The exit code for this diagnosis.
@@ -93,7 +97,13 @@ impl Diagnosis {
             .iter()
             .any(|verdict| verdict.check == super::NO_SWARM);
 
-        match (self.outcome().exit_code(), fail_on) {
+        // A topic can be asked before a join, but the health of a swarm cannot.
+        let code = match self.outcome() {
+            Outcome::OutsideSwarm if self.extent == Extent::Whole => ExitCode::Unknown,
+            outcome => outcome.exit_code(),
+        };
+
+        match (code, fail_on) {
             (_, FailOn::Never) => ExitCode::Healthy,
             (_, FailOn::Warning) if has_warning => ExitCode::Warnings,
             // `--allow-unknown` does not excuse a missing swarm that the user has required.

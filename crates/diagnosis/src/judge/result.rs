@@ -7,7 +7,7 @@ use std::time::Duration;
 use swarm_facts::{FactGroup, Gap, GapReason};
 use swarm_model::conditions::{Cause, Observation};
 use swarm_model::vitals::{Component, Vital, Vitals};
-use swarm_model::{Finding, Severity, Step, Str, Subject};
+use swarm_model::{Finding, Severity, Step, Str, Subject, Wanted};
 
 /// The id under which reports list the nodes that were to be examined and were not.
 pub const NOT_EXAMINED: &str = "swarm/node-not-examined";
@@ -35,6 +35,8 @@ pub struct Diagnosis {
     pub vitals: Vitals,
     /// The verdict of each check, in the order of the checks.
     pub verdicts: Vec<Verdict>,
+    /// The looks that the run has not taken, the most promising first.
+    pub wanted: Vec<Wanted>,
     /// The findings that the configuration or a baseline ignores.
     pub ignored: Vec<Ignored>,
     /// Remarks on the run itself: what was left out, which ignores have no effect, what is unusual about nodes
@@ -151,6 +153,11 @@ impl Diagnosis {
         verdicts.flat_map(Verdict::open)
     }
 
+    /// The looks at which a finding or a doubt points.
+    pub fn leads(&self) -> impl Iterator<Item = &Wanted> {
+        self.wanted.iter().filter(|wanted| wanted.check.is_some())
+    }
+
     /// How to see the nodes that this run has not examined. `--all-nodes` is no help if that was already tried.
     pub fn hint_for_other_nodes(&self) -> &'static str {
         let has_tried_other_nodes = self
@@ -160,7 +167,7 @@ impl Diagnosis {
         if has_tried_other_nodes {
             "run swarm-doctor on the node itself"
         } else {
-            "add --all-nodes"
+            swarm_model::Look::AllNodes.advice()
         }
     }
 

@@ -29,7 +29,7 @@ fn note(mut paths_by_cause: Vec<usize>) -> Option<String> {
         .filter(|percent| *percent < MIN_EXPLAINED_PERCENT)?;
     Some(format!(
         "no {FEW_CAUSES} causes explain more than {percent} % of the broken paths: look at what the nodes share, such as a switch \
-         or a security group; `swarm-doctor matrix --all-nodes` shows each path"
+         or a security group; `swarm-doctor matrix` shows each path"
     ))
 }
 

@@ -5,12 +5,12 @@
 //! Hosts are judged while others are read. Afterwards only the facts stay that the checks of the swarm read, so that memory does
 //! not limit how many nodes there are.
 
-use super::conclude::conclude;
 use super::gather::Gathered;
 use super::map::{HostMeasurements, PathsTo, observe_host};
 use super::output::WITH_OUTPUT;
 use super::runner::run_check;
 use super::scattered::note_scattered_causes;
+use super::stages::Case;
 use super::{Diagnosis, Header, Map, header};
 use super::{ExaminedHost, HostSummary};
 use crate::policy::Policy;
@@ -24,7 +24,7 @@ use swarm_facts::log::Level;
 use swarm_facts::{Fact, FactGroup, Gap, Host, NodeName, Snapshot, Source};
 use swarm_model::engine_history::is_history;
 use swarm_model::links::gossip::gossip_members;
-use swarm_model::{Check, CheckContext, Confidence, Finding, Findings, Severity, Subject};
+use swarm_model::{Check, CheckContext, Confidence, Finding, Findings, Look, Severity, Subject};
 
 /// What the head of the report and the remedies read of a host, besides what the checks of the swarm need.
 const ALWAYS_KEPT: [FactGroup; 8] = [
@@ -141,6 +141,7 @@ struct CheckResults<'a> {
     /// Each finding with the index of its host.
     found: Vec<(usize, Finding)>,
     unknown: Vec<(Subject, Gap)>,
+    wanted: Vec<Look>,
     /// Whether any host passed. If so, hosts to which the check does not apply no longer keep it from passing.
     has_any_host_passed: bool,
     took: Duration,
@@ -171,6 +172,7 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
             check: *check,
             found: Vec::new(),
             unknown: Vec::new(),
+            wanted: Vec::new(),
             has_any_host_passed: false,
             took: Duration::ZERO,
         };
@@ -356,7 +358,13 @@ impl<'a, 'p> SwarmJudge<'a, 'p> {
         };
         let map = Map::of(&snapshot, paths);
         let ctx = build_context(&snapshot, &self.gathered, self.policy);
-        let mut diagnosis = conclude(results, measured, &ctx, header, map, &manifest, self.policy);
+        let case = Case {
+            ctx: &ctx,
+            header: &header,
+            manifest: &manifest,
+            policy: self.policy,
+        };
+        let mut diagnosis = case.conclude(results, measured, map);
         diagnosis.notes.splice(0..0, notes.clone());
         diagnosis
             .notes
@@ -458,6 +466,7 @@ struct FindingRank {
 impl<'a> CheckResults<'a> {
     fn add(&mut self, host_index: usize, out: Findings<'_>, took: Duration) {
         self.took += took;
+        self.wanted.extend(out.wanted);
         let has_passed = out.found.is_empty() && out.unknown.is_empty();
         if has_passed && !self.has_any_host_passed {
             // From now on, only the gaps count that leave the check incomplete, not those that say "does not apply here".
@@ -502,6 +511,7 @@ impl<'a> CheckResults<'a> {
             }
         }
         merged.unknown = self.unknown;
+        merged.wanted = self.wanted;
         (merged, self.took)
     }
 }

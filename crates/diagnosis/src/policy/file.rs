@@ -31,6 +31,8 @@ pub(super) struct File {
     pub(super) fail_on: Option<FailOn>,
     pub(super) allow_unknown: bool,
     pub(super) urls: Vec<Url>,
+    pub(super) requests: Option<bool>,
+    pub(super) ssh: Option<bool>,
     /// A notice for each check that the file names by an old id.
     pub(super) notices: BTreeSet<String>,
 }
@@ -47,6 +49,8 @@ struct RawFile {
     threshold: BTreeMap<Spanned<String>, Spanned<String>>,
     ignore: Vec<Spanned<RawIgnore>>,
     urls: Vec<Spanned<String>>,
+    requests: Option<bool>,
+    ssh: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -101,6 +105,8 @@ impl File {
         let mut file = Self {
             allow_unknown: raw.allow_unknown,
             baseline: raw.baseline,
+            requests: raw.requests,
+            ssh: raw.ssh,
             ..Self::default()
         };
         if let Some(value) = raw.fail_on {

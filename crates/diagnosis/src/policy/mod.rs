@@ -14,8 +14,9 @@ use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_facts::Timestamp;
+use swarm_model::vitals::Channel;
 use swarm_model::{Finding, Interest, Severity, Thresholds};
-use swarm_options::Gate;
+use swarm_options::{Gate, Sites};
 use swarm_rules::Catalogue;
 use swarm_rules::check_id::{self, Resolved};
 use swarm_terminal::error::{ExpectedError, notice};
@@ -27,10 +28,6 @@ pub use ignore::Ignore;
 pub use init::init;
 pub use selection::{Extent, Selection};
 pub use topic::Topic;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::IgnoreReason as Excuse;
 
 /// The policy of a run.
 #[derive(Clone, Debug, Default)]
@@ -53,8 +50,14 @@ pub struct Policy {
     pub allow_unknown: bool,
     /// The URLs that a live run requests.
     pub urls: Vec<swarm_facts::connection::request::Url>,
-    /// Whether it also requests each site that a proxy has a route for.
-    pub sites: bool,
+    /// All URLs of the configuration, also if this run requests none. Earlier requests may have left their secret parts in logs.
+    pub masked_urls: Vec<swarm_facts::connection::request::Url>,
+    /// How it requests the sites that the swarm serves, if it does.
+    pub sites: Option<Sites>,
+    /// Whether the configuration forbids requests that nobody has asked for.
+    pub forbids_requests: bool,
+    /// Whether a run may log in to a node at which a finding points. `None` leaves that to a question at a terminal.
+    pub allows_ssh: Option<bool>,
     /// What a question asks about.
     pub interest: Interest,
     /// Notices about checks that the user named by an old id.
@@ -127,7 +130,11 @@ impl Policy {
 
         // A user who names checks does not ask for the file's URLs. Exclusions, such as `!host`, name none.
         let names_checks = chosen.iter().any(|check| !check.starts_with('!'));
-        let urls = if names_checks { Vec::new() } else { file.urls };
+        let urls = if names_checks {
+            Vec::new()
+        } else {
+            file.urls.clone()
+        };
 
         let mut policy = Self {
             catalogue,
@@ -139,7 +146,10 @@ impl Policy {
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
             urls,
-            sites: false,
+            masked_urls: file.urls,
+            sites: None,
+            forbids_requests: file.requests == Some(false),
+            allows_ssh: file.ssh,
             interest: Interest::default(),
             notices,
         };
@@ -147,16 +157,56 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Applies `--sites`.
-    pub fn with_sites(mut self, sites: bool) -> Self {
-        self.sites = sites;
+    /// Requests the sites, unless the configuration or a choice of checks rules that out. `are_asked` (`--sites`) overrides both.
+    pub fn with_sites(mut self, are_asked: bool) -> Self {
+        let is_wanted = !self.forbids_requests
+            && self.selection.words().is_empty()
+            && self.selection.asks(swarm_checks::service::REQUEST_FAILED);
+        self.sites = if are_asked {
+            Some(Sites::Asked)
+        } else {
+            is_wanted.then_some(Sites::Brief)
+        };
         self.select_request_check();
         self
     }
 
+    /// Requests no site.
+    pub fn without_sites(self) -> Self {
+        Self {
+            sites: None,
+            ..self
+        }
+    }
+
+    /// Whether the user asks about 7946/udp, which only a capture can prove.
+    pub fn asks_about_gossip(&self) -> bool {
+        self.selection
+            .topics()
+            .iter()
+            .any(|topic| topic.has_channel(Channel::GossipUdp))
+    }
+
+    /// The finding with the severity that the user gives it. A user who names a trouble asks whether it is there, so its topic
+    /// fails even if nothing is seen to be damaged yet.
+    pub(crate) fn weigh(&self, mut finding: Finding) -> Finding {
+        let mut topics = self.selection.topics().iter();
+        finding.severity = match (
+            self.severities.get(finding.check.as_ref()),
+            finding.severity,
+        ) {
+            (Some(configured), _) => *configured,
+            (None, Severity::Warning) if topics.any(|topic| topic.is_trouble(&finding.check)) => {
+                Severity::Error
+            }
+            (None, own) => own,
+        };
+        finding
+    }
+
     /// A requested URL is always judged, whichever checks are selected.
     fn select_request_check(&mut self) {
-        if self.sites || !self.urls.is_empty() {
+        if self.sites.is_some() || !self.urls.is_empty() {
             self.selection.add(swarm_checks::service::REQUEST_FAILED);
         }
     }

@@ -76,6 +76,10 @@ impl Topic {
         self.covers_check(&check.id, check.role)
     }
 
+    pub(crate) fn has_channel(&self, channel: Channel) -> bool {
+        self.channels.contains(&channel)
+    }
+
     pub(crate) fn is_trouble(&self, check: &str) -> bool {
         self.trouble.as_deref() == Some(check)
     }

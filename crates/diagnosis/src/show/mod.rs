@@ -21,10 +21,6 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 use swarm_terminal::text::{cut_end, duration};
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::FactSheet as Sheet;
-
 /// The most columns of one value.
 const MAX_VALUE_COLUMNS: usize = 400;
 /// How many valid names an error lists.

@@ -43,8 +43,9 @@ pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<TimelineGap> {
         .count();
     if unread > 0 {
         holes.push(swarm_hole(format!(
-            "the logs of {} were not read; --all-nodes reads them",
-            count(unread, "other node")
+            "the logs of {} were not read; {}",
+            count(unread, "other node"),
+            swarm_model::Look::AllNodes.advice()
         )));
     }
     holes

@@ -25,10 +25,6 @@ use serde::Serialize;
 use swarm_facts::{Fact, FactGroup, Snapshot, Timestamp};
 use swarm_model::conditions::Condition;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{EpisodeRecord as Proof, TimelineGap as Hole};
-
 /// The most lines of evidence of an episode.
 const MAX_PROOFS: usize = 6;
 

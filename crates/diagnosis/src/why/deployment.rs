@@ -268,7 +268,7 @@ impl Deployment {
         if sent_requests(&ctx).is_empty() {
             caveats.push(
                 "No request was sent, so a site that answers with errors passes too; \
-                 list it under `urls` in the configuration, or add --sites."
+                 list it under `urls` in the configuration."
                     .to_owned(),
             );
         }
@@ -278,10 +278,10 @@ impl Deployment {
             caveats.push("Its connections were not probed; that needs root on a node.".to_owned());
         // If a node was to be examined and was not, --all-nodes has already been tried.
         } else if header.other_task_nodes > 0 && diagnosis.not_examined().next().is_none() {
-            caveats.push(
-                "The tasks on other nodes were not examined from inside; --all-nodes does that."
-                    .to_owned(),
-            );
+            caveats.push(format!(
+                "The tasks on other nodes were not examined from inside; {}.",
+                diagnosis.hint_for_other_nodes()
+            ));
         }
         caveats.extend(describe_unread_output(&deployed, &ctx));
         for vital in dependencies.filter(|vital| is_failed_dependency(vital)) {

@@ -17,7 +17,6 @@ mod explanation;
 mod narrow;
 mod node;
 mod question;
-mod released;
 mod request;
 mod route;
 mod service;
@@ -36,7 +35,7 @@ use swarm_model::conditions::observe::workload;
 use swarm_model::conditions::{ConditionModel, Evaluation, Observation, Statement};
 use swarm_model::paths::{RunningWorkload, running_workloads};
 use swarm_model::requests::UrlProbes;
-use swarm_model::vitals::{Vital, Vitals};
+use swarm_model::vitals::{Component, Health, Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 
 /// The answer to a question.
@@ -95,6 +94,8 @@ fn answer<'a>(
         (Question::Url(url), None) => builder.show_declared_route(url),
         (Question::Url(url), Some(visit)) => builder.show_request(url, visit),
     }
+
+    builder.show_missing_leader();
 
     // If no finding explains anything, the workload in the question is the one to look at next.
     if builder.answer.related.is_empty()
@@ -163,6 +164,35 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             self.model.reported_by(finding, hop.condition, hop.subject)
         } else {
             hop
+        };
+        self.show(statement, seen);
+    }
+
+    /// Without a leader, swarm replaces no task. So no answer may pass then, even if all tasks still run.
+    fn show_missing_leader(&mut self) {
+        let control = self.vitals.get(&Component::Control);
+        let Some(control) = control
+            .filter(|vital| vital.health == Health::Broken || vital.failed_hops().next().is_some())
+        else {
+            return;
+        };
+        if self
+            .answer
+            .hops
+            .iter()
+            .flat_map(|hop| &hop.observations)
+            .any(|seen| seen.condition == Condition::Quorum)
+        {
+            return;
+        }
+        let statement = statement!("the swarm has a leader", "the swarm has lost its quorum");
+        let seen = match self
+            .attach_findings(|finding| finding.broken().any(|broken| broken == Condition::Quorum))
+        {
+            Some(finding) => self
+                .model
+                .reported_by(finding, Condition::Quorum, Subject::Cluster),
+            None => control.observation(),
         };
         self.show(statement, seen);
     }

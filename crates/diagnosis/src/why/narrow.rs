@@ -64,7 +64,7 @@ impl Explanation {
                     shown: hop.detail.clone(),
                 },
             );
-            diagnosis.add_first(out, policy);
+            diagnosis = diagnosis.with_first(out, policy);
         }
         diagnosis
     }

@@ -51,9 +51,11 @@ pub(super) fn collect_arguments(
         add_option("--request-listed", url.to_string());
     }
 
-    if source.request_sites {
-        words.push("--request-sites".to_owned());
-    }
+    words.extend(
+        source
+            .request_sites
+            .map(|how| format!("--request-sites={}", how.as_str())),
+    );
     if source.swarm_only {
         words.push("--swarm-only".to_owned());
     }

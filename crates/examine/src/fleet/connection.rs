@@ -181,6 +181,9 @@ impl Session {
             .write_all(format!("{} {line}\n{input}\n", self.mark).as_bytes())
             .await;
         let mut request = read_request(&mut self.stdout).await;
+        if request.is_some() {
+            stage.set("logged in");
+        }
 
         if request == Some(Request::Digest) {
             let digest = PROGRAM_DIGEST

@@ -4,8 +4,10 @@ use super::login::Login;
 use crate::request::{ExtraFacts, options};
 use swarm_bundle::{fit, shorten_logs};
 use swarm_collect::{Options, Program, Session};
+use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::{FactGroup, Snapshot};
+use swarm_model::links::reachability::probes_by_peer;
 use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
@@ -60,6 +62,20 @@ impl FirstHost {
             }
             Self::Ssh(_, bundle) => Snapshot::from_bundle(bundle),
         }
+    }
+
+    /// Whether the host has probed this address, and has got no answer at all.
+    pub(super) async fn finds_silent(&self, addr: &str) -> bool {
+        let sent;
+        let probes = match self {
+            Self::Direct(session) => session.fact::<artifact::Probes>().await,
+            Self::Ssh(_, bundle) => {
+                sent = artifact::Probes::read(bundle);
+                &sent
+            }
+        };
+        let mut peers = probes_by_peer(probes.items()).into_iter();
+        peers.any(|reach| addr.parse() == Ok(reach.peer.addr) && !reach.host_answers())
     }
 
     /// Whether the host's files and kernel can be read, and not only its engine's API.

@@ -3,34 +3,28 @@
 use super::arguments::collect_arguments;
 use super::first::FirstHost;
 use super::login::Login;
-use super::missing::Missing;
 use super::plan::{Plan, Target};
 use super::progress::{Progress, Stage};
 use super::transport::Transport;
 use crate::request::{ExtraFacts, programs_of};
+use crate::{Inquiry, Record};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use glob::Pattern;
 use std::collections::VecDeque;
-use std::net::IpAddr;
-use std::path::Path;
+use std::time::Duration;
 use swarm_bundle::Writer;
 use swarm_diagnosis::judge::ExaminedHost;
 use swarm_diagnosis::policy::Policy;
+use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
-use swarm_facts::{GapReason, Host, NodeName, Snapshot};
+use swarm_facts::other_nodes::{Missing, OtherNodes};
+use swarm_facts::{GapReason, Host, Snapshot};
 use swarm_options::{Fleet, Source, SshArguments};
 use swarm_terminal::error::ExpectedError;
 
-/// The nodes that were examined, and those that were not.
-#[derive(Debug, Default)]
-pub struct Gathered {
-    /// The facts of each node; its bundle was dropped when it arrived.
-    pub members: Vec<ExaminedHost>,
-    /// The nodes that were not examined, each with the reason.
-    pub missing: Vec<Missing>,
-    /// Where commands for each examined host can run, by its hostname.
-    pub reach: Vec<(NodeName, Reach)>,
-}
+/// How long a login may take on a node that answers none of the first host's probes.
+const SILENT_NODE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Where a command for a node runs.
 #[derive(Clone, Debug)]
@@ -41,27 +35,6 @@ pub enum Reach {
     Ssh(Login),
 }
 
-/// Settings of [`gather`] that differ between commands.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Wanted<'a> {
-    /// Where all bundles are saved as one.
-    pub save: Option<&'a Path>,
-    /// How many last lines of each log are kept.
-    pub log_lines: Option<usize>,
-    /// Whether a terminal may show the progress.
-    pub progress: bool,
-}
-
-/// What is examined besides the facts of the nodes.
-#[derive(Clone, Copy, Default)]
-#[doc(hidden)]
-pub struct Additions<'a> {
-    /// The addresses of further hosts.
-    pub hosts: &'a [IpAddr],
-    /// Its check programs run on this host. Every other node runs those that are installed there.
-    pub policy: Option<&'a Policy>,
-}
-
 /// The outcome of collecting on one node.
 struct Attempt {
     target: Target,
@@ -70,40 +43,33 @@ struct Attempt {
     bundle: Result<Bundle, GapReason>,
 }
 
-/// Examines all nodes.
-pub async fn gather(
+/// Examines all nodes, or else this one and those at which its findings have pointed. The check programs of the policy run on this
+/// host, and every other node runs those that are installed there.
+pub(crate) async fn gather(
+    inquiry: &Inquiry<'_>,
     source: &Source,
-    fleet: &Fleet,
-    asked: ExtraFacts,
-    wanted: Wanted<'_>,
-) -> Result<Gathered, ExpectedError> {
-    gather_with(source, fleet, asked, wanted, Additions::default()).await
-}
-
-/// Examines all nodes, with these additions.
-#[doc(hidden)]
-pub async fn gather_with(
-    source: &Source,
-    fleet: &Fleet,
-    asked: ExtraFacts,
-    wanted: Wanted<'_>,
-    additions: Additions<'_>,
-) -> Result<Gathered, ExpectedError> {
+    policy: &Policy,
+) -> Result<Record, ExpectedError> {
+    let fleet = &inquiry.scope.fleet;
+    let asked = ExtraFacts {
+        clocks: true,
+        ..inquiry.asked.clone()
+    };
     // Keeps the watchdog from ending this process while something has to be cleaned up on other hosts.
     let _guard = swarm_os::watchdog::Guard::remote();
-    let arguments = collect_arguments(source, &asked, wanted.log_lines);
+    let arguments = collect_arguments(source, &asked, inquiry.log_lines);
     let timeout = fleet
         .node_timeout
         .saturating_add(source.listen.unwrap_or_default());
-    let programs = additions.policy.map(programs_of).unwrap_or_default();
+    let programs = programs_of(policy);
     let first = FirstHost::new(source, asked, programs, &arguments, fleet.keep).await?;
     let template = choose_ssh_template(fleet, &first);
     // The debug log and the progress lines would both write to standard error.
     let logs_debug = tracing::enabled!(tracing::Level::DEBUG);
-    let progress = Progress::start(wanted.progress && !logs_debug);
+    let progress = Progress::start(inquiry.shows_progress && !logs_debug);
 
     let membership = first.membership_facts().await;
-    let (mut plan, local) = plan_targets(fleet, &first, &membership, additions.hosts)?;
+    let (mut plan, local) = plan_targets(inquiry, &first, &membership)?;
     progress.add_expected(plan.targets().len());
 
     let mut remote = plan.targets().to_vec();
@@ -123,21 +89,23 @@ pub async fn gather_with(
     let mut running: FuturesUnordered<LocalBoxFuture<'_, Attempt>> = FuturesUnordered::new();
     if let Some(target) = local.clone() {
         let stage = progress.start_node(&target.name, running.len());
-        running.push(collect_on_first_host(&first, target, stage, wanted.log_lines).boxed_local());
+        running.push(collect_on_first_host(&first, target, stage, inquiry.log_lines).boxed_local());
     }
 
-    let mut writer = wanted.save.map(Writer::of_several).transpose()?;
-    let mut gathered = Gathered::default();
+    let mut writer = inquiry.save.map(Writer::of_several).transpose()?;
+    let mut record = Record::default();
     let mut failures = Vec::new();
     // Only a manager has the node list. With `--hosts`, the user has named all nodes.
     let has_node_list = membership.nodes.get().is_ok();
-    let mut knows_all_nodes = has_node_list || fleet.hosts.is_some();
+    let mut knows_all_nodes = has_node_list || fleet.hosts.is_some() || !fleet.all_nodes;
+    // The first bundle is written last, with the list of the nodes that are missing.
+    let mut first_bundle = None;
     loop {
         while running.len() < fleet.parallel.get()
             && let Some(target) = waiting.pop_front()
         {
             let stage = progress.start_node(&target.name, running.len());
-            running.push(collect_on_other_node(&transport, target, stage).boxed_local());
+            running.push(collect_on_other_node(&transport, &first, target, stage).boxed_local());
         }
 
         let Some(Attempt {
@@ -157,8 +125,10 @@ pub async fn gather_with(
             }
         };
 
-        if let Some(writer) = &mut writer {
-            writer.machine(&bundle)?;
+        match &mut writer {
+            Some(_) if first_bundle.is_none() => first_bundle = Some(bundle.clone()),
+            Some(writer) => writer.machine(&bundle)?,
+            None => {}
         }
         let member = ExaminedHost::collected(bundle);
 
@@ -168,14 +138,14 @@ pub async fn gather_with(
             failures.push((target, origin, why));
         } else if local.as_ref() == Some(&target) {
             let reach = first.login().cloned().map_or(Reach::Here, Reach::Ssh);
-            gathered.reach.push((hostname, reach));
+            record.reach.push((hostname, reach));
         } else {
             let login = Login {
                 socket: None,
                 template: template.clone(),
                 target,
             };
-            gathered.reach.push((hostname, Reach::Ssh(login)));
+            record.reach.push((hostname, Reach::Ssh(login)));
         }
 
         // A manager's node list may add targets. But a former manager may lead another swarm by now, whose nodes are not wanted.
@@ -187,22 +157,44 @@ pub async fn gather_with(
             progress.add_expected(new_targets.len());
             waiting.extend(new_targets);
         }
-        gathered.members.push(member);
-    }
-
-    if let Some(writer) = writer {
-        writer.end()?;
+        record.members.push(member);
     }
 
     failures.sort_by_key(|(target, ..)| target.name.clone());
     for (target, origin, why) in failures {
         let node = Some(plan.name_of(&target));
-        gathered.missing.push(Missing { node, origin, why });
+        record.missing.push(Missing { node, origin, why });
     }
     if !knows_all_nodes {
-        gathered.missing.push(Missing::node_list());
+        record.missing.push(Missing::node_list());
     }
-    Ok(gathered)
+
+    let tried = OtherNodes {
+        are_all_asked: fleet.all_nodes,
+        examined: record.members.len(),
+        missing: record.missing.clone(),
+    };
+    let note_tried = |mut bundle: Bundle| {
+        let content = serde_json::json!(tried).to_string().into_bytes();
+        bundle.put_answer::<artifact::OtherNodes>("the logins to other nodes", content);
+        bundle
+    };
+    if let Some(ExaminedHost { snapshot, manifest }) = record.members.first_mut()
+        && let Some(host) = snapshot.hosts.first_mut()
+    {
+        let empty = Bundle {
+            manifest: manifest.clone(),
+            artifacts: Default::default(),
+        };
+        host.other_nodes = artifact::OtherNodes::read(&note_tried(empty));
+    }
+    if let Some(mut writer) = writer {
+        if let Some(bundle) = first_bundle {
+            writer.machine(&note_tried(bundle))?;
+        }
+        writer.end()?;
+    }
+    Ok(record)
 }
 
 /// Without `--ssh`, the other nodes are reached in the same way as the first host.
@@ -216,14 +208,21 @@ fn choose_ssh_template(fleet: &Fleet, first: &FirstHost) -> SshArguments {
 
 /// Returns the nodes to examine, and the first host's entry among them.
 fn plan_targets(
-    fleet: &Fleet,
+    inquiry: &Inquiry<'_>,
     first: &FirstHost,
     membership: &Snapshot,
-    further_hosts: &[IpAddr],
 ) -> Result<(Plan, Option<Target>), ExpectedError> {
+    let fleet = &inquiry.scope.fleet;
     let mut plan = match &fleet.hosts {
         Some(path) => Plan::from_hosts_file(path, &fleet.nodes)?,
-        None => Plan::new(&fleet.nodes),
+        None if fleet.all_nodes => Plan::new(&fleet.nodes),
+        None => {
+            let own = membership.hosts.iter().map(|host| host.name.to_string());
+            let names = own.chain(inquiry.looks.nodes());
+            Plan::new(&Vec::from_iter(
+                names.filter_map(|name| Pattern::new(&Pattern::escape(&name)).ok()),
+            ))
+        }
     };
     // If only the API of the first host can be read, that host is examined like any other node.
     let local = if first.shows_host() {
@@ -238,7 +237,7 @@ fn plan_targets(
         plan.add_peers(&swarm_facts::peers_of(membership));
     }
 
-    plan.add_addresses(further_hosts);
+    plan.add_addresses(inquiry.further_hosts);
 
     if plan.targets().is_empty() {
         return Err(ExpectedError::usage(explain_empty_plan(fleet, membership)));
@@ -279,9 +278,24 @@ async fn collect_on_first_host(
     }
 }
 
-async fn collect_on_other_node(transport: &Transport, target: Target, stage: Stage) -> Attempt {
+async fn collect_on_other_node(
+    transport: &Transport,
+    first: &FirstHost,
+    target: Target,
+    stage: Stage,
+) -> Attempt {
     let origin = transport.describe(&target);
-    let bundle = transport.fetch_bundle(&target, &stage).await;
+    // A node that is off would hold up the answer. One that only ssh reaches has logged in by then.
+    let is_off = async {
+        tokio::time::sleep(SILENT_NODE_LIMIT).await;
+        stage.is_connecting() && first.finds_silent(&target.addr).await && stage.is_connecting()
+    };
+    let bundle = tokio::select! {
+        bundle = transport.fetch_bundle(&target, &stage) => bundle,
+        true = is_off => Err(GapReason::Unreachable {
+            what: "it answers neither ssh nor any probe".into(),
+        }),
+    };
     Attempt {
         target,
         origin,

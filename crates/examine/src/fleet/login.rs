@@ -37,8 +37,6 @@ pub async fn collect(
     policy: &Policy,
     asked: ExtraFacts,
 ) -> Result<Bundle, ExpectedError> {
-    let source = &crate::masking_listed(source, policy);
-
     // A join is checked from the host that joins, and an offline stack needs no engine.
     let login = if asked.join.is_some() || asked.is_offline() {
         None

@@ -1,6 +1,7 @@
 //! Shows the progress of each node, if standard error is a terminal.
 
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use std::cell::Cell;
 use std::time::Duration;
 use swarm_facts::NodeName;
 use swarm_terminal::Printable;
@@ -16,7 +17,10 @@ pub(super) struct Progress {
 }
 
 /// The line of one node.
-pub(super) struct Stage(ProgressBar);
+pub(super) struct Stage {
+    line: ProgressBar,
+    is_connecting: Cell<bool>,
+}
 
 impl Progress {
     pub(super) fn start(wanted: bool) -> Self {
@@ -49,7 +53,7 @@ impl Progress {
 
         line.set_style(parse_style("  {prefix}: {msg} ({elapsed})"));
         line.set_prefix(Printable::line(name.as_str()).to_string());
-        Stage(line)
+        Stage::new(line)
     }
 
     /// Counts a node as done, whether or not it could be examined.
@@ -65,20 +69,38 @@ impl Drop for Progress {
 }
 
 impl Stage {
+    fn new(line: ProgressBar) -> Self {
+        Self {
+            line,
+            is_connecting: Cell::new(false),
+        }
+    }
+
     pub(super) fn hidden() -> Self {
-        Self(ProgressBar::hidden())
+        Self::new(ProgressBar::hidden())
     }
 
     /// Shows what is happening on the node.
     pub(super) fn set(&self, text: &'static str) {
-        self.0.set_message(text);
-        self.0.tick();
+        self.is_connecting.set(false);
+        self.line.set_message(text);
+        self.line.tick();
+    }
+
+    pub(super) fn begin_connecting(&self) {
+        self.set("connecting");
+        self.is_connecting.set(true);
+    }
+
+    /// Whether ssh has started, and the node has not answered yet.
+    pub(super) fn is_connecting(&self) -> bool {
+        self.is_connecting.get()
     }
 }
 
 impl Drop for Stage {
     fn drop(&mut self) {
-        self.0.finish_and_clear();
+        self.line.finish_and_clear();
     }
 }
 

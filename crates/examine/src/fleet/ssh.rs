@@ -42,6 +42,8 @@ pub(super) struct Ssh {
     arguments: Vec<String>,
     /// The command's standard input.
     pub(super) input: String,
+    /// Whether the doctor has chosen the node by itself. It then tries one account, and only at a known host key.
+    pub(super) is_unasked: bool,
     /// The size of this program in bytes.
     program_size: u64,
 }
@@ -61,6 +63,7 @@ impl Ssh {
             keep_program,
             arguments,
             input: String::new(),
+            is_unasked: false,
             program_size,
         })
     }
@@ -133,7 +136,7 @@ impl Ssh {
         idle: Option<Connection>,
         stage: &Stage,
     ) -> Result<(Connection, CommandOutcome), GapReason> {
-        stage.set("connecting");
+        stage.begin_connecting();
         let command = self.script_arguments();
         if let Some(mut connection) = idle {
             let ended = connection.run(&command, &self.input, stage).await?;
@@ -144,6 +147,7 @@ impl Ssh {
         }
 
         let mut refusals = Vec::new();
+        let began = std::time::Instant::now();
         for account in pool::accounts_to_try(destination) {
             let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
             let ended = connection.run(&command, &self.input, stage).await?;
@@ -154,6 +158,10 @@ impl Ssh {
                 return Ok((connection, ended));
             }
             refusals.push((account, self.explain_failure(&ended)));
+            // Another account would only wait as long again.
+            if self.is_unasked || began.elapsed() >= CONNECT_TIMEOUT {
+                break;
+            }
         }
         Err(combine_refusals(refusals))
     }
@@ -228,7 +236,10 @@ impl Ssh {
 
         // `-T` asks for no terminal, and `-x` for no X11 forwarding.
         let mut argv = vec!["-T".to_owned(), "-x".to_owned()];
-        for option in options {
+        let only_known_host = self
+            .is_unasked
+            .then(|| "StrictHostKeyChecking=yes".to_owned());
+        for option in options.into_iter().chain(only_known_host) {
             argv.extend(["-o".to_owned(), option]);
         }
         argv.extend_from_slice(destination);

@@ -123,11 +123,12 @@ impl Service {
                 number => format!("{number} nodes"),
             }
         ));
-        let created = engine
-            .call(REQUEST_TIMEOUT, |client| {
-                client.create_service(service_spec(&run, job), login)
-            })
-            .await;
+        // This waits without giving way to a signal, which would otherwise end the run before it knows the service.
+        let spec = service_spec(&run, job);
+        let created = on_own_thread(&options, async |engine| {
+            let create = engine.call(REQUEST_TIMEOUT, |client| client.create_service(spec, login));
+            create.await
+        });
         let id = created.map_err(failed)?.id.unwrap_or_default();
 
         let nodes_without_task = job
@@ -244,16 +245,11 @@ impl Service {
 }
 
 impl Drop for Service {
-    /// After an interrupt, nothing polls futures any more. So a thread with its own runtime removes the service.
     fn drop(&mut self) {
-        let options = self.options.clone();
-        let id = self.id.clone();
-        let removed = match thread::spawn(move || remove_service_blocking(&options, &id)).join() {
-            Ok(removed) => removed,
-            Err(_) => Err(GapReason::Undecidable {
-                what: "the thread panicked".into(),
-            }),
-        };
+        let removed = on_own_thread(&self.options, async |engine| {
+            let remove = engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&self.id));
+            remove.await
+        });
 
         if let Err(why) = removed {
             notice(&format!(
@@ -264,20 +260,26 @@ impl Drop for Service {
     }
 }
 
-fn remove_service_blocking(options: &Options, id: &str) -> Result<(), GapReason> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| GapReason::Undecidable {
+/// Makes a request to its end. After an interrupt nothing polls futures any more, so this has a thread and a runtime of its own.
+fn on_own_thread<T: Send>(
+    options: &Options,
+    request: impl AsyncFnOnce(&Engine) -> Result<T, GapReason> + Send,
+) -> Result<T, GapReason> {
+    let run = || {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        let runtime = runtime.map_err(|error| GapReason::Undecidable {
             what: error.to_string(),
         })?;
-
-    runtime.block_on(async {
-        let engine = Engine::connect(options).await?;
-        engine
-            .call(REQUEST_TIMEOUT, |client| client.delete_service(id))
-            .await
-    })
+        runtime.block_on(async { request(&Engine::connect(options).await?).await })
+    };
+    let panicked = |_| {
+        Err(GapReason::Undecidable {
+            what: "the thread panicked".into(),
+        })
+    };
+    thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(panicked)
 }
 
 /// Removes the services of runs that are over.

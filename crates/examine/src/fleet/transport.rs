@@ -62,7 +62,9 @@ impl Transport {
         }
 
         let command = collect_command(arguments);
-        Ssh::new(template.clone(), timeout, fleet.keep, command).map(Self::Ssh)
+        let mut ssh = Ssh::new(template.clone(), timeout, fleet.keep, command)?;
+        ssh.is_unasked = !fleet.all_nodes;
+        Ok(Self::Ssh(ssh))
     }
 
     /// Says how a node is asked, for the message about a node that does not answer.

@@ -5,10 +5,6 @@ use crate::net::link::Outcome;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{Resolution as Found, TlsHandshake as Greeting};
-
 /// The manager to join through, and the token without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Join {

@@ -8,10 +8,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::WithLine as At;
-
 /// The artifact that holds the [`Surroundings`].
 pub const SURROUNDINGS: &str = "stack/surroundings.json";
 /// The folder of the artifacts that hold the files that a stack mounts.

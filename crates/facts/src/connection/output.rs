@@ -201,6 +201,14 @@ fn attribute_to_swarm_dependencies(
     failure: Option<&Failure>,
     addresses_of: impl Fn(&str) -> Vec<IpAddr>,
 ) {
+    // A probe can confirm a refusal or a failed lookup. A server that hangs still accepts it, so a timeout would stay with each of them.
+    let candidates = dependencies
+        .iter()
+        .filter(|dependency| is_in_swarm(dependency, &addresses_of));
+    if failure.is_some_and(|failure| failure.error == Error::Unanswered) && candidates.count() > 1 {
+        return;
+    }
+
     for dependency in dependencies {
         let lacks_specific_failure = dependency
             .failure

@@ -234,7 +234,10 @@ pub struct Request {
     /// The other responses, if the request was repeated to reach each replica.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<Exchange>,
-    /// Whether `--sites` found the URL in a route.
+    /// Whether it was given up after a brief wait, so that a slow site may yet have answered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cut_short: bool,
+    /// Whether the run found the URL by itself, in a route or at a published port.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_discovered: bool,
     /// The addresses of the host, as this node resolves it. `None` if no lookup was made.
@@ -246,12 +249,43 @@ pub struct Request {
 }
 
 impl Request {
-    /// Whether a login may have answered in place of the page that was asked for. Nobody asked for a page that `--sites` found.
+    /// Whether a login may have answered in place of the page that was asked for. Nobody asked for a page that the run has found by itself.
     pub fn is_stopped_at_login(&self) -> bool {
         // `first_backends` is filled only if a redirect led to another path, which may be a login form.
         let got_other_page = !self.first_backends.is_empty() && self.front.succeeded();
         let demands_login = matches!(self.front.reply, Reply::Status(401 | 403));
         !self.is_discovered && (got_other_page || self.front.is_redirect() || demands_login)
+    }
+}
+
+/// How the sites are requested that a run finds by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sites {
+    /// A site that does not answer at once is left undecided.
+    Brief,
+    /// A site gets the time that a visitor would wait.
+    Patient,
+    /// Likewise, and the user has asked for them. So a site that cannot be requested leaves the run incomplete.
+    Asked,
+}
+
+impl Sites {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Brief => "brief",
+            Self::Patient => "patient",
+            Self::Asked => "asked",
+        }
+    }
+}
+
+impl std::str::FromStr for Sites {
+    type Err = &'static str;
+
+    fn from_str(word: &str) -> Result<Self, Self::Err> {
+        let mut all = [Self::Brief, Self::Patient, Self::Asked].into_iter();
+        all.find(|how| how.as_str() == word)
+            .ok_or("brief, patient or asked is expected")
     }
 }
 

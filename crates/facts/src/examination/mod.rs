@@ -1,6 +1,7 @@
 //! The snapshot of one run, and the facts that depend on how the run was started.
 
 pub mod detail;
+pub mod other_nodes;
 pub mod own_service;
 pub(crate) mod peers;
 pub mod program;

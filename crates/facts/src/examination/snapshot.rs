@@ -296,6 +296,8 @@ declare! {
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", RawArtifact::json);
         /// The upgrades of the last two days, the oldest first.
         upgrades: Vec<Upgrade> = Upgrades(EngineProcess, "host/upgrades.json", RawArtifact::json);
+        /// The other nodes that its run has tried to examine. One host of such a run has it.
+        other_nodes: super::other_nodes::OtherNodes = OtherNodes(Info, "other-nodes.json", RawArtifact::json);
         /// The ids of the fixes that were interrupted on it. Only a bundle for a run on another node has them.
         open_receipts: Vec<String> = OpenReceipts(Info, "host/open-receipts.json", RawArtifact::json);
         /// The swarm that it would join, for `preflight --join`.

@@ -10,10 +10,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::DnsAnswer as Answer;
-
 /// A container of a task on this node.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Container {

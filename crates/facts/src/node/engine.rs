@@ -8,10 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::ParseError as Fault;
-
 /// The answer to `GET /_ping`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Ping {

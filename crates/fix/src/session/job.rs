@@ -129,7 +129,6 @@ impl Job {
                 let is_interrupted = context.interrupts.caught().is_some();
                 Order::Close {
                     receipt: id.clone(),
-                    is_fixed: verified.is_ok(),
                     outcome: verified.ok(),
                     is_interrupted,
                 }

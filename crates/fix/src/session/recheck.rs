@@ -12,9 +12,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Reach;
-use swarm_examine::request::ExtraFacts;
+use swarm_examine::{Examined, Inquiry};
 use swarm_model::Subject;
-use swarm_options::Run;
 use swarm_terminal::MessageKind;
 
 /// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
@@ -34,41 +33,31 @@ impl Session<'_> {
             .await?
     }
 
-    async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
-        if self.run_options.fleet.all_nodes {
-            self.examine_all_nodes(policy).await
-        } else {
-            self.examine_this_node(policy).await
+    /// What this session examines. It goes to other nodes only together with its fixes, so it logs in to none by itself.
+    pub(super) fn inquiry(&self) -> Inquiry<'_> {
+        Inquiry {
+            further_hosts: &self.further_hosts,
+            looks: self.looks.clone(),
+            shows_progress: self.run_options.output.wants_progress(),
+            ..Inquiry::of_run(&self.run_options)
         }
     }
 
-    async fn examine_this_node(&self, policy: &Policy) -> Expected<Swarm> {
-        let (snapshot, diagnosis) = match self.mode {
+    async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
+        let (snapshot, diagnosis, mut reachable_nodes) = match self.mode {
             Mode::Live => {
-                swarm_examine::examine(&self.run_options, policy, ExtraFacts::default()).await?
+                let Examined { examination, reach } = self.inquiry().examine(policy).await?;
+                (examination.snapshot, examination.diagnosis, reach)
             }
-            Mode::Recorded(replay) => replay.examine(policy),
+            Mode::Recorded(replay) => {
+                let (snapshot, diagnosis) = replay.examine(policy);
+                (snapshot, diagnosis, Vec::new())
+            }
         };
-        let here = snapshot.hosts.first().map(|host| host.name.clone());
-        Ok(Swarm {
-            snapshot,
-            diagnosis,
-            reachable_nodes: vec![(here.unwrap_or_default(), Reach::Here)],
-        })
-    }
-
-    async fn examine_all_nodes(&self, policy: &Policy) -> Expected<Swarm> {
-        let run = Run {
-            source: swarm_examine::requesting(&self.run_options.source, policy),
-            ..self.run_options.clone()
-        };
-        let additions = swarm_examine::fleet::Additions {
-            hosts: &self.further_hosts,
-            policy: Some(policy),
-        };
-        let mut gathered = swarm_examine::gather_with(&run, additions).await?;
-        let reachable_nodes = std::mem::take(&mut gathered.reach);
-        let (snapshot, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
+        if !self.run_options.fleet.all_nodes {
+            let here = snapshot.hosts.first().map(|host| host.name.clone());
+            reachable_nodes = vec![(here.unwrap_or_default(), Reach::Here)];
+        }
         Ok(Swarm {
             snapshot,
             diagnosis,
@@ -80,7 +69,7 @@ impl Session<'_> {
     pub(crate) async fn examine_after_start(&self, context: &FixContext<'_>) -> Expected<Swarm> {
         let deadline = context.system.uptime() + STARTING_GRACE;
         // Only the final examination sends requests to the sites.
-        let without_site_requests = self.policy.clone().with_sites(false);
+        let without_site_requests = self.policy.clone().without_sites();
         let mut waiting = PollTimer::begin(context, self.console);
         loop {
             let swarm = self
@@ -88,7 +77,8 @@ impl Session<'_> {
                 .unless_interrupted(Box::pin(self.examine_by(&without_site_requests)))
                 .await??;
             if swarm.diagnosis.is_settled() || context.system.uptime() >= deadline {
-                return if self.policy.sites {
+                let has_ports = swarm.diagnosis.vitals.ports().next().is_some();
+                return if self.policy.sites.is_some() && has_ports {
                     self.examine().await
                 } else {
                     Ok(swarm)
@@ -111,9 +101,11 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Verification> {
         self.console.say(MessageKind::Plain, "Checking again...");
-        let policy = &policy
-            .clone()
-            .with_sites(policy.sites && goal.needs_requests());
+        let policy = &if goal.needs_requests() {
+            policy.clone()
+        } else {
+            policy.clone().without_sites()
+        };
         let deadline = context.system.uptime() + limit;
         let mut waiting = PollTimer::begin(context, self.console);
 

@@ -43,18 +43,12 @@ impl Session<'_> {
                 .await?);
         }
 
-        let additions = swarm_examine::fleet::Additions {
-            hosts: &self.further_hosts,
-            policy: None,
-        };
-        let gathered = self
+        let (inquiry, policy) = (self.inquiry(), swarm_diagnosis::policy::Policy::default());
+        let record = self
             .interrupts
-            .unless_interrupted(Box::pin(swarm_examine::gather_with(
-                &self.run_options,
-                additions,
-            )))
+            .unless_interrupted(Box::pin(inquiry.record(&policy)))
             .await?;
-        let members = gathered
+        let members = record
             .map_err(|error| FixError::Failed(error.to_string()))?
             .members;
         let mut snapshots: Vec<Snapshot> =

@@ -8,22 +8,20 @@ pub use order::{Blocker, first_blocked_step};
 use super::{Forecast, Impact, Loss, LossKind, Prevention, Site};
 use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
-use swarm_model::{BuiltIn, CheckContext, Finding, Remedy, Repair, Step, Target};
+use swarm_model::{BuiltIn, CheckContext, Remedy, Repair, Step, Target};
 
 /// Adds the losses to each remedy, and removes the commands of any steps that cannot run or would cause a new error.
-pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
-    for finding in found {
-        if let Some(remedy) = &mut finding.remedy {
-            review_remedy(remedy, &finding.check, ctx, checks);
-        }
+pub fn reviewed(
+    mut remedy: Remedy,
+    check: &str,
+    ctx: &CheckContext<'_>,
+    checks: &[&BuiltIn],
+) -> Remedy {
+    for step_indexes in step_indexes_by_alternative(&remedy) {
+        withhold_blocked_steps(&mut remedy, &step_indexes, ctx);
+        review_steps(&mut remedy, &step_indexes, check, ctx, checks);
     }
-}
-
-fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>, checks: &[&BuiltIn]) {
-    for step_indexes in step_indexes_by_alternative(remedy) {
-        withhold_blocked_steps(remedy, &step_indexes, ctx);
-        review_steps(remedy, &step_indexes, check, ctx, checks);
-    }
+    remedy
 }
 
 /// The steps after a blocked one rely on it, so they lose their commands too.

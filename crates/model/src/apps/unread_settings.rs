@@ -69,7 +69,7 @@ impl fmt::Display for UnreadSettings {
         };
         write!(
             f,
-            "the settings of {service} in {path} were not read; run swarm-doctor on {nodes}, or add --all-nodes"
+            "the settings of {service} in {path} were not read; run swarm-doctor on {nodes}"
         )
     }
 }

@@ -21,10 +21,6 @@ pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
 pub use spread::{condition_of_flow, possible_causes};
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::CausalLinks as Role;
-
 /// How the findings of a check relate to conditions. All lists are empty for advice, and for a fault without an effect yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CausalLinks {

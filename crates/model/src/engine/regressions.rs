@@ -5,10 +5,6 @@ use std::sync::LazyLock;
 use swarm_catalogue::embedded;
 use swarm_catalogue::engine_version::EngineVersion;
 
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::Trigger as Condition;
-
 /// A range of kernel releases: `5.4.0-` is followed by a number within the range, and then by the suffix.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

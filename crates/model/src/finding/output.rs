@@ -2,7 +2,7 @@
 
 use super::sentence::Sentence;
 use super::{Confidence, Evidence, Finding, Subject};
-use crate::{Headline, Meta};
+use crate::{Headline, Look, Meta};
 use swarm_facts::Gap;
 
 /// What one check found, and what it could not judge.
@@ -11,6 +11,8 @@ pub struct Findings<'a> {
     pub found: Vec<Finding>,
     /// What could not be judged, and why.
     pub unknown: Vec<(Subject, Gap)>,
+    /// What would let it judge those.
+    pub wanted: Vec<Look>,
 }
 
 impl<'a> Findings<'a> {
@@ -19,6 +21,7 @@ impl<'a> Findings<'a> {
             meta,
             found: Vec::new(),
             unknown: Vec::new(),
+            wanted: Vec::new(),
         }
     }
 
@@ -37,14 +40,13 @@ impl<'a> Findings<'a> {
             confidence: Confidence::High,
             subject: subject.into(),
             summary: headline.text(),
-            own_summary: headline.text(),
             known_error: None,
             evidence: vec![first],
             also_affected: Vec::new(),
             remedy: None,
             grounds: None,
             unsettled: None,
-            unread_on: Vec::new(),
+            wanted: Vec::new(),
             vantage: None,
             gist: None,
             on_nodes: Vec::new(),
@@ -91,6 +93,11 @@ impl<'a> Findings<'a> {
     /// Records that `subject` could not be judged. Use it in loops, where `?` would give up on the rest.
     pub fn inconclusive(&mut self, subject: impl Into<Subject>, gap: Gap) {
         self.unknown.push((subject.into(), gap));
+    }
+
+    /// Records that the check could judge more after this look.
+    pub fn wants(&mut self, look: Look) {
+        self.wanted.push(look);
     }
 
     /// Unwraps a value, or records its gap for `subject`.

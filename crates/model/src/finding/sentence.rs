@@ -5,7 +5,6 @@
 use super::{Finding, Subject};
 use crate::phrase::because;
 use crate::{Evidence, Headline};
-use std::borrow::Cow;
 
 /// Something that is known about a failure, beyond the headline.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,7 +100,7 @@ impl Sentence {
 impl Finding {
     /// Adds what is known beyond the headline.
     pub fn add_clauses(&mut self, clauses: impl IntoIterator<Item = Clause>) -> &mut Self {
-        self.sentence_mut().clauses.extend(clauses);
+        self.sentence.clauses.extend(clauses);
         self
     }
 
@@ -112,68 +111,48 @@ impl Finding {
 
     /// Gives it another headline, and drops the clauses of the old one.
     pub fn restate(&mut self, headline: impl Into<Headline>) -> &mut Self {
-        *self.sentence_mut() = Sentence::new(headline.into());
+        self.sentence = Sentence::new(headline.into());
         self
     }
 
     /// Says that the words may not name the service or network that is the subject, as those of a user's rule may not.
     pub fn may_omit_subject(&mut self) -> &mut Self {
-        self.sentence_mut().may_omit_subject = true;
+        self.sentence.may_omit_subject = true;
         self
     }
 
     /// Names a node that the headline knows only by its address.
     pub fn name_address(&mut self, address: &str, name: &str) {
-        self.sentence_mut().headline.name_address(address, name);
+        self.sentence.headline.name_address(address, name);
     }
 
     pub(crate) fn mask_sentence(&mut self, mask: impl Fn(&mut String)) {
-        self.sentence_mut().mask(mask);
+        self.sentence.mask(mask);
     }
 
     /// Writes [`Self::summary`], once nothing more will be added.
     pub fn write_summary(&mut self) {
-        self.summary = self.sentence_mut().text();
-        self.own_summary.clone_from(&self.summary);
+        self.summary = self.sentence.text();
     }
 
     /// What is known so far, for quoting a finding whose summary may not be written yet.
     pub fn draft(&self) -> String {
-        self.current_sentence().text()
+        self.sentence.text()
     }
 
     /// The summary, with its names and IDs.
     pub fn wording(&self) -> Headline {
-        self.current_sentence().compose(Headline::with_ids)
+        self.sentence.compose(Headline::with_ids)
     }
 
     /// Whether the summary says what the subject is. It names a service or network unless its check says otherwise, but
     /// often leaves out the node.
     pub fn names_subject(&self) -> bool {
-        let sentence = self.current_sentence();
+        let sentence = &self.sentence;
         let is_always_named = !sentence.may_omit_subject
             && matches!(self.subject, Subject::Service(_) | Subject::Network(_));
         let mut names = self.subject.names().into_iter();
         is_always_named || names.all(|name| sentence.headline.has_name(name))
-    }
-
-    /// A program that uses the library may have set the public `summary` itself, and then that counts.
-    fn current_sentence(&self) -> Cow<'_, Sentence> {
-        if self.summary == self.own_summary {
-            return Cow::Borrowed(&self.sentence);
-        }
-        Cow::Owned(Sentence {
-            may_omit_subject: true,
-            ..Sentence::new(self.summary.as_str().into())
-        })
-    }
-
-    fn sentence_mut(&mut self) -> &mut Sentence {
-        if let Cow::Owned(sentence) = self.current_sentence() {
-            self.sentence = sentence;
-            self.own_summary.clone_from(&self.summary);
-        }
-        &mut self.sentence
     }
 
     /// Whether a clause already quotes the value of this evidence, which has the form `label: value`.

@@ -199,7 +199,7 @@ fn gossip_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
         Gossip::NoProof => (
             Unknown,
             "no proof",
-            format!("{counted}; capture for longer (--listen)"),
+            format!("{counted}; the capture was too short"),
         ),
     };
     Ok(Cell::new(state, label, reason))

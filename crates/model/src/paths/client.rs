@@ -361,7 +361,11 @@ fn report_unread_parts(workload: &RunningWorkload<'_>, report_gap: &mut dyn FnMu
         return;
     };
 
-    if let Some(why) = &client.unread_output {
+    if let Some(why) = client
+        .unread_output
+        .as_ref()
+        .filter(|why| why.is_inconclusive())
+    {
         report_gap(
             Subject::workload(workload.name),
             workload.gap(why.for_log_of(workload.name)),

@@ -26,7 +26,3 @@ pub use route::{Platform, place_of, workload_of};
 pub use stray::StrayAddress;
 pub use target::{Instance, Server, has_address, usual_port};
 pub use trace::{PathFailure, Trace, guess_listener_mismatch};
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::RunningWorkload as ClientService;

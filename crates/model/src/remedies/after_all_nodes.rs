@@ -1,22 +1,19 @@
 //! Keeps a run on all nodes from recommending itself.
 
-use crate::{Command, Finding, Step};
+use crate::{Command, Remedy, Step};
 use swarm_catalogue::Examined;
 use swarm_facts::NodeName;
 
-/// Replaces the advice to examine all nodes. `unreached` are the nodes that this run failed to examine.
-pub fn replace_hint(finding: &mut Finding, unreached: &[NodeName]) {
-    let Some(remedy) = &mut finding.remedy else {
-        return;
-    };
+/// The remedy without the advice to examine all nodes. It is for a problem `on_nodes`, in a run that has failed to examine `unreached`.
+pub fn without_hint(mut remedy: Remedy, on_nodes: &[NodeName], unreached: &[NodeName]) -> Remedy {
     let Some(index) = remedy.steps.iter().position(examines_all_nodes) else {
-        return;
+        return remedy;
     };
 
     // Prefer an unreached node that the finding is about.
     let node = unreached
         .iter()
-        .find(|node| finding.on_nodes.contains(node))
+        .find(|node| on_nodes.contains(node))
         .or(unreached.first());
     let replacement = match node {
         Some(node) => Some(step!("shared/examine-unreached-node", node)),
@@ -35,9 +32,10 @@ pub fn replace_hint(finding: &mut Finding, unreached: &[NodeName]) {
         remedy.steps.insert(index, step);
     }
     remedy.risk = remedy.risk();
+    remedy
 }
 
-fn examines_all_nodes(step: &Step) -> bool {
+pub fn examines_all_nodes(step: &Step) -> bool {
     let (Step::Manual(instruction) | Step::Alternative(instruction)) = step else {
         return false;
     };

@@ -7,43 +7,35 @@ use crate::{
 };
 use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
-use swarm_facts::Snapshot;
 use swarm_facts::engine::EngineService;
 use swarm_facts::engine::ServiceManager;
 use swarm_facts::log::Program;
 
 /// Chooses the manager for each step, adapts its commands to the node's init system and package manager, and states its impact.
-pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
-    let ctx = &CheckContext::new(snapshot);
-    let examined_only_workers = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .all(|host| host.is_manager() == Ok(false));
+pub fn with_fitted_remedy(mut finding: Finding, ctx: &CheckContext<'_>) -> Finding {
+    super::roll_back::put_way_back_first(&mut finding, ctx);
+    let Some(remedy) = &mut finding.remedy else {
+        return finding;
+    };
 
-    for finding in found {
-        super::roll_back::put_way_back_first(finding, ctx);
-        let Some(remedy) = &mut finding.remedy else {
-            continue;
-        };
-
-        // Most commands for a service are built from its settings, which a worker does not know. So refer the user to a manager.
-        let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
-        if examined_only_workers && lacks_command && matches!(finding.subject, Subject::Service(_))
-        {
-            remedy
-                .steps
-                .push(step!("shared/ask-manager", Target::AnyManager));
-        }
-
-        for step in &mut remedy.steps {
-            step.fit_update(ctx);
-            fit_service_manager(step, ctx);
-            fit_packages_and_log(step, ctx);
-        }
-        add_impact_warnings(remedy, ctx);
-        remedy.risk = remedy.risk();
+    // Most commands for a service are built from its settings, which a worker does not know. So refer the user to a manager.
+    let mut hosts = ctx.snapshot.hosts.iter();
+    let examined_only_workers = hosts.all(|host| host.is_manager() == Ok(false));
+    let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
+    if examined_only_workers && lacks_command && matches!(finding.subject, Subject::Service(_)) {
+        remedy
+            .steps
+            .push(step!("shared/ask-manager", Target::AnyManager));
     }
+
+    for step in &mut remedy.steps {
+        step.fit_update(ctx);
+        fit_service_manager(step, ctx);
+        fit_packages_and_log(step, ctx);
+    }
+    add_impact_warnings(remedy, ctx);
+    remedy.risk = remedy.risk();
+    finding
 }
 
 /// Adds warnings about what the steps break or expose.

@@ -182,6 +182,28 @@ impl<'a> UrlProbes<'a> {
         self.url.as_ref().map_or("the site", |url| &url.host)
     }
 
+    /// The site, as a report names it. One without a proxy has only its port.
+    pub fn name(&self) -> String {
+        let site = match self.workload {
+            Some(workload) if self.is_nameless() => format!("port {} of {workload}", self.port()),
+            _ => self.host().to_owned(),
+        };
+        let url = self
+            .url
+            .as_ref()
+            .filter(|url| self.sent.request.is_discovered && url.path != "/");
+        match url {
+            Some(url) if self.is_nameless() => format!("{} at {site}", url.path),
+            Some(url) => format!("{site}{}", url.path),
+            None => site,
+        }
+    }
+
+    /// Whether the run has found it by itself, and knows no host name for it.
+    pub fn is_nameless(&self) -> bool {
+        self.sent.request.is_discovered && self.host() == "localhost"
+    }
+
     /// Names the receiver of the request in a message.
     pub fn server(&self) -> String {
         self.workload.map_or_else(

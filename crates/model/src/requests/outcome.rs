@@ -38,6 +38,9 @@ impl UrlProbes<'_> {
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let request = self.sent.request;
         let front = &request.front;
+        if request.is_cut_short {
+            return Outcome::Undecided("; it may only be slow");
+        }
         // A proxy that expects a load balancer in front of it may answer a direct request in any of these ways.
         let is_turned_away = front.is_redirect()
             || matches!(
@@ -82,12 +85,7 @@ impl UrlProbes<'_> {
         }
 
         match state_of(front) {
-            // A 4xx for a URL that `--sites` found in a route proves no fault, because an API need not have a start page.
-            State::Broken
-                if request.is_discovered && matches!(front.reply, Reply::Status(400..500)) =>
-            {
-                UNDECIDED_WITHOUT_REASON
-            }
+            State::Broken if request.is_discovered => self.outcome_of_found_failure(ctx),
             State::Broken => Outcome::Failed,
             State::Unknown => UNDECIDED_WITHOUT_REASON,
             State::Holds if request.ends_at_login => {
@@ -98,6 +96,33 @@ impl UrlProbes<'_> {
                 "; nothing has port 443, so it went to port 80, and TLS has to end in front of the swarm",
             ),
             State::Holds => Outcome::Served,
+        }
+    }
+
+    /// Nobody has said that a site which the run has found by itself has to answer with a page now.
+    fn outcome_of_found_failure(&self, ctx: &CheckContext<'_>) -> Outcome {
+        let request = self.sent.request;
+        let has_no_backend_task = request
+            .backends
+            .iter()
+            .all(|backend| backend.tasks.is_empty());
+        match request.front.reply {
+            // An API need not have a start page.
+            Reply::Status(400..=499) if !request.is_default_site => UNDECIDED_WITHOUT_REASON,
+            Reply::Status(501 | 505) => Outcome::Undecided("; it does not take such a request"),
+            Reply::NotHttp if self.is_nameless() => {
+                Outcome::Undecided("; the port may be for TLS or another protocol")
+            }
+            Reply::Status(502 | 503)
+                if has_no_backend_task
+                    && !request.backends.is_empty()
+                    && ctx.snapshot.services.peek().is_none() =>
+            {
+                Outcome::Undecided(
+                    "; only a manager knows whether its service is stopped on purpose",
+                )
+            }
+            _ => Outcome::Failed,
         }
     }
 
@@ -187,6 +212,10 @@ impl UrlProbes<'_> {
                 State::Unknown,
                 format!("{flaw}, which a load balancer in front of the swarm may accept"),
             )),
+            // Nothing shows that clients get this certificate, and not that of a load balancer.
+            (State::Broken, flaw) if self.sent.request.is_discovered && !self.is_name_of_node() => {
+                Some((State::Unknown, flaw))
+            }
             judged => Some(judged),
         }
     }
@@ -234,6 +263,13 @@ impl UrlProbes<'_> {
                 .public
                 .iter()
                 .all(|public| public.exchange.reply == Reply::Unreachable)
+    }
+
+    /// Whether the name of the site leads to the address that got the request.
+    fn is_name_of_node(&self) -> bool {
+        let request = self.sent.request;
+        let mut resolved = request.resolved.iter().flatten();
+        resolved.any(|addr| *addr == request.front.addr.ip())
     }
 
     fn is_served_at_public_address(&self) -> bool {

@@ -61,11 +61,6 @@ impl Step {
         })
     }
 
-    #[doc(hidden)]
-    pub fn by_hand(&self) -> Self {
-        self.needs_consent()
-    }
-
     /// The same change, as a decision that a person has to make.
     #[doc(hidden)]
     pub fn needs_consent(&self) -> Self {

@@ -208,7 +208,7 @@ impl Step {
         }
     }
 
-    /// Assumes systemd, until [`fit_remedies`](crate::fit_remedies) fills in the node's real service manager.
+    /// Assumes systemd, until [`with_fitted_remedy`](crate::with_fitted_remedy) fills in the node's real service manager.
     pub fn reload_engine(node: impl Into<Target>) -> Self {
         Self::ReloadEngine {
             node: node.into(),

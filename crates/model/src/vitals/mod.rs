@@ -21,14 +21,11 @@ pub use connections::WeighedConnection;
 pub use inferred_failure::InferredFailure;
 pub use links::sampled_links;
 pub use ports::{PortFailure, TriedPort};
+pub use sites::fails_while_starting;
 pub use vital::{Channel, Component, Connection, Health, Site, Vital};
 
 use crate::{CheckContext, Flow};
 use std::sync::OnceLock;
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{Component as Part, InferredFailure as Outage};
 
 /// The vitals of one snapshot. Each kind is measured at its first use, so a check needs only the facts of its own kind.
 #[derive(Default)]

@@ -8,7 +8,7 @@ use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::paths::RunningWorkload;
 use crate::requests::{
-    FailedBackend, PublicOutcome, UrlProbes, describe_exchange, state_of, visits,
+    FailedBackend, Outcome, PublicOutcome, UrlProbes, describe_exchange, state_of, visits,
 };
 use crate::{CheckContext, Condition};
 use std::net::IpAddr;
@@ -34,7 +34,7 @@ fn site_vital<'a>(visit: &UrlProbes<'a>, ctx: &CheckContext<'a>) -> Vital {
         .and_then(|proxy| visit.failed_backend(proxy, ctx));
 
     let site = Site {
-        host: visit.host().to_owned(),
+        host: visit.name(),
         digest: request.digest.clone(),
         entrance: visit.subject(),
         unreached: failed_backend.as_ref().and_then(unreached_address),
@@ -51,6 +51,9 @@ fn site_vital<'a>(visit: &UrlProbes<'a>, ctx: &CheckContext<'a>) -> Vital {
     vital.add(answer);
     note_public_addresses(&mut vital, visit);
     let mut vital = conclude_from_hops(vital);
+    if fails_while_starting(visit, ctx) {
+        vital.health = Health::Starting;
+    }
 
     // The remaining hops only add details, and do not change the verdict.
     if let Some(failed) = failed_backend {
@@ -65,6 +68,34 @@ fn site_vital<'a>(visit: &UrlProbes<'a>, ctx: &CheckContext<'a>) -> Vital {
     }
     note_unread_firewall(&mut vital, visit);
     vital
+}
+
+/// Whether a site that nobody has asked for fails while the service that has its port, or one behind that, is still starting.
+pub fn fails_while_starting(visit: &UrlProbes<'_>, ctx: &CheckContext<'_>) -> bool {
+    if !visit.sent.request.is_discovered || visit.outcome(ctx) != Outcome::Failed {
+        return false;
+    }
+    let backends = visit.sent.request.backends.iter();
+    let behind =
+        backends.flat_map(|backend| ctx.services_called(backend.host.trim_start_matches("tasks.")));
+    let names = Vec::from_iter(
+        visit
+            .workload
+            .into_iter()
+            .chain(behind.map(|service| service.name.as_str())),
+    );
+
+    let ports = ctx.port_vitals().iter().map(|port| &port.vital);
+    let connections = ctx
+        .connection_vitals()
+        .iter()
+        .map(|connection| &connection.vital);
+    let mut vitals = ctx.service_vitals().iter().chain(ports).chain(connections);
+    vitals.any(|vital| {
+        vital.health == Health::Starting
+            && !vital.is_unused
+            && names.iter().any(|name| vital.belongs_to(name))
+    })
 }
 
 /// The host and port of a backend, if it took no connection.

@@ -6,7 +6,7 @@ use crate::steps;
 use std::io;
 use swarm_diagnosis::judge::{Diagnosis, Status};
 use swarm_model::{Remedy, Risk, Severity};
-use swarm_terminal::text::{count, duration};
+use swarm_terminal::text::duration;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How to see more, and how to apply the first remedy.
@@ -15,7 +15,7 @@ pub(super) fn write_hints(
     diagnosis: &Diagnosis,
     page: &Page,
 ) -> io::Result<()> {
-    suggest_all_nodes(writer, diagnosis)?;
+    write_open_look(writer, diagnosis)?;
     suggest_sudo(writer, diagnosis)?;
     let Some(first) = diagnosis.findings.first() else {
         return Ok(());
@@ -101,41 +101,15 @@ pub(super) fn suggest_sudo(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis)
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])
 }
 
-/// Mentions that tasks on other nodes were not examined, unless an error was found anyway, or the report already lists the
-/// nodes that could not be examined.
-pub(super) fn suggest_all_nodes(
+/// Names the first look that the run has left out, and how to take it.
+pub(super) fn write_open_look(
     writer: &mut ReportWriter<'_>,
     diagnosis: &Diagnosis,
 ) -> io::Result<()> {
-    const MAX_NAMES: usize = 2;
-
-    let nodes = &diagnosis.header.other_task_node_names;
-    let lists_missing_nodes = diagnosis.not_examined().next().is_some();
-    let has_error = diagnosis
-        .all_findings()
-        .any(|finding| finding.severity == Severity::Error);
-    if lists_missing_nodes || has_error {
-        return Ok(());
+    match crate::parts::open_looks::describe(diagnosis) {
+        Some(text) => writer.flow(Indent(0, 2), &[Span::plain(text)]),
+        None => Ok(()),
     }
-    if nodes.is_empty() {
-        // A worker does not know the tasks of other nodes. An idle one has a note of its own.
-        let header = &diagnosis.header;
-        let is_lone_worker =
-            header.role == "worker" && header.members.is_empty() && !header.is_idle_worker;
-        if !is_lone_worker {
-            return Ok(());
-        }
-        let text = "Other nodes and their tasks were not examined: run this on a manager.";
-        return writer.flow(Indent(0, 2), &[Span::plain(text)]);
-    }
-
-    let nodes = if nodes.len() <= MAX_NAMES {
-        swarm_model::phrase::join_names(nodes)
-    } else {
-        count(nodes.len(), "other node")
-    };
-    let text = format!("Tasks on {nodes} were not examined: run with --all-nodes.");
-    writer.flow(Indent(0, 2), &[Span::plain(text)])
 }
 
 /// The numbers, and how long the run took.

@@ -55,6 +55,8 @@ pub(crate) struct Report<'a> {
     next: Vec<JsonStep>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     open_steps: Vec<JsonStep>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    wanted: Vec<&'a swarm_model::Wanted>,
 }
 
 #[derive(Serialize)]
@@ -200,6 +202,7 @@ impl<'a> Report<'a> {
             peers: header.peers.iter().map(json_peer).collect(),
             notes: &diagnosis.notes,
             next: diagnosis.next.iter().map(finding::json_step).collect(),
+            wanted: diagnosis.leads().collect(),
             open_steps: diagnosis
                 .open_steps
                 .iter()

@@ -112,8 +112,10 @@ fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
         .iter()
         .filter(|scenario| scenario.kind.starts_with("fires"))
     {
-        let mut found = scenario.own_findings().found.clone();
-        swarm_model::fit_remedies(&mut found, scenario.snapshot());
+        let ctx = swarm_model::CheckContext::new(scenario.snapshot());
+        let found = scenario.own_findings().found.iter().cloned();
+        let found =
+            Vec::from_iter(found.map(|finding| swarm_model::with_fitted_remedy(finding, &ctx)));
         for remedy in found.iter().flat_map(|finding| &finding.remedy) {
             for step in &remedy.steps {
                 wrong.extend(understated(&scenario.check, step.effect(), step.commands()));

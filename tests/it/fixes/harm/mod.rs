@@ -42,9 +42,12 @@ fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
     for check in swarm_checks::built_in().filter(|check| check.meta.id.starts_with(prefix)) {
         let mut out = Findings::new(&check.meta);
         check.judge(&ctx, &mut out);
-        found.extend(out.found);
+        found.extend(
+            out.found
+                .into_iter()
+                .map(|finding| swarm_model::with_fitted_remedy(finding, &ctx)),
+        );
     }
-    swarm_model::fit_remedies(&mut found, snapshot);
     found.iter_mut().for_each(Finding::write_summary);
     found
 }

@@ -99,6 +99,16 @@ fn a_trouble_that_has_broken_something_fails_the_plain_run_and_its_topic() {
     assert_holds(judged, &violations);
 }
 
+#[test]
+fn a_trouble_that_has_broken_nothing_yet_fails_only_its_topic() {
+    let mut cases = Case::with_all_nodes().iter();
+    let case = cases
+        .find(|case| case.name.ends_with(EXEMPTIONS[1].0))
+        .unwrap();
+    assert!(!fails(&case.diagnosis));
+    assert!(fails(&ask("vip", &case.members)));
+}
+
 fn ask(topic: &str, members: &[ExaminedHost]) -> Diagnosis {
     let selection = Selection::of(&[topic.to_owned()], "a test", &Catalogue::default());
     judge(members.to_vec(), &Policy::from(selection.unwrap()))

@@ -1,6 +1,7 @@
 //! The laws of `docs/dev/design/model.md`. Each changes the facts or the question of every fixture, and compares the two answers.
 
 mod asked_trouble;
+mod failed_look;
 mod narrow_view;
 mod newer_engine;
 mod same_text;

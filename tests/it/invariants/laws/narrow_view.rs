@@ -2,13 +2,11 @@
 
 use super::{Case, assert_holds, judge};
 use std::collections::BTreeSet;
-use swarm_doctor::exit::ExitCode;
 use swarm_doctor::judge::{Diagnosis, ExaminedHost};
-use swarm_doctor::report::{Format as _, Human, Page};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
 use swarm_facts::{FactGroup, GapReason, Host, Vantage};
 use swarm_model::vitals::Health;
-use swarm_model::{Condition, Finding, Severity};
+use swarm_model::{Condition, Finding, Look, Severity, Subject};
 
 /// The views that need not hold the law: words of their name, and the reason.
 const EXEMPTIONS: [(&str, &str); 9] = [
@@ -115,7 +113,7 @@ fn the_wide_view_confirms_each_error_and_each_tick_of_a_narrow_one() {
 }
 
 #[test]
-fn a_narrow_view_without_the_cause_says_which_node_to_ask() {
+fn a_narrow_view_without_the_cause_wants_the_look_that_has_it() {
     let mut judged = 0;
     let mut violations = Vec::new();
     for case in Case::swept() {
@@ -228,8 +226,25 @@ fn is_confirmed(error: &Finding, wide: &Diagnosis) -> bool {
         .all_findings()
         .filter(|finding| finding.severity == Severity::Error);
     errors.any(|other| {
-        other.check == error.check || other.broken().any(|broken| conditions.contains(&broken))
+        let is_alike =
+            other.check == error.check || other.broken().any(|broken| conditions.contains(&broken));
+        is_alike && may_be_same_subject(error, other)
     })
+}
+
+/// One check must not blame one node here, and another there. A worker knows other nodes only by their addresses.
+fn may_be_same_subject(error: &Finding, other: &Finding) -> bool {
+    match (&error.subject, &other.subject) {
+        (Subject::Node(name), Subject::Node(_)) if error.check == other.check => {
+            name.as_str().parse::<std::net::IpAddr>().is_ok() || other.affected_by(&error.subject)
+        }
+        // A request fails at the proxy, and the wide view may follow it to the backend.
+        (Subject::Service(_), Subject::Service(_)) if error.check == other.check => {
+            other.affected_by(&error.subject)
+                || error.urls.iter().any(|url| other.urls.contains(url))
+        }
+        _ => true,
+    }
 }
 
 /// A worker may report with another check what a manager sees in its list of tasks.
@@ -244,60 +259,39 @@ fn is_same_fault(finding: &Finding, cause: &Finding) -> bool {
         || (finding.subject == cause.subject && breaks_same)
 }
 
-/// Whether the report sends its reader to a node on which the cause shows.
+/// Whether the narrow view wants a look at a node on which the cause shows.
 fn points_to(cause: &Finding, case: &Case, narrow: &Diagnosis) -> bool {
-    let screen = screen_of(narrow);
-    if narrow.header.vantage == Vantage::Api {
-        return screen.contains("they need a run on a node");
-    }
-
     // A cause that the wide view saw from this very node, or from none, needs the facts of another one.
     let hosts = case
         .members
         .iter()
         .flat_map(|member| &member.snapshot.hosts);
-    let mut others = Vec::from_iter(hosts.filter(|host| host.name != narrow.header.host));
+    let is_unseen =
+        |host: &&Host| host.name != narrow.header.host || narrow.header.vantage == Vantage::Api;
+    let mut others = Vec::from_iter(hosts.filter(is_unseen));
     if let Some(host) = others
         .iter()
         .find(|host| Some(&host.name) == cause.vantage.as_ref())
     {
         others = vec![*host];
     }
-    let has_passed = narrow.outcome().exit_code() == ExitCode::Healthy;
-    let mut pointers = others
-        .into_iter()
-        .flat_map(|host| pointers_to(host, has_passed));
-    pointers.any(|words| screen.contains(&words))
+
+    narrow.wanted.iter().any(|wanted| match &wanted.look {
+        Look::Node(name) => others.iter().any(|host| is_called(host, name.as_str())),
+        Look::Manager => others.iter().any(|host| host.is_manager() != Ok(false)),
+        Look::AllNodes => true,
+        Look::Gossip | Look::SlowSites => false,
+    })
 }
 
-/// The words that lead a reader to a host. A report without a fault mentions many nodes, so there only a request counts.
-fn pointers_to(host: &Host, has_passed: bool) -> Vec<String> {
-    let name = &host.name;
-    let mut words = vec![
-        format!("{name} were not examined"),
-        format!("run swarm-doctor on {name}"),
-    ];
-    if host.is_manager() == Ok(true) {
-        words.extend(["on a manager".to_owned(), "On any manager".to_owned()]);
-    }
-    if !has_passed {
-        let interfaces = host.interfaces.peek().into_iter().flatten();
-        let uplinks = interfaces.filter(|interface| interface.name == "eth0");
-        let addresses = uplinks
-            .flat_map(|interface| &interface.addresses)
-            .map(|address| address.addr);
-        let advertised = host.info.peek().and_then(|info| info.swarm.node_addr);
-        words.extend(addresses.chain(advertised).map(|addr| addr.to_string()));
-        words.push(name.to_string());
-    }
-    words
-}
-
-/// The default report, without its line breaks.
-fn screen_of(diagnosis: &Diagnosis) -> String {
-    let mut text = Vec::new();
-    Human { page: Page::PLAIN }
-        .render(diagnosis, &mut text)
-        .unwrap();
-    Vec::from_iter(String::from_utf8(text).unwrap().split_whitespace()).join(" ")
+fn is_called(host: &Host, name: &str) -> bool {
+    let interfaces = host.interfaces.peek().into_iter().flatten();
+    let addresses = interfaces
+        .flat_map(|interface| &interface.addresses)
+        .map(|address| address.addr);
+    let advertised = host.info.peek().and_then(|info| info.swarm.node_addr);
+    host.name.as_str() == name
+        || addresses
+            .chain(advertised)
+            .any(|addr| addr.to_string() == name)
 }

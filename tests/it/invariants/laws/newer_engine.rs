@@ -10,6 +10,17 @@ use swarm_support::Scenario;
 
 const FUTURE_RELEASE: &str = "99.0.0";
 
+/// The conditions that rest on how an engine sets up its devices and rules.
+const LAYOUT: [Condition; 7] = [
+    Condition::Backends,
+    Condition::Balancer,
+    Condition::Chains,
+    Condition::Devices,
+    Condition::Fdb,
+    Condition::IngressSandbox,
+    Condition::MeshRules,
+];
+
 /// The errors that a newer engine really cures: the check, words of its summary, and the reason.
 const EXEMPTIONS: [(&str, &str, &str); 6] = [
     (
@@ -96,7 +107,7 @@ fn is_lost(finding: &Finding, newer: &Diagnosis) -> bool {
 
 /// An error that rests on the engine's private layout may leave its check incomplete instead.
 fn is_doubted(finding: &Finding, newer: &Diagnosis) -> bool {
-    finding.broken().any(Condition::is_engine_layout)
+    finding.broken().any(|broken| LAYOUT.contains(&broken))
         && newer.open().any(|verdict| verdict.check == finding.check)
         && newer.outcome().exit_code() != ExitCode::Healthy
 }

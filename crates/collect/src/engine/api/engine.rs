@@ -425,26 +425,32 @@ async fn read_log_tail(log: impl Stream<Item = Result<LogOutput, Error>>) -> Res
     .await
 }
 
+/// The words with which the engine ends a log that it cannot read.
+const LOG_ERROR: &str = "Error grabbing logs: ";
+
 fn reject_engine_error(piece: LogOutput) -> Result<LogOutput, Error> {
-    const HEADER_BYTES: usize = 8;
     if !is_engine_error(&piece) {
         return Ok(piece);
     }
 
     let frame = piece.into_bytes();
-    let message = String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default())
-        .trim()
-        .to_owned();
+    let text = String::from_utf8_lossy(&frame);
+    let start = text.find(LOG_ERROR).unwrap_or_default();
+    let message = text[start..].trim().to_owned();
     Err(Error::DockerResponseServerError {
         status_code: 500,
         message,
     })
 }
 
-/// Whether the piece is the frame with which the engine ends a log that it cannot read (`Error grabbing logs`). It has the
-/// stream type 3 (moby `pkg/stdcopy`, `Systemerr`), which bollard passes on with its header as output of a terminal.
+/// Whether the piece has the engine's error, and not a line of the program, which would begin with its time. bollard passes
+/// it on as output of a terminal: with the header of stream type 3 (moby `pkg/stdcopy`, `Systemerr`), or plain if the service has one.
 fn is_engine_error(piece: &LogOutput) -> bool {
-    matches!(piece, LogOutput::Console { message } if message.starts_with(&[3, 0, 0, 0]))
+    let LogOutput::Console { message } = piece else {
+        return false;
+    };
+    let mut lines = message.split(|byte| *byte == b'\n');
+    message.starts_with(&[3, 0, 0, 0]) || lines.any(|line| line.starts_with(LOG_ERROR.as_bytes()))
 }
 
 /// Reads a stream until it ends, or until at least `max_bytes` have arrived.

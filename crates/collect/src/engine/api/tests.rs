@@ -27,7 +27,7 @@ fn session(host: &str, deadline_ms: u64) -> Session {
             request: None,
             request_at: None,
             listed_urls: Vec::new(),
-            sites: false,
+            sites: None,
             masked_urls: Vec::new(),
             swarm_only: false,
             focus: None,

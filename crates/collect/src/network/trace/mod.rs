@@ -31,7 +31,9 @@ pub(crate) async fn collect_losses(session: &Session, clients: &[Client]) -> Opt
     let place =
         ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
     let unanswered = unanswered_probes(clients);
-    if unanswered.is_empty() && !session.options.has_requests() {
+    let is_request_of_interest =
+        session.options.asks_for_request() || request::may_have_failed(session).await;
+    if unanswered.is_empty() && !is_request_of_interest {
         return None;
     }
 

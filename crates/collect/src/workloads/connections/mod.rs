@@ -116,7 +116,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         here,
         remote::read_clients(session, directory, &local_names, may_have_failed)
     );
-    remote::probe_routes(session, &mut remote_clients, &clients, directory).await;
+    remote::probe_servers(session, &mut remote_clients, &clients, directory).await;
     clients.extend(remote_clients);
 
     join_all(

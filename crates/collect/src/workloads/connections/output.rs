@@ -111,7 +111,11 @@ pub(super) fn recent_failures(output: &str, now: Timestamp) -> impl Iterator<Ite
 /// Counts the requests in the last lines of a running task, and notes the errors that the doctor's own requests may have caused.
 pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
     client.requests = access::count_requests(Line::all(output), session.taken);
-    if !session.options.has_requests() {
+    let has_sent = session
+        .requests
+        .get()
+        .is_some_and(|outcomes| outcomes.sent().next().is_some());
+    if !has_sent && !session.options.asks_for_request() {
         return;
     }
 

@@ -154,8 +154,8 @@ fn relevant_tasks<'a>(tasks: &'a [Task], nodes: &[Node], now: Timestamp) -> Vec<
     relevant
 }
 
-/// Tries the backends of the proxies on other nodes, each from a container of this node that shares its networks.
-pub(super) async fn probe_routes(
+/// Tries the backends and servers of the tasks on other nodes, each from a container of this node that shares its networks.
+pub(super) async fn probe_servers(
     session: &Session,
     remote_clients: &mut [Client],
     local_clients: &[Client],
@@ -163,35 +163,40 @@ pub(super) async fn probe_routes(
 ) {
     let probes = remote_clients
         .iter_mut()
-        .map(|proxy| probe_backends(session, proxy, local_clients, directory));
-    join_all(probes).await;
+        .map(|client| probe_for(session, client, local_clients, directory));
+    crate::join_at_most(super::PARALLEL, probes).await;
 }
 
-/// Returns `None` if the client is not a proxy, or if no local container can stand in for it.
-async fn probe_backends(
+/// Returns `None` if the client needs no server, or if no local container can stand in for it.
+async fn probe_for(
     session: &Session,
-    proxy: &mut Client,
+    client: &mut Client,
     local_clients: &[Client],
     directory: &Arc<Directory>,
 ) -> Option<()> {
-    let table = proxy.routing.clone()?;
-    let service = directory.service(&proxy.service)?;
-    // Of the containers that could be examined, take the one that shares the most networks with the proxy.
+    client.dependencies.first()?;
+    let table = client.routing.clone();
+    let is_proxy = table.is_some();
+    let service = directory.service(&client.service)?;
+    // Of the containers that could be examined, take the one that shares the most networks with the client.
     let stand_in = local_clients
         .iter()
-        .filter(|client| client.unseen.is_none())
-        .max_by_key(|client| shared_attachments(client, service).len())?;
+        .filter(|local| local.unseen.is_none())
+        .max_by_key(|local| shared_attachments(local, service).len())?;
     let attachments = shared_attachments(stand_in, service);
+    attachments.first()?;
     let id = stand_in.container.clone();
     let pid = inspect_container(session, &id).await.ok()?.state.pid;
 
-    let mut dependencies = proxy.dependencies.clone();
+    let mut dependencies = client.dependencies.clone();
     let directory = Arc::clone(directory);
     let probed = spawn_detached(move || {
         let backends = dependencies.iter_mut().filter(|backend| {
-            // The stand-in can only try a backend that has tasks on the networks that it shares with the proxy.
-            let is_routed_to = table.leading_to(backend).next().is_some();
-            is_routed_to && !directory.tasks(&backend.host, &attachments).is_empty()
+            // The stand-in can only try a backend that has tasks on the networks that it shares with the client.
+            let is_used = table
+                .as_ref()
+                .is_none_or(|table| table.leading_to(backend).next().is_some());
+            is_used && !directory.tasks(&backend.host, &attachments).is_empty()
         });
         connect_to(
             backends.collect(),
@@ -202,10 +207,15 @@ async fn probe_backends(
         )?;
         Ok(dependencies)
     });
-    proxy.dependencies = probed.await.ok()?;
+    client.dependencies = probed.await.ok()?;
 
-    for dependency in &mut proxy.dependencies {
-        dependency.probe.take_if(|probe| !reached_server(probe));
+    for dependency in &mut client.dependencies {
+        // An open port does not prove the path of a client on another node. Its /etc/hosts may even lead elsewhere.
+        let says_nothing =
+            |probe: &Probe| !is_proxy && (!is_refused(probe) || !service.hosts.is_empty());
+        dependency
+            .probe
+            .take_if(|probe| !reached_server(probe) || says_nothing(probe));
     }
     Some(())
 }
@@ -228,6 +238,16 @@ fn reached_server(probe: &Probe) -> bool {
             .connects
             .iter()
             .all(|connect| connect.outcome.is_answered())
+}
+
+fn is_refused(probe: &Probe) -> bool {
+    let mut outcomes = probe
+        .connects
+        .iter()
+        .map(|connect| &connect.outcome)
+        .peekable();
+    outcomes.peek().is_some()
+        && outcomes.all(|outcome| matches!(outcome, swarm_facts::link::Outcome::Refused { .. }))
 }
 
 /// Looks for the setting that an error of the client names, in the configs of its servers.
@@ -312,6 +332,11 @@ async fn read_client(
     }
 
     let (output, unread_output) = match read_output(session, service, task).await {
+        // A node that cannot read the log ends it without a line, and without an error.
+        Ok(output) if output.is_empty() => {
+            let reason = "it is empty, or its node cannot read it".to_owned();
+            (output, Some(GapReason::NotApplicable { reason }))
+        }
         Ok(output) => (output, None),
         // The task list already shows a failed task, so its missing output is not a gap.
         Err(why) if is_removed(&why) || task.state != TaskState::Running => return None,

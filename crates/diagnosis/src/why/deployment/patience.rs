@@ -162,14 +162,15 @@ impl<'a, 'd> Patience<'a, 'd> {
 
     /// Why a port or a connection may not work, if a probe on its way has failed and only another node can tell more.
     fn reason_for_doubt(&self, vital: &Vital) -> Option<String> {
+        let advice = self.diagnosis.hint_for_other_nodes();
         if vital.health == Health::NotTried && vital.fails_on_unexamined_node() {
-            return Some(format!("{}; add --all-nodes", vital.evidence));
+            return Some(format!("{}; {advice}", vital.evidence));
         }
 
         let links = self.diagnosis.vitals.links_under(vital, self.ctx);
         let broken = links.iter().find(|link| link.state() == State::Broken)?;
         Some(format!(
-            "{}, and the connection from {} was not probed; add --all-nodes",
+            "{}, and the connection from {} was not probed; {advice}",
             broken.part.failure(),
             vital.part
         ))

@@ -75,7 +75,8 @@ pub(super) struct Doctor<'a> {
 impl Doctor<'_> {
     pub(super) fn run(&self, expected: &Expected) -> Result<Answer> {
         let file = format!("{}-run", self.label);
-        let exit = self.ask(&format!(
+        // A plain `run` has to find what it can by itself, also if it could reach the other nodes.
+        let exit = self.execute(&format!(
             "run --save {file}.tar.zst --report json={file}.json > {file}.txt 2>&1"
         ))?;
         Ok(self.grade(exit, &file, expected))

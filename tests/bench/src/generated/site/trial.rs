@@ -45,6 +45,8 @@ pub struct Trial {
     pub url: String,
     /// How curl failed.
     pub symptom: Option<String>,
+    /// How curl failed to get the start page, if it did while another page failed too.
+    pub start_page_symptom: Option<String>,
     /// The verdict of the oracle.
     pub outcome: Outcome,
     /// The answers of the doctor.
@@ -93,6 +95,10 @@ pub(super) fn carry_out(
     let (runs, waits) = (runs?, waits?);
 
     let (failing_page, symptom) = site.outside().first_failure(drawn)?.unzip();
+    let start_page_symptom = site
+        .outside()
+        .failure(drawn, "/")?
+        .filter(|_| symptom.is_some());
     let page = failing_page.unwrap_or(plan.page);
     let url = drawn.url(page);
     let urls = thread::scope(|scope| {
@@ -137,6 +143,7 @@ pub(super) fn carry_out(
         is_update: plan.is_update && redeployed.is_some(),
         url,
         symptom: symptom.or(later_symptom),
+        start_page_symptom,
         outcome,
         doctor,
         baseline: answers.next(),

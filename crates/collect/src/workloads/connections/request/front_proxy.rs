@@ -25,7 +25,7 @@ pub(super) const BACKEND_LIMIT: Duration = Duration::from_secs(4);
 const MAX_BACKENDS: usize = 8;
 const MAX_TASKS: usize = 4;
 /// A proxy may pass plain TCP to these ports of databases and brokers, which log a GET as an attack.
-const NOT_HTTP_PORTS: [u16; 8] = [22, 1883, 3306, 5432, 5672, 6379, 11211, 27017];
+pub(super) const NOT_HTTP_PORTS: [u16; 8] = [22, 1883, 3306, 5432, 5672, 6379, 11211, 27017];
 const TLS_PORTS: [u16; 3] = [443, 8443, 9443];
 /// The settings with which a proxy demands the PROXY protocol or a client certificate.
 const BALANCER_SETTINGS: [&str; 6] = [
@@ -211,6 +211,33 @@ impl FrontProxy {
             }
             _ => false,
         }
+    }
+
+    /// Whether a 404 is Traefik's own. Programs in Go send the same page, so the route has to be missing, or its backend to differ.
+    pub(super) fn has_answered_without_route(
+        &self,
+        url: &Url,
+        answered: &HttpAnswer,
+        backends: &[Backend],
+    ) -> bool {
+        const PAGE: &str = "404 page not found\n";
+
+        let is_traefik = self
+            .configuration
+            .table
+            .as_ref()
+            .is_some_and(|table| table.proxy == Proxy::Traefik);
+        let is_its_page = answered.exchange.reply == Reply::Status(404)
+            && answered.length == Some(PAGE.len() as u64);
+        let mut declared = self
+            .routes()
+            .iter()
+            .filter(|route| route.names_host(url))
+            .peekable();
+        let is_unloaded =
+            declared.peek().is_some() && declared.all(|route| route.is_loaded == Some(false));
+        let mut direct = backends.iter().flat_map(|backend| &backend.tasks);
+        is_traefik && is_its_page && (is_unloaded || direct.any(|exchange| exchange.succeeded()))
     }
 
     /// Whether the proxy demands the PROXY protocol or a client certificate, as a load balancer in front of it would send.

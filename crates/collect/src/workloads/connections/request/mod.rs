@@ -1,4 +1,4 @@
-//! Sends the requests that the user asks for: that of `why URL`, the configured URLs, and `--sites`.
+//! Sends the request of `why URL`, those for the configured URLs, and those for the sites that the swarm serves.
 //!
 //! Each goes to a published port. Only the URL of a question also goes to an address outside the swarm.
 //! From another machine, a configured URL goes to the address that it names.
@@ -6,6 +6,7 @@
 mod entrance;
 mod front_proxy;
 mod get;
+mod http_ports;
 mod public;
 mod sender;
 mod sites;
@@ -15,7 +16,7 @@ use entrance::Entrance;
 use sender::{Occasion, Sender};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
-use swarm_facts::connection::request::{Request, SiteRequests, Unsent, Url};
+use swarm_facts::connection::request::{Reply, Request, SiteRequests, Sites, Unsent, Url};
 use swarm_facts::{GapReason, artifact};
 
 /// How long after the first request another may begin.
@@ -29,7 +30,7 @@ const PARALLEL: usize = 32;
 pub(crate) struct Outcomes {
     /// The request for the URL on the command line.
     typed: Option<Result<Request, GapReason>>,
-    /// The requests for the configured URLs and for `--sites`.
+    /// The requests for the configured URLs and for the sites.
     others: SiteRequests,
 }
 
@@ -50,10 +51,12 @@ pub(crate) async fn collect_request(session: &Session) -> Vec<Artifact> {
 
 pub(crate) async fn collect_site_requests(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::SiteRequests>("the requests that were sent");
-    if !session.options.sites && session.options.listed_urls.is_empty() {
+    let others = &outcomes(session).await.others;
+    let has_no_site = others.sent.is_empty() && others.unsent.is_empty();
+    if has_no_site && session.options.sites != Some(Sites::Asked) {
         return Vec::new();
     }
-    vec![place.collected_as_json(&outcomes(session).await.others)]
+    vec![place.collected_as_json(others)]
 }
 
 /// Sends the requests on the first call, and returns their results.
@@ -78,7 +81,12 @@ pub(crate) async fn may_have_failed(session: &Session) -> bool {
 }
 
 fn is_suspicious(request: &Request) -> bool {
-    !request.front.succeeded() || request.front.is_slow() || request.is_stopped_at_login()
+    // An API need not have a start page.
+    let has_no_page =
+        request.is_discovered && matches!(request.front.reply, Reply::Status(400..500));
+    (!request.front.succeeded() && !has_no_page)
+        || request.front.is_slow()
+        || request.is_stopped_at_login()
 }
 
 /// The address of a node that serves the port of the request, for the other nodes to try. Nothing is sent.
@@ -106,7 +114,9 @@ pub async fn entrance(session: &Session) -> Option<IpAddr> {
 async fn send_all(session: &Session) -> Outcomes {
     let options = &session.options;
     let mut outcomes = Outcomes::default();
-    if !options.has_requests() {
+    if !options.asks_for_request()
+        && (options.sites.is_none() || !sender::may_serve_sites(session).await)
+    {
         return outcomes;
     }
 
@@ -118,7 +128,7 @@ async fn send_all(session: &Session) -> Outcomes {
             .iter()
             .map(|url| (url.clone(), Occasion::Configured)),
     );
-    if options.sites
+    if let Some(how) = options.sites
         && let Ok(sender) = &sender
     {
         for sites::StartPage { url, skip_reason } in sender.start_pages().await {
@@ -133,7 +143,7 @@ async fn send_all(session: &Session) -> Outcomes {
                     };
                     outcomes.others.unsent.push(unsent(&url, why));
                 }
-                None => urls.push((url, Occasion::Discovered)),
+                None => urls.push((url, Occasion::Discovered(how))),
             }
         }
     }
@@ -147,6 +157,18 @@ async fn send_all(session: &Session) -> Outcomes {
         match (occasion, result) {
             (Occasion::Typed, result) => outcomes.typed = Some(result),
             (_, Ok(request)) => outcomes.others.sent.push(request),
+            // Nobody has asked for this site, so it is only listed as not tried.
+            (Occasion::Discovered(Sites::Brief | Sites::Patient), Err(why)) => {
+                let reason = match why {
+                    GapReason::NotApplicable { reason }
+                    | GapReason::Unreachable { what: reason } => reason,
+                    why => why.to_string(),
+                };
+                outcomes
+                    .others
+                    .unsent
+                    .push(unsent(url, GapReason::NotAsked { reason }));
+            }
             (_, Err(why)) => outcomes.others.unsent.push(unsent(url, why)),
         }
     }
@@ -164,10 +186,19 @@ async fn send_unless_late(
             after_ms: millis(START_LIMIT),
         });
     }
-    match sender {
-        Ok(sender) => Box::pin(sender.send(url, occasion)).await,
-        Err(why) => Err(why.clone()),
+    let sender = sender.as_ref().map_err(Clone::clone)?;
+    let first = Box::pin(sender.send(url, occasion)).await?;
+    // A site that nobody has named fails only if a second request agrees. One that was silent has had its first in the round before.
+    let has_failed = first.redirects.is_loop
+        || first.is_default_site
+        || !matches!(
+            first.front.reply,
+            Reply::Status(..500) | Reply::Unfinished(_)
+        );
+    if first.is_discovered && has_failed && !first.is_cut_short && !first.front.is_slow() {
+        return Box::pin(sender.send(url, occasion)).await;
     }
+    Ok(first)
 }
 
 fn unsent(url: &Url, why: GapReason) -> Unsent {

@@ -3,22 +3,27 @@
 use super::entrance::{Entrance, Surroundings};
 use super::front_proxy::{BACKEND_LIMIT, FrontProxy};
 use super::get::{HttpAnswer, Trail, http_get};
+use super::http_ports;
 use super::public::{self, PublicAnswer};
 use super::sites::{self, StartPage};
 use crate::workloads::connections::directory::Directory;
-use crate::{Session, join_all};
+use crate::{Session, join_all, join_at_most};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
-use swarm_facts::connection::request::{PublicExchange, Redirects, Reply, Request, Url};
+use swarm_facts::connection::request::{PublicExchange, Redirects, Reply, Request, Sites, Url};
 use swarm_facts::connection::router::Router;
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::host::Protocol;
-use swarm_facts::{FactGroup, GapReason, Snapshot};
+use swarm_facts::network::Network;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{FactGroup, GapReason, Snapshot, artifact};
 use tokio::sync::OnceCell;
 
 /// How long the published port may take to answer, with all redirects.
 const FRONT_LIMIT: Duration = Duration::from_secs(10);
+/// The same for a site that nobody has asked for, at first. The probes of a run wait as long.
+const BRIEF_LIMIT: Duration = Duration::from_secs(1);
 /// How long port 80 may take after that, behind a load balancer.
 const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
 /// How long a repeat may take.
@@ -39,8 +44,21 @@ pub(super) enum Occasion {
     /// The command line.
     Typed,
     Configured,
-    /// A proxy's routes, with `--sites`.
-    Discovered,
+    /// A proxy's routes, or a published port that speaks HTTP.
+    Discovered(Sites),
+}
+
+impl Occasion {
+    fn is_discovered(self) -> bool {
+        matches!(self, Self::Discovered(_))
+    }
+
+    fn front_limit(self) -> Duration {
+        match self {
+            Self::Discovered(Sites::Brief) => BRIEF_LIMIT,
+            _ => FRONT_LIMIT,
+        }
+    }
 }
 
 pub(super) struct Sender<'s> {
@@ -90,6 +108,15 @@ impl Arrival<'_> {
         )
     }
 
+    /// Whether a brief request may have failed only for lack of time. Its connection gets half of that.
+    fn has_timed_out(&self, began: Instant) -> bool {
+        let has_ended = matches!(
+            self.answered.exchange.reply,
+            Reply::Status(_) | Reply::Refused
+        );
+        !has_ended && began.elapsed() >= BRIEF_LIMIT / 2
+    }
+
     fn is_not_found(&self) -> bool {
         self.answered.exchange.reply == Reply::Status(404)
     }
@@ -132,7 +159,10 @@ impl<'s> Sender<'s> {
                 .await,
         );
         let directory = &**Directory::of(session).await;
-        let publishers = find_publishers(directory, &snapshot);
+        let publishers = find_publishers(
+            directory,
+            session.fact::<artifact::Networks>().await.items(),
+        );
         let surroundings = Surroundings {
             snapshot,
             peers: session.peers().await,
@@ -164,36 +194,42 @@ impl<'s> Sender<'s> {
             .iter()
             .find(|container| container.workload() == name && !self.surroundings.is_off_node)
         {
-            // Without root the proxy cannot be entered, and the answer of the published port still counts.
-            Some(container) => FrontProxy::on_this_node(self.session, container).await.ok(),
+            Some(container) => match FrontProxy::on_this_node(self.session, container).await {
+                Ok(proxy) => Some(proxy),
+                // Without root the proxy cannot be entered. Its labels and configs still name its sites.
+                Err(_) => FrontProxy::on_other_node(self.session, name).await,
+            },
             None => FrontProxy::on_other_node(self.session, name).await,
         }
     }
 
-    /// The sites of all proxies that publish a port.
+    /// The sites of all proxies that publish a port, and the other published ports that speak HTTP.
     pub(super) async fn start_pages(&self) -> Vec<StartPage> {
-        let mut pages = Vec::new();
-        for (name, publisher) in &self.publishers {
-            if let Some(proxy) = self.proxy(name).await {
-                pages.extend(sites::start_pages(
-                    proxy.routes(),
-                    &publisher.ports,
-                    self.directory,
-                ));
+        let of_publishers = self.publishers.iter().map(async |(name, publisher)| {
+            match self.proxy(name).await.map(FrontProxy::routes) {
+                Some(routes) if !routes.is_empty() => {
+                    sites::start_pages(routes, &publisher.ports, self.directory)
+                }
+                _ => {
+                    http_ports::start_pages(name, &publisher.ports, self.directory, self.session)
+                        .await
+                }
             }
-        }
-        pages
+        });
+        let pages = join_at_most(super::PARALLEL, of_publishers).await;
+        pages.into_iter().flatten().collect()
     }
 
     pub(super) async fn send(&self, asked: &Url, occasion: Occasion) -> Result<Request, GapReason> {
         let resolved = self.resolve(&asked.host, occasion).await;
         // A route may name a host that leads to another swarm, so its request goes to a node of this one.
-        let is_only_for_nodes = self.surroundings.is_off_node && occasion == Occasion::Discovered;
+        let is_only_for_nodes = self.surroundings.is_off_node && occasion.is_discovered();
         let host_addrs = resolved.as_deref().filter(|_| !is_only_for_nodes);
         let host_addrs = host_addrs.unwrap_or_default();
         let (url, entrance) = self.choose_entrance(asked, host_addrs)?;
 
-        let deadline = Instant::now() + FRONT_LIMIT;
+        let began = Instant::now();
+        let deadline = began + occasion.front_limit();
         let may_leave_swarm = occasion == Occasion::Typed && !self.session.options.swarm_only;
         let outside = if may_leave_swarm {
             public::untried_addresses(host_addrs, entrance.addr)
@@ -221,6 +257,21 @@ impl<'s> Sender<'s> {
                 let what = format!("this machine does not reach {addr}, the address of a node");
                 return Err(GapReason::Unreachable { what });
             }
+        }
+
+        // The probes of the port judge that. A firewall may well keep out the other nodes, and let clients in.
+        let is_unasked = matches!(
+            occasion,
+            Occasion::Discovered(Sites::Brief | Sites::Patient)
+        );
+        let is_kept_out = match arrival.answered.exchange.reply {
+            Reply::Unreachable => arrival.entrance.other_node.is_some(),
+            Reply::Refused => self.surroundings.is_off_node,
+            _ => false,
+        };
+        if is_unasked && is_kept_out {
+            let what = format!("{addr} takes no connection to its port from here");
+            return Err(GapReason::Unreachable { what });
         }
 
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
@@ -260,7 +311,7 @@ impl<'s> Sender<'s> {
             skips_tls: arrival.departure.url != *asked,
             discarded,
             repeats: Vec::new(),
-            is_discovered: occasion == Occasion::Discovered,
+            is_discovered: occasion.is_discovered(),
             backends: Vec::new(),
             first_backends: Vec::new(),
             ends_at_login: asked.is_diverted_to_login(&arrival.url),
@@ -268,7 +319,11 @@ impl<'s> Sender<'s> {
             is_held_back: false,
             is_default_site: false,
             expects_balancer: false,
+            is_cut_short: occasion.front_limit() == BRIEF_LIMIT && arrival.has_timed_out(began),
         };
+        if request.is_cut_short {
+            return Ok(request);
+        }
 
         if let Some(proxy) = self
             .proxy(request.service.as_deref().unwrap_or_default())
@@ -296,7 +351,7 @@ impl<'s> Sender<'s> {
     /// names `localhost` or an IP address, which the user did not ask to dial.
     async fn resolve(&self, host: &str, occasion: Occasion) -> Option<Vec<IpAddr>> {
         match public::resolve_without_dns(host) {
-            Some(_) if occasion == Occasion::Discovered => None,
+            Some(_) if occasion.is_discovered() => None,
             Some(addrs) => Some(addrs),
             None if self.session.options.swarm_only => None,
             None => Some(public::resolve(host).await),
@@ -378,6 +433,8 @@ impl<'s> Sender<'s> {
                 proxy.ask_backends(&mut request.backends, &last).await;
             }
         }
+        request.is_default_site |= request.is_discovered
+            && proxy.has_answered_without_route(&inside, &answered, &request.backends);
     }
 
     /// Repeats a successful request once for each replica on its path, because load balancers take the replicas in turn.
@@ -545,7 +602,17 @@ impl<'s> Sender<'s> {
     }
 }
 
-fn find_publishers(directory: &Directory, snapshot: &Snapshot) -> BTreeMap<String, Publisher> {
+/// Whether anything publishes a port on a member of a swarm. That is cheap to tell, and spares most of [`Sender::new`].
+pub(super) async fn may_serve_sites(session: &Session) -> bool {
+    let (info, directory) = tokio::join!(session.fact::<artifact::Info>(), Directory::of(session));
+    let networks = session.fact::<artifact::Networks>().await.items();
+    let is_member = info
+        .peek()
+        .is_some_and(|info| info.swarm.state == LocalState::Active);
+    is_member && !find_publishers(directory, networks).is_empty()
+}
+
+fn find_publishers(directory: &Directory, networks: &[Network]) -> BTreeMap<String, Publisher> {
     let mut publishers: BTreeMap<String, Publisher> = BTreeMap::new();
     let mut add = |name: &str, published, target| {
         let publisher = publishers.entry(name.to_owned()).or_default();
@@ -559,7 +626,7 @@ fn find_publishers(directory: &Directory, snapshot: &Snapshot) -> BTreeMap<Strin
             }
         }
     }
-    for network in snapshot.hosts.iter().flat_map(|host| host.networks.items()) {
+    for network in networks {
         for port in &network.ports {
             add(&port.service, port.published, port.target);
         }

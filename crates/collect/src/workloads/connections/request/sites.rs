@@ -1,8 +1,8 @@
-//! The start pages that `--sites` requests.
+//! The start pages of the sites of a proxy.
 
 use crate::workloads::connections::directory::Directory;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::routes::Route;
 
@@ -12,16 +12,18 @@ pub(super) struct StartPage {
     pub(super) skip_reason: Option<&'static str>,
 }
 
-/// A way to reach a site. The greatest candidate is the best, and earlier fields weigh more.
+/// The most routes of one host that get a request.
+const MAX_PATHS: usize = 8;
+
+/// A way to reach a route. The greatest candidate is the best, and earlier fields weigh more.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
-    has_start_page: bool,
     tls: bool,
     is_standard_port: bool,
     port: Reverse<u16>,
 }
 
-/// Chooses one URL for each host of a proxy. `ports` maps the published ports to the ports inside the container.
+/// Chooses one URL for each host and path that a proxy routes. `ports` maps the published ports to the ports inside the container.
 pub(super) fn start_pages(
     routes: &[Route],
     ports: &BTreeMap<u16, u16>,
@@ -29,20 +31,40 @@ pub(super) fn start_pages(
 ) -> Vec<StartPage> {
     let mut pages = Vec::new();
     for (host, routes) in group_by_host(routes) {
-        if let Some(best) = best_candidate(&routes, ports) {
-            let Reverse(port) = best.port;
-            pages.push(StartPage {
-                url: Url {
-                    tls: best.tls,
-                    host: host.to_ascii_lowercase(),
-                    port,
-                    path: "/".to_owned(),
-                },
-                skip_reason: find_skip_reason(&routes, &best, directory),
-            });
+        let paths = routes
+            .iter()
+            .filter(|route| has_start_page(route))
+            .map(|route| route.path.as_str());
+        for path in BTreeSet::from_iter(paths).into_iter().take(MAX_PATHS) {
+            let at_path = Vec::from_iter(routes.iter().copied().filter(|route| route.path == path));
+            if let Some(Candidate {
+                tls,
+                port: Reverse(port),
+                ..
+            }) = best_candidate(&at_path, ports)
+            {
+                pages.push(StartPage {
+                    url: Url {
+                        tls,
+                        host: host.to_ascii_lowercase(),
+                        port,
+                        path: path.to_owned(),
+                    },
+                    skip_reason: find_skip_reason(&routes, path, directory),
+                });
+            }
         }
     }
     pages
+}
+
+/// Below the root, only a route that forwards has a page of its own, and a pattern names none.
+fn has_start_page(route: &Route) -> bool {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "/_.-".contains(char);
+    route.path == "/"
+        || (!route.backends.is_empty()
+            && route.path.starts_with('/')
+            && route.path.chars().all(is_plain))
 }
 
 fn group_by_host(routes: &[Route]) -> BTreeMap<&str, Vec<&Route>> {
@@ -70,7 +92,7 @@ fn is_traefik_router(route: &Route) -> bool {
     route.rule.is_some()
 }
 
-/// `--sites` leaves out patterns such as `*.example.com`, and names under `.localhost`.
+/// Patterns such as `*.example.com`, and names under `.localhost`, are left out.
 fn is_site_name(host: &str) -> bool {
     let is_pattern = host.contains(['*', '~', '{', '$']);
     !is_pattern && !host.ends_with(".localhost")
@@ -82,7 +104,6 @@ fn best_candidate(routes: &[&Route], ports: &BTreeMap<u16, u16>) -> Option<Candi
         for (&published, &target) in ports {
             if listens_on(route, target) {
                 candidates.push(Candidate {
-                    has_start_page: route.path == "/",
                     tls: uses_tls(route, target),
                     is_standard_port: [80, 443].contains(&published),
                     port: Reverse(published),
@@ -111,28 +132,32 @@ fn uses_tls(route: &Route, port: u16) -> bool {
     }
 }
 
-fn find_skip_reason(
-    routes: &[&Route],
-    best: &Candidate,
-    directory: &Directory,
-) -> Option<&'static str> {
+/// `routes` are all those of the host.
+fn find_skip_reason(routes: &[&Route], path: &str, directory: &Directory) -> Option<&'static str> {
+    let mut on_way = routes
+        .iter()
+        .filter(|route| route.path == path || route.path == "/");
+    let mut at_path = routes.iter().filter(|route| route.path == path);
     if routes.iter().any(|route| route.is_on_demand) {
         Some("a request would wake it or order a certificate")
-    } else if !best.has_start_page {
-        Some("no route serves its start page")
-    } else if routes
-        .iter()
-        .any(|route| route.path == "/" && route.is_guarded)
-    {
+    } else if on_way.any(|route| route.is_guarded) {
         Some("it has a login, a rate limit or a list of allowed addresses")
-    } else if routes
-        .iter()
-        .any(|route| route.path == "/" && is_stopped(route, directory))
-    {
+    } else if at_path.clone().all(|route| needs_more_than_url(route)) {
+        Some("its route takes only certain requests")
+    } else if at_path.any(|route| is_stopped(route, directory)) {
         Some("its service is scaled to 0")
     } else {
         None
     }
+}
+
+/// Whether the rule of a Traefik router looks at more than the host and the start of the path.
+fn needs_more_than_url(route: &Route) -> bool {
+    const MATCHERS: [&str; 6] = ["ClientIP", "Header", "Method", "PathRegexp", "Query", "!"];
+    route
+        .rule
+        .as_ref()
+        .is_some_and(|rule| MATCHERS.iter().any(|matcher| rule.contains(matcher)))
 }
 
 fn is_stopped(route: &Route, directory: &Directory) -> bool {

@@ -1,0 +1,204 @@
+//! The start pages of services that publish a port without a proxy. A port gets a request only if something shows that it speaks HTTP.
+
+use super::front_proxy::NOT_HTTP_PORTS;
+use super::sites::StartPage;
+use crate::Session;
+use crate::workloads::connections::directory::Directory;
+use regex::Regex;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+use std::time::Duration;
+use swarm_facts::connection::request::Url;
+use swarm_facts::connection::{Line, Proxy};
+use swarm_facts::service::Service;
+use swarm_facts::{TaskState, artifact};
+
+/// The ports that are registered for HTTP.
+const HTTP_PORTS: [u16; 2] = [80, 8080];
+const LOG_TIMEOUT: Duration = Duration::from_millis(500);
+const LOG_LINES: u32 = 100;
+
+/// A URL of a program's own server, as a health check or a first line of output has it. It captures the port, and a plain path.
+#[expect(clippy::expect_used, reason = "a test uses the pattern")]
+static OWN_URL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"http://(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]|\*|\+)(?::([0-9]+))?(/[A-Za-z0-9_./-]*)?(\?)?"#).expect("the pattern is valid")
+});
+
+/// `ports` maps the published ports of the workload `name` to the ports inside its containers.
+pub(super) async fn start_pages(
+    name: &str,
+    ports: &BTreeMap<u16, u16>,
+    directory: &Directory,
+    session: &Session,
+) -> Vec<StartPage> {
+    let service = directory.service(name);
+    let mut containers = directory.containers().iter();
+    let task = containers.find(|container| container.service() == Some(name));
+    // A plain container is not the swarm's business. A proxy whose routes are unknown may wake a site, or ban a stranger.
+    let image = service
+        .map(|service| &service.image)
+        .or(task.map(|task| &task.image));
+    let Some(image) = image.filter(|_| service.is_none_or(|service| !service.job)) else {
+        return Vec::new();
+    };
+    if Proxy::in_image(image).is_some_and(|proxy| proxy != Proxy::Nginx) {
+        return Vec::new();
+    }
+
+    let health_check = service.map_or_default(|service| service.health_test.join(" "));
+    let mut output = None;
+    let mut pages = Vec::new();
+    for (&published, &target) in ports
+        .iter()
+        .filter(|(_, target)| !NOT_HTTP_PORTS.contains(target))
+    {
+        let health_path = own_urls(&health_check)
+            .find(|(port, _)| *port == target)
+            .map(|(_, path)| path);
+        let mut speaks_http = HTTP_PORTS.contains(&target)
+            || health_path.is_some()
+            || service.is_some_and(|service| is_used_for_http(service, target, directory));
+        if !speaks_http {
+            if output.is_none() {
+                output = Some(
+                    read_output(name, directory, session)
+                        .await
+                        .unwrap_or_default(),
+                );
+            }
+            speaks_http = shows_http(output.as_deref().unwrap_or_default(), target, ports.len());
+        }
+        if !speaks_http {
+            continue;
+        }
+
+        let skip_reason = service.and_then(find_skip_reason);
+        let second_path = health_path.filter(|path| *path != "/" && skip_reason.is_none());
+        pages.extend(["/"].into_iter().chain(second_path).map(|path| StartPage {
+            url: Url {
+                tls: false,
+                host: "localhost".to_owned(),
+                port: published,
+                path: path.to_owned(),
+            },
+            skip_reason,
+        }));
+    }
+    pages
+}
+
+fn find_skip_reason(service: &Service) -> Option<&'static str> {
+    if service
+        .labels
+        .keys()
+        .any(|label| label.starts_with("sablier."))
+    {
+        Some("a request would wake it")
+    } else {
+        (service.replicas == Some(0)).then_some("its service is scaled to 0")
+    }
+}
+
+/// The port and the path of each such URL in a text. A path that needs a query counts as the start page.
+fn own_urls(text: &str) -> impl Iterator<Item = (u16, &str)> {
+    OWN_URL.captures_iter(text).filter_map(|url| {
+        let port = url
+            .get(1)
+            .map_or(Some(80), |port| port.as_str().parse().ok())?;
+        let path = url.get(2).filter(|_| url.get(3).is_none());
+        Some((port, path.map_or("/", |path| path.as_str())))
+    })
+}
+
+/// Whether Traefik's labels for HTTP lead to the port, or a variable of another service has a URL with it.
+fn is_used_for_http(service: &Service, port: u16, directory: &Directory) -> bool {
+    let urls = Vec::from_iter(service.names().map(|name| format!("http://{name}:{port}")));
+    let mut variables = directory
+        .services()
+        .iter()
+        .flat_map(|client| client.env.values());
+    let is_url = |value: &String| {
+        let mut rests = urls.iter().filter_map(|url| value.strip_prefix(url));
+        rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    let is_routed = |(label, value): (&String, &String)| {
+        label.starts_with("traefik.http.services.")
+            && label.ends_with(".server.port")
+            && value.parse() == Ok(port)
+    };
+    let has_other_scheme = service
+        .labels
+        .keys()
+        .any(|label| label.ends_with(".server.scheme"));
+    (service.labels.iter().any(is_routed) && !has_other_scheme) || variables.any(is_url)
+}
+
+/// Whether a program has announced a URL with this port. Once requests have pushed that line out, they show the same for its only port.
+fn shows_http(output: &str, port: u16, published_ports: usize) -> bool {
+    let is_request = |text: &str| text.contains("\"GET /") && text.contains(" HTTP/1.");
+    let mut lines = Line::all(output).filter(|line| !line.is_failure());
+    lines.any(|line| {
+        own_urls(line.text).any(|(own, _)| own == port)
+            || (published_ports == 1 && is_request(line.text))
+    })
+}
+
+/// The last lines of one task of the service.
+async fn read_output(name: &str, directory: &Directory, session: &Session) -> Option<String> {
+    let engine = session.engine().await.ok()?;
+    let mut containers = directory.containers().iter();
+    if let Some(container) = containers.find(|container| container.service() == Some(name)) {
+        return engine
+            .timed_log(container.id.as_str(), LOG_LINES, LOG_TIMEOUT)
+            .await
+            .ok();
+    }
+
+    let service = directory.service(name)?;
+    let mut tasks = session.fact::<artifact::Tasks>().await.items().iter();
+    let task = tasks.find(|task| task.service == service.id && task.state == TaskState::Running)?;
+    engine
+        .timed_task_log(task.id.as_str(), LOG_LINES, LOG_TIMEOUT)
+        .await
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_health_check_names_a_port_and_a_path_without_a_query() {
+        for (check, expected) in [
+            (
+                "curl -f http://localhost:3000/healthz || exit 1",
+                Some((3000, "/healthz")),
+            ),
+            ("wget -qO- http://127.0.0.1", Some((80, "/"))),
+            (
+                "curl http://localhost:9000/ping?token=abc",
+                Some((9000, "/")),
+            ),
+            ("curl http://db:5984/", None),
+            ("redis-cli ping", None),
+        ] {
+            assert_eq!(own_urls(check).next(), expected, "{check}");
+        }
+    }
+
+    #[test]
+    fn only_a_line_about_its_own_server_shows_http() {
+        let shows = |line: &str, ports| {
+            shows_http(
+                &format!("2027-01-08T10:00:00.000000000Z {line}\n"),
+                8000,
+                ports,
+            )
+        };
+        assert!(shows("[INFO] Listening at: http://0.0.0.0:8000 (1)", 2));
+        assert!(!shows("[INFO] Listening at: http://0.0.0.0:80001", 1));
+        assert!(!shows("metrics at http://0.0.0.0:9090", 1));
+        let request = r#"10.0.0.2 - - [08/Jan/2027 10:00:00] "GET /cart HTTP/1.1" 200 -"#;
+        assert!(shows(request, 1) && !shows(request, 2));
+    }
+}

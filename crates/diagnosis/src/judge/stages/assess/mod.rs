@@ -1,0 +1,107 @@
+//! Decides which findings stand, and how severe they are.
+
+mod by_vitals;
+mod too_early;
+
+use super::Case;
+use crate::judge::map::HostMeasurements;
+use crate::judge::runner::TimedFindings;
+use std::time::Duration;
+use swarm_facts::Gap;
+use swarm_model::conditions::Observation;
+use swarm_model::conditions::observe::{self, Observer};
+use swarm_model::vitals::Vitals;
+use swarm_model::{CheckContext, Condition, Finding, Findings, Look, Meta, Subject};
+
+pub(super) struct Assessed<'c> {
+    pub(super) findings: Vec<Finding>,
+    pub(super) checks: Vec<CheckRun<'c>>,
+    pub(super) vitals: Vitals,
+    pub(super) observed: Vec<Observation>,
+    /// Whether a recent restart has put off any finding.
+    pub(super) has_postponed: bool,
+}
+
+/// What is left of the result of a check once its findings are taken out.
+pub(super) struct CheckRun<'c> {
+    pub(super) meta: &'c Meta,
+    pub(super) has_found: bool,
+    pub(super) unknown: Vec<(Subject, Gap)>,
+    pub(super) wanted: Vec<Look>,
+    pub(super) took: Duration,
+}
+
+pub(super) fn assess<'c>(
+    results: Vec<TimedFindings<'c>>,
+    measured: HostMeasurements,
+    case: Case<'_, '_>,
+) -> Assessed<'c> {
+    let Case { ctx, policy, .. } = case;
+    // The observations from the managers' list of nodes come before those of single hosts.
+    let mut observed = observe::node_list(ctx.snapshot);
+    observed.extend(measured.observed);
+    let vitals = Vitals::new(ctx, measured.links);
+
+    let (results, times): (Vec<_>, Vec<_>) = results.into_iter().unzip();
+    let results = unless_docker_is_missing(results, ctx);
+    let results = by_vitals::reconciled(results, &vitals, &policy.selection, ctx);
+    let (results, has_postponed) = too_early::apart_from_starting(results, &observed, ctx);
+
+    let observer = Observer::of_swarm(ctx.snapshot);
+    let (mut findings, mut checks) = (Vec::new(), Vec::new());
+    for (mut out, took) in results.into_iter().zip(times) {
+        swarm_bundle::leave_unknown(&mut out, case.manifest);
+        out.unknown.sort();
+        out.unknown.dedup();
+        observed.extend(observer.misses(&out));
+        checks.push(CheckRun {
+            meta: out.meta,
+            has_found: !out.found.is_empty(),
+            unknown: out.unknown,
+            wanted: out.wanted,
+            took,
+        });
+        findings.extend(out.found.into_iter().map(|finding| policy.weigh(finding)));
+    }
+    Assessed {
+        findings,
+        checks,
+        vitals,
+        observed,
+        has_postponed,
+    }
+}
+
+/// On a host without Docker, that is the whole answer. A join or a stack is another question, which such a host may well ask.
+fn unless_docker_is_missing<'c>(
+    results: Vec<Findings<'c>>,
+    ctx: &CheckContext<'_>,
+) -> Vec<Findings<'c>> {
+    let snapshot = ctx.snapshot;
+    let [host] = snapshot.hosts.as_slice() else {
+        return results;
+    };
+    let asks_more = host.join.peek().is_some() || snapshot.stack.peek().is_some();
+    let is_about_engine = |out: &Findings<'_>| {
+        out.meta.role.shows.contains(&Condition::Engine) && !out.found.is_empty()
+    };
+    let Ok(engine) = host.engine.get() else {
+        return results;
+    };
+    if asks_more
+        || !swarm_checks::engine::lacks_docker(host)
+        || !results.iter().any(is_about_engine)
+    {
+        return results;
+    }
+
+    let skip_unless_about_engine = |out: Findings<'c>| {
+        if is_about_engine(&out) {
+            return out;
+        }
+        let mut skipped = Findings::new(out.meta);
+        skipped.inconclusive(host, engine.not_applicable("Docker is not installed"));
+        skipped
+    };
+    results.into_iter().map(skip_unless_about_engine).collect()
+}
