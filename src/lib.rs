@@ -7,7 +7,7 @@
 //! - [`bundle`] reads and writes saved facts;
 //! - [`report`] renders a diagnosis in each format.
 //!
-//! The other modules are internal, except for the types that these three take and return; see `docs/compatibility.md`.
+//! The names in the example below are promised, and all others may change; see `docs/compatibility.md`.
 //! The program itself begins in [`cli`], which parses the command line, and [`commands`], which carries it out.
 //!
 //! # Example

@@ -21,7 +21,7 @@ check! {
     /// This finding can be wrong if the other engine is starting or is stopped by a signal.
     ///
     /// The engine logs blocked UDP only if no other node relays the gossip. UDP that is blocked between two nodes alone is
-    /// not logged anywhere; `swarm-doctor run --listen 5s` captures packets and detects it.
+    /// not logged anywhere; `swarm-doctor run 7946` captures packets and detects it.
     ///
     /// Source: memberlist `state.go` (the line about UDP probes); Docker docs "Open protocols and ports".
     "network/gossip-port-blocked": Error, "the gossip port of a node is blocked";
@@ -42,7 +42,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     // The findings above stand even if a source could not be read, but the check cannot pass without all sources.
     probes?;
     host.log.get()?;
-    // Packets are captured only with `--listen`, so a capture that nobody asked for is not missing.
+    // Packets are captured only if something calls for it, so a capture that nothing has wanted is not missing.
     match host.gossip_capture.get() {
         Err(gap) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
         _ => Ok(()),
