@@ -120,8 +120,8 @@ fn option_value<'a>(text: &'a str, option: &str) -> Option<&'a str> {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    // If the host's rules can be read, `host/ingress-rules-missing` judges the published ports from their present state.
-    let host_rules_known = host.firewall.get().is_ok();
+    // `host/ingress-rules-missing` judges the published ports from the present rules. The log counts only in a run without those.
+    let rules = host.firewall.if_collected();
 
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
     for line in since_start(log)
@@ -131,8 +131,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(refused) = Refused::find(line) else {
             continue;
         };
-        let is_checked_elsewhere = host_rules_known && matches!(refused.effect, Effect::Port(_));
-        if !is_checked_elsewhere {
+        if !matches!(refused.effect, Effect::Port(_)) || rules.clone()?.is_none() {
             found.insert(refused.effect.clone(), (refused, line));
         }
     }

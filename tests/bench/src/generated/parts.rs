@@ -290,7 +290,7 @@ fn engine(node: &Node, _: &Node) -> Result<Ways> {
 
 fn overlay(node: &Node, peer: &Node) -> Result<Ways> {
     let namespace = node.shell(
-        "ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)",
+        r#"find /run/docker/netns -name "*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)*""#,
         &[],
     )?;
     let inside = format!("nsenter --net={namespace} ");

@@ -204,7 +204,7 @@ impl Directory {
         }
     }
 
-    fn is_swarm_address(&self, host: &str) -> bool {
+    pub(super) fn is_swarm_address(&self, host: &str) -> bool {
         let Ok(addr) = host.parse::<IpAddr>() else {
             return false;
         };

@@ -1,57 +1,8 @@
-//! The routes of Caddy: in a Caddyfile, in the labels for caddy-docker-proxy, and in the JSON that it has loaded.
+//! The routes of Caddy in the labels for caddy-docker-proxy, and in the JSON that it has loaded.
 
 use super::{Labelled, Route, RouteTable, Upstream, listening_port, masked_path};
-use crate::connection::proxy::statements;
-use crate::connection::{Proxy, host_and_port};
+use crate::connection::host_and_port;
 use serde_json::Value;
-
-/// One route for each line with servers in a Caddyfile. Paths and ports are known only from what Caddy has loaded.
-pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
-    // With on-demand TLS a request may order a certificate, and with Sablier it may wake a service.
-    let is_on_demand = files
-        .iter()
-        .any(|(_, text)| text.contains("on_demand") || text.contains("sablier"));
-
-    let mut routes: Vec<Route> = Vec::new();
-    for (path, text) in files {
-        let mut hosts: Vec<String> = Vec::new();
-        for (line, words) in statements(Proxy::Caddy, text) {
-            match &words[..] {
-                // `to` lists the servers inside the block of a `reverse_proxy`.
-                ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..] => {
-                    // A word with `@` is a named matcher.
-                    let servers = servers.iter().filter(|word| !word.starts_with('@'));
-                    let backends: Vec<_> = servers
-                        .filter_map(|word| Upstream::parse_in_file(word, path, line))
-                        .collect();
-                    let Some(file) = backends.first().map(|first| first.file.clone()) else {
-                        // The line has no literal address, so it declares no route that can be followed.
-                        continue;
-                    };
-                    routes.push(Route {
-                        hosts: hosts.clone(),
-                        path: "/".to_owned(),
-                        backends,
-                        file,
-                        is_on_demand,
-                        ..Route::default()
-                    });
-                }
-                // A site block, such as `a.example, b.example {`.
-                [names @ .., "{"]
-                    if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
-                {
-                    let sites = names
-                        .iter()
-                        .filter_map(|name| host_and_port(name.trim_end_matches(',')));
-                    hosts = sites.map(|(host, _)| host.to_owned()).collect();
-                }
-                _ => {}
-            }
-        }
-    }
-    routes
-}
 
 /// Adds the sites in the labels `caddy` and `caddy_N`.
 pub fn add_labels(table: &mut RouteTable, labelled: &[Labelled<'_>]) {
@@ -160,6 +111,9 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
         let mut route = outer.clone();
         // `match` lists alternative sets of matchers, of which only the first is read.
         apply_matchers(&mut route, &entry["match"][0]);
+        // The clients that such an entry does not take go on to the next ones.
+        outer.is_guarded |= asks_for_address(&entry["match"]);
+        route.is_guarded |= outer.is_guarded;
 
         let count_before = routes.len();
         for handler in array_items(&entry["handle"]) {
@@ -170,6 +124,8 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
                 "reverse_proxy" | "file_server" | "static_response" => {
                     routes.push(Route {
                         backends: tcp_upstreams(handler),
+                        is_closed: handler["abort"] == true
+                            || handler["status_code"].as_u64() >= Some(400),
                         ..route.clone()
                     });
                 }
@@ -189,6 +145,13 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
     }
 }
 
+/// Whether sets of matchers look at the client's address.
+fn asks_for_address(sets: &Value) -> bool {
+    array_items(sets).iter().any(|set| {
+        set.get("remote_ip").or(set.get("client_ip")).is_some() || asks_for_address(&set["not"])
+    })
+}
+
 fn apply_matchers(route: &mut Route, matchers: &Value) {
     for (matcher, values) in matchers.as_object().into_iter().flatten() {
         let values: Vec<String> = string_items(values).map(str::to_owned).collect();
@@ -196,6 +159,7 @@ fn apply_matchers(route: &mut Route, matchers: &Value) {
             ("host", _) => route.hosts = values,
             ("path", [path]) if path.starts_with('/') => {
                 route.path = masked_path(path.trim_end_matches('*'));
+                route.is_exact = !path.ends_with('*');
             }
             // No path prefix describes any other matcher, so the path is left empty.
             _ => route.path.clear(),

@@ -2,6 +2,7 @@
 
 mod backend;
 pub mod caddy;
+mod caddyfile;
 mod haproxy;
 mod nginx;
 pub mod traefik;
@@ -77,6 +78,12 @@ pub struct Route {
     pub obstacle: Option<Obstacle>,
     /// Whether a login, a list of addresses or a rate limit may answer in place of the backend.
     pub is_guarded: bool,
+    /// Whether the proxy turns a plain request away by its own rule, as with `return 444`.
+    #[serde(skip)]
+    pub is_closed: bool,
+    /// Whether the route takes only its path, and nothing below it.
+    #[serde(skip)]
+    pub is_exact: bool,
     /// Whether a request may wake a sleeping service or order a certificate.
     pub is_on_demand: bool,
     /// Whether the proxy resolves the names of the backends only when it reads its files.
@@ -140,7 +147,7 @@ impl RouteTable {
     pub fn from_files(proxy: Proxy, files: &[(String, String)]) -> Option<Self> {
         match proxy {
             Proxy::Nginx => Some(nginx::parse_routes(files)),
-            Proxy::Caddy => Some(Self::new(proxy, caddy::declared(files))),
+            Proxy::Caddy => Some(Self::new(proxy, caddyfile::declared(files))),
             Proxy::Haproxy => Some(haproxy::parse_routes(files)),
             Proxy::Traefik | Proxy::Prometheus => None,
         }

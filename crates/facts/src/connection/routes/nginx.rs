@@ -47,9 +47,12 @@ fn local_route(server: usize, configuration: &Configuration<'_>) -> Option<Route
     let mut route = route_around(server, configuration)?;
     route.path = "/".into();
     // The route stands for the path `/`, so a guard in `location /` counts too.
-    route.is_guarded |= configuration
-        .inside(server, "location")
-        .any(|(location, words)| words.last() == Some(&"/") && has_guard(location, configuration));
+    for (location, words) in configuration.inside(server, "location") {
+        if words.last() == Some(&"/") {
+            route.is_guarded |= has_guard(location, configuration);
+            route.is_closed |= is_closed(location, configuration);
+        }
+    }
     Some(route)
 }
 
@@ -158,12 +161,14 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
     for block in configuration.enclosing(index) {
         let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
         route.is_guarded |= has_guard(block, configuration);
+        route.is_closed |= is_closed(block, configuration);
         match configuration.directives[block].words[..] {
             // The innermost block comes first, so a path that is already set stays.
             ["location", prefix] | ["location", "^~" | "=", prefix]
                 if route.path.is_empty() && prefix.starts_with('/') =>
             {
                 route.path = masked_path(prefix);
+                route.is_exact = configuration.directives[block].words[1] == "=";
             }
             ["server"] => {
                 if arguments("listen").any(|words| words.contains(&"udp")) {
@@ -217,6 +222,15 @@ fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
             .inside(block, guard)
             .any(|(_, words)| words != ["off"])
     })
+}
+
+/// Whether the block answers with a fixed error, or demands what only a load balancer sends.
+fn is_closed(block: usize, configuration: &Configuration<'_>) -> bool {
+    let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
+    let mut statuses = arguments("return").filter_map(|words| words.first()?.parse::<u16>().ok());
+    statuses.any(|status| status >= 400)
+        || arguments("listen").any(|words| words.contains(&"proxy_protocol"))
+        || arguments("ssl_verify_client").any(|words| words == ["on"])
 }
 
 /// Detects a file that was cut off, which leaves a block open. Escaped and quoted braces, and those in comments, do not count.

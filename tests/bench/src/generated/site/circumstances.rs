@@ -55,6 +55,14 @@ pub struct Circumstances {
 }
 
 impl Circumstances {
+    /// The path that the proxy's route to the shop starts with.
+    pub(super) fn start_page(&self) -> &'static str {
+        match self.layout {
+            Layout::Nginx | Layout::Traefik | Layout::Caddy => "/api/",
+            Layout::Dokploy | Layout::Caprover => "/",
+        }
+    }
+
     /// An idle site with everything on the manager.
     pub(super) fn plain(layout: Layout) -> Self {
         Self {

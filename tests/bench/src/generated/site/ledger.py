@@ -32,6 +32,12 @@ def sign(response: flask.Response) -> flask.Response:
     return response
 
 
+@app.get("/")
+@app.get("/api/")
+def start() -> str:
+    return "<title>Ledger</title>"
+
+
 @app.get("/api/login")
 def login() -> str:
     return '<title>Sign in</title><form><input type="password"></form>'

@@ -129,16 +129,7 @@ fn nginx_servers(drawn: &Circumstances, secrets: &str) -> String {
     if drawn.has(Oddity::BasicAuth) {
         text += &format!("  auth_basic Restricted;\n  auth_basic_user_file {secrets}/htpasswd;\n");
     }
-    text += &nginx_location(
-        drawn,
-        if drawn.layout == Layout::Nginx {
-            "/api/"
-        } else {
-            "/"
-        },
-        "api",
-        8000,
-    );
+    text += &nginx_location(drawn, drawn.start_page(), "api", 8000);
     text += "}\n";
     if drawn.has(Oddity::StoppedApplication) {
         text += &nginx_side_site(drawn, "blog.example", "blog", 2368);

@@ -69,7 +69,7 @@ def login() -> bytes:
 PAGES = {
     f"/api/{page.__name__}": page for page in (products, cart, report, offers, login)
 }
-PAGES["/"] = lambda: b"<title>Shop</title>"
+PAGES["/"] = PAGES["/api/"] = lambda: b"<title>Shop</title>"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -99,8 +99,8 @@ fn soak_layout(site: &Site, layout: Layout, time: Duration, print: impl Fn(&str)
     Ok(alarms)
 }
 
-/// Runs the doctor beside an idle site of each layout, whose API logs every request. Returns the number of lines that its
-/// containers logged meanwhile.
+/// Runs the doctor with `requests = false` beside an idle site of each layout, whose API logs every request. Returns the number of
+/// lines that its containers logged meanwhile.
 pub fn count_log_lines(
     bench: &Bench,
     layouts: &[Layout],
@@ -108,6 +108,7 @@ pub fn count_log_lines(
     runs: usize,
     print: impl Fn(&str),
 ) -> Result<usize> {
+    const CONFIG: &str = "/tmp/no-requests.toml";
     const LOGS: &str = r#"sleep 2; for name in $(docker ps --format '{{.Names}}'); do
         docker logs --timestamps $name 2>&1 | sed "s/^/${name%%.*} /"
     done"#;
@@ -115,9 +116,14 @@ pub fn count_log_lines(
     let mut total = 0;
     for layout in layouts {
         site.start(&Setup::new(Circumstances::plain(*layout)))?;
+        site.manager()
+            .shell("echo 'requests = false' >$1", &[CONFIG])?;
         let before = site.manager().shell(LOGS, &[])?;
         for _ in 0..runs {
-            Report::of(site.manager(), &[])?;
+            Report::of(
+                site.manager(),
+                &["run", "--config", CONFIG].map(String::from),
+            )?;
         }
         let after = site.manager().shell(LOGS, &[])?;
         let known: BTreeSet<&str> = before.lines().collect();

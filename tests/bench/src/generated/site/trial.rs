@@ -97,7 +97,7 @@ pub(super) fn carry_out(
     let (failing_page, symptom) = site.outside().first_failure(drawn)?.unzip();
     let start_page_symptom = site
         .outside()
-        .failure(drawn, "/")?
+        .failure(drawn, drawn.start_page())?
         .filter(|_| symptom.is_some());
     let page = failing_page.unwrap_or(plan.page);
     let url = drawn.url(page);

@@ -74,17 +74,33 @@ pub(super) async fn start_pages(
 
         let skip_reason = service.and_then(find_skip_reason);
         let second_path = health_path.filter(|path| *path != "/" && skip_reason.is_none());
-        pages.extend(["/"].into_iter().chain(second_path).map(|path| StartPage {
-            url: Url {
-                tls: false,
-                host: "localhost".to_owned(),
-                port: published,
-                path: path.to_owned(),
-            },
-            skip_reason,
-        }));
+        let start_page = (!answers_with_role(image, service)).then_some("/");
+        pages.extend(
+            start_page
+                .into_iter()
+                .chain(second_path)
+                .map(|path| StartPage {
+                    url: Url {
+                        tls: false,
+                        host: "localhost".to_owned(),
+                        port: published,
+                        path: path.to_owned(),
+                    },
+                    skip_reason,
+                }),
+        );
     }
     pages
+}
+
+/// Patroni tells a load balancer its role by the status of `/`, which is 503 on a healthy standby.
+///
+/// Source: Patroni's REST API, "Health check endpoints".
+fn answers_with_role(image: &str, service: Option<&Service>) -> bool {
+    let mut variables = service.into_iter().flat_map(|service| service.env.keys());
+    image.contains("patroni")
+        || image.contains("spilo")
+        || variables.any(|name| name.starts_with("PATRONI_"))
 }
 
 fn find_skip_reason(service: &Service) -> Option<&'static str> {

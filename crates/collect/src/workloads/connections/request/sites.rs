@@ -3,8 +3,9 @@
 use crate::workloads::connections::directory::Directory;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use swarm_facts::connection::request::Url;
-use swarm_facts::connection::routes::Route;
+use swarm_facts::connection::routes::{Route, Upstream};
 
 pub(super) struct StartPage {
     pub(super) url: Url,
@@ -14,6 +15,23 @@ pub(super) struct StartPage {
 
 /// The most routes of one host that get a request.
 const MAX_PATHS: usize = 8;
+/// Words that are common in the paths of jobs and of streams, without a plural.
+const ACTIONS: [&str; 14] = [
+    "cron",
+    "deploy",
+    "event",
+    "hook",
+    "job",
+    "longpolling",
+    "poll",
+    "redeploy",
+    "socket",
+    "sse",
+    "stream",
+    "trigger",
+    "webhook",
+    "websocket",
+];
 
 /// A way to reach a route. The greatest candidate is the best, and earlier fields weigh more.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -33,10 +51,15 @@ pub(super) fn start_pages(
     for (host, routes) in group_by_host(routes) {
         let paths = routes
             .iter()
-            .filter(|route| has_start_page(route))
+            .filter(|route| has_start_page(route, &routes))
             .map(|route| route.path.as_str());
         for path in BTreeSet::from_iter(paths).into_iter().take(MAX_PATHS) {
-            let at_path = Vec::from_iter(routes.iter().copied().filter(|route| route.path == path));
+            let mut at_path =
+                Vec::from_iter(routes.iter().copied().filter(|route| route.path == path));
+            // A site may be closed on one of its ports.
+            if at_path.iter().any(|route| !route.is_closed) {
+                at_path.retain(|route| !route.is_closed);
+            }
             if let Some(Candidate {
                 tls,
                 port: Reverse(port),
@@ -58,13 +81,47 @@ pub(super) fn start_pages(
     pages
 }
 
-/// Below the root, only a route that forwards has a page of its own, and a pattern names none.
-fn has_start_page(route: &Route) -> bool {
+/// Below the root, a route has a start page only if it is the first to lead to its backends. A pattern names none.
+fn has_start_page(route: &Route, routes: &[&Route]) -> bool {
     let is_plain = |char: char| char.is_ascii_alphanumeric() || "/_.-".contains(char);
+    let is_above = |other: &&Route| {
+        other.path.starts_with('/')
+            && other.path != route.path
+            && route.path.starts_with(&other.path)
+    };
+    let mut above = routes.iter().copied().filter(is_above);
     route.path == "/"
         || (!route.backends.is_empty()
             && route.path.starts_with('/')
-            && route.path.chars().all(is_plain))
+            && route.path.chars().all(is_plain)
+            && above.all(|other| other.backends != route.backends))
+}
+
+/// Whether a GET of the path may start a job or wait for an event. An application is mounted at a folder, or at a single word.
+fn may_name_action(route: &Route) -> bool {
+    let path = route.path.to_ascii_lowercase();
+    let is_exact = route.is_exact
+        || route
+            .rule
+            .as_ref()
+            .is_some_and(|rule| rule.contains("Path("));
+    let is_mount = path.ends_with('/') || !path.trim_start_matches('/').contains(['/', '.']);
+    let mut words = path.split(['/', '-', '_', '.']);
+    let has_action =
+        words.any(|word| ACTIONS.contains(&word.trim_end_matches('s')) || word == "ws");
+    path != "/" && (is_exact || !is_mount || has_action)
+}
+
+/// Whether the backend is on the internet, where a request may cost money.
+fn is_third_party(backend: &Upstream, directory: &Directory) -> bool {
+    match backend.host.parse() {
+        Ok(IpAddr::V4(addr)) if addr.is_private() || addr.is_loopback() => false,
+        Ok(_) => !directory.is_swarm_address(&backend.host),
+        Err(_) => {
+            let name = backend.host.trim_start_matches("tasks.");
+            name.contains('.') && !name.ends_with(".internal") && !directory.knows(name, &[])
+        }
+    }
 }
 
 fn group_by_host(routes: &[Route]) -> BTreeMap<&str, Vec<&Route>> {
@@ -138,12 +195,19 @@ fn find_skip_reason(routes: &[&Route], path: &str, directory: &Directory) -> Opt
         .iter()
         .filter(|route| route.path == path || route.path == "/");
     let mut at_path = routes.iter().filter(|route| route.path == path);
+    let mut backends = at_path.clone().flat_map(|route| &route.backends);
     if routes.iter().any(|route| route.is_on_demand) {
         Some("a request would wake it or order a certificate")
     } else if on_way.any(|route| route.is_guarded) {
         Some("it has a login, a rate limit or a list of allowed addresses")
     } else if at_path.clone().all(|route| needs_more_than_url(route)) {
         Some("its route takes only certain requests")
+    } else if at_path.clone().all(|route| route.is_closed) {
+        Some("the proxy turns a plain request away on purpose")
+    } else if at_path.clone().any(|route| may_name_action(route)) {
+        Some("its path may start a job or a stream")
+    } else if backends.any(|backend| is_third_party(backend, directory)) {
+        Some("it leads out of the swarm")
     } else if at_path.any(|route| is_stopped(route, directory)) {
         Some("its service is scaled to 0")
     } else {
@@ -176,4 +240,34 @@ fn is_scaled_to_zero(name: &str, directory: &Directory) -> bool {
         .filter(|service| service.is_called(name))
         .collect();
     !services.is_empty() && services.iter().all(|service| service.replicas == Some(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_mount_of_an_application_is_no_action() {
+        let at = |path: &str| Route {
+            path: path.to_owned(),
+            ..Route::default()
+        };
+        for path in ["/", "/api", "/api/v1/", "/news/"] {
+            assert!(!may_name_action(&at(path)), "{path}");
+        }
+        for path in [
+            "/run.php",
+            "/admin/reset",
+            "/poll",
+            "/ws",
+            "/web-hooks/",
+            "/socket.io/",
+        ] {
+            assert!(may_name_action(&at(path)), "{path}");
+        }
+        assert!(may_name_action(&Route {
+            is_exact: true,
+            ..at("/reset")
+        }));
+    }
 }

@@ -78,7 +78,7 @@ pub(crate) const TASK: &str = r#"
 published=$3; id=$(docker ps -q -f name=$1 | head -n 1); pid=$(docker inspect -f '{{.State.Pid}}' $id)
 all="$pid $(ps -o pid=,etimes= --ppid $pid | awk '$2 > 3 {print $1}' | xargs)"; last=$(echo $all | awk '{print $NF}')
 task="nsenter -t $pid -n"
-overlay="nsenter --net=$(ls /run/docker/netns/*-$(docker network ls -q -f name=^$2$ | cut -c1-9)*)"
+overlay="nsenter --net=$(find /run/docker/netns -name "*-$(docker network ls -q -f name=^$2$ | cut -c1-9)*")"
 address() { $task ip -o -4 addr show to $1 | awk '{sub("/.*", "", $4); print $'$2'}'; }
 peer() { $2 ip -o link | sed -n "s/^$($task ip -o link show $(address $1 2) | sed 's/.*@if\([0-9]*\):.*/\1/'): \([^@]*\)@.*/\1/p"; }
 subnet=$(docker network inspect -f '{{range .IPAM.Config}}{{.Subnet}}{{end}}' $2)
