@@ -10,7 +10,7 @@ use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::{nodes_of, seconds_since, wanted_slots};
 use swarm_model::{
     CheckContext, CheckResult, Clause, Condition, Evidence, ExplanationDepth, Finding, Findings,
-    Remedy, ServiceChange, Step, Subject, Target,
+    Look, Remedy, ServiceChange, Step, Subject, Target,
 };
 
 check! {
@@ -44,8 +44,12 @@ const MAX_FURTHER_TASKS_SHOWN: usize = 3;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // While the swarm is still settling, missing tasks may come back by themselves.
-    if let Some(gap) = Settling::new(ctx).unfinished(ctx) {
+    let settling = Settling::new(ctx);
+    if let Some(gap) = settling.unfinished(ctx) {
         out.inconclusive(Subject::Cluster, gap);
+        for node in settling.awaited() {
+            out.wants(Look::Node(node.clone()));
+        }
     }
     let services = ctx.snapshot.services.get()?;
     // Without the tasks and the nodes, the result is unknown rather than healthy.

@@ -209,6 +209,12 @@ impl Settling {
             .any(|returned| returned.node == *node)
     }
 
+    /// The nodes that have only just come back.
+    pub fn awaited(&self) -> impl Iterator<Item = &NodeName> {
+        self.returns_within(SETTLE_LIMIT)
+            .map(|returned| &returned.node)
+    }
+
     fn returns_within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
         // The log of an engine that is still setting up may not show yet that it is a member, so such an engine always counts.
         self.returns

@@ -9,10 +9,15 @@ use swarm_model::vitals::Health;
 use swarm_model::{Condition, Finding, Look, Severity, Subject};
 
 /// The views that need not hold the law: words of their name, and the reason.
-const EXEMPTIONS: [(&str, &str); 9] = [
+const EXEMPTIONS: [(&str, &str); 11] = [
     (
         "a-host-cannot-join on node1",
         "the engine refuses the join before it calls the manager",
+    ),
+    ("a-host-cannot-join through the API of node1", "likewise"),
+    (
+        "the-only-manager-has-initialised-the-swarm-again on node1",
+        "it names the same fault and remedy by the worker's gossip, with another check",
     ),
     (
         "the-worker-has-got-another-address on node1",

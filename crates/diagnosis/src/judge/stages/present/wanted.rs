@@ -226,5 +226,5 @@ fn nodes_behind<'v>(vitals: impl Iterator<Item = &'v Vital>) -> Vec<Look> {
 
 fn is_lone_worker(ctx: &CheckContext<'_>) -> bool {
     let mut hosts = ctx.snapshot.hosts.iter();
-    hosts.all(|host| host.is_manager() == Ok(false) && host.own_id().is_some())
+    hosts.all(|host| host.is_manager() != Ok(true) && host.own_id().is_some())
 }
