@@ -28,6 +28,19 @@ pub(crate) fn bound_units(context: &FixContext<'_>) -> Option<Vec<String>> {
     Some(bound)
 }
 
+/// The services that systemd starts with dockerd, apart from its runtime. If systemd does not answer, it starts no dockerd either.
+pub(crate) fn wanted_units(context: &FixContext<'_>) -> Vec<String> {
+    let wanted = unit_name(context).and_then(|engine| property(&engine, "Wants", context));
+    let is_started = |unit: &&str| {
+        unit.ends_with(".service")
+            && *unit != "containerd.service"
+            && property(unit, "LoadState", context).is_some_and(|state| state == "loaded")
+            && property(unit, "ActiveState", context).is_none_or(|state| state != "active")
+    };
+    let units = wanted.iter().flat_map(|units| units.split_whitespace());
+    units.filter(is_started).map(str::to_owned).collect()
+}
+
 fn unit_name(context: &FixContext<'_>) -> Option<String> {
     match context.system.service_manager()? {
         ServiceManager::Systemd { unit, .. } => Some(unit),

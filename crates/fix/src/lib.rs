@@ -56,6 +56,7 @@ mod success_criteria;
 pub mod system;
 mod task_database;
 mod temporary;
+mod ufw_reload;
 mod undo;
 mod unsettled;
 mod waiting;

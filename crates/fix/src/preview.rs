@@ -9,6 +9,7 @@ use crate::moved_tags;
 use crate::ops::{Operation, PlannedOperations, Reversal};
 use crate::restart;
 use crate::spec::diff::ServiceDiff;
+use crate::ufw_reload;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -62,6 +63,7 @@ impl Preview {
         }
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
+        ufw_reload::add_impacts(&mut impacts, context);
         hidden_state::add_impacts(&mut impacts, planned.starts_engine(), context);
         Ok(Self::with_impacts(planned, impacts))
     }
@@ -88,6 +90,7 @@ impl Preview {
 
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
+        ufw_reload::add_impacts(&mut impacts, context);
         Ok(Self {
             impacts,
             digest: record.id.clone(),

@@ -32,6 +32,12 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         )),
     }
 
+    impacts.extend(
+        engine_unit::wanted_units(context)
+            .into_iter()
+            .map(Impact::RepeatWork),
+    );
+
     // The fix itself starts the plain containers again that ran before.
     impacts.push(Impact::StartContainers);
     if read_node_key(context)

@@ -2,6 +2,7 @@
 
 use crate::api::{items, text};
 use crate::context::FixContext;
+use crate::engine_unit::wanted_units;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
 use serde_json::Value;
@@ -76,6 +77,25 @@ impl Stored {
             })
     }
 
+    /// The anonymous volumes of a task that was cut off, which include those that its image declares.
+    fn volumes_left_behind(&self) -> Vec<Impact> {
+        let is_cut_off = self.config["State"]["Running"] == true;
+        let Some(service) = self.service().filter(|_| is_cut_off) else {
+            return Vec::new();
+        };
+        let mounts = self.config["MountPoints"].as_object().into_iter().flatten();
+        let anonymous = mounts.filter(|(_, mount)| {
+            mount["Type"] == "volume"
+                && mount["RW"] == true
+                && text(&mount["Spec"]["Source"]).is_empty()
+        });
+        let impact = |(path, _): (&String, _)| Impact::LeaveVolume {
+            service: service.to_owned(),
+            path: path.clone(),
+        };
+        anonymous.map(impact).collect()
+    }
+
     /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
     fn impacts_of_start(&self) -> Vec<Impact> {
         let (name, state) = (self.name(), &self.config["State"]);
@@ -85,7 +105,7 @@ impl Stored {
             "on-failure" if is_unfinished => Impact::RepeatWork(name.clone()),
             "always" if was_stopped => Impact::WakeContainer(name.clone()),
             "always" | "unless-stopped" if !was_stopped => Impact::ResumeContainer(name.clone()),
-            _ => return Vec::new(),
+            _ => return self.volumes_left_behind(),
         };
         let port = self
             .has_port_for_other_hosts()
@@ -133,6 +153,7 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     impacts.extend(impacts_on_tasks(context));
+    impacts.extend(wanted_units(context).into_iter().map(Impact::RepeatWork));
     // dockerd writes this file whenever its swarm component starts.
     let state = data_root(&present_options(context)).join("swarm/docker-state.json");
     impacts.extend(context.system.written(&state).map(Impact::UseStateFrom));

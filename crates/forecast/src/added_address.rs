@@ -28,7 +28,24 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         );
         let answer = find_opening(device, *address, site);
         forecast.add_or_doubt(answer, LossKind::Opening, name, &summary_if_unknown);
+        forecast.add_all(unasked_holder(device, *address, site));
     }
+}
+
+/// The fix asks whether another host holds the address. That needs an address of its own in the same subnet.
+fn unasked_holder(device: &str, added: Address, site: &Site<'_>) -> Option<Loss> {
+    let interfaces = site.host?.interfaces.items().iter();
+    let mut present = interfaces
+        .filter(|interface| interface.name == device)
+        .flat_map(|interface| &interface.addresses);
+    if present.any(|own| own.covers(added.addr)) {
+        return None;
+    }
+    let summary = format!(
+        "another host may hold {} by now, and would lose its connections. {} has no address in that subnet from which to ask",
+        added.addr, site.name
+    );
+    Some(Loss::unknown(LossKind::Stop, &site.name, summary))
 }
 
 fn find_opening(

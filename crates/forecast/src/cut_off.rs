@@ -7,10 +7,10 @@ use super::holdings::list_some;
 use super::published_ports::may_drop;
 use super::{Forecast, Impact, Loss, LossKind, SimulatedState, Site};
 use std::collections::BTreeSet;
-use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
-use swarm_facts::swarm::{MANAGER_PORT, NodeState};
+use swarm_facts::swarm::{MANAGER_PORT, Node, NodeState};
+use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::ServiceChange;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::LocalData;
@@ -44,6 +44,8 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
             let tasks = outlook.ctx.tasks_of(service);
             forecast.add_all(tasks.filter_map(|task| replaced(task, service, site, outlook)));
         }
+        let nodes = outlook.ctx.snapshot.nodes.items().iter();
+        forecast.add_all(nodes.filter_map(|node| forgotten(node, site, outlook)));
     }
 }
 
@@ -173,6 +175,41 @@ fn left_by_container(task: &TaskContainer) -> Option<String> {
         MountKind::Anonymous => None,
     });
     data.map(|data| data.to_string())
+}
+
+/// A node that is down may run tasks that no service lists: those of a removed service, and any after swarm has dropped them.
+///
+/// Source: swarmkit `manager/dispatcher/dispatcher.go`, `defaultNodeDownPeriod`.
+fn forgotten(node: &Node, changed: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+    const DROPPED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+    let (ctx, name) = (outlook.ctx, &node.name);
+    if node.state != NodeState::Down || !(changed.is_manager() || changed.name == *name) {
+        return None;
+    }
+    let is_unlisted = |task: &Task| {
+        task.node.as_ref() == Some(&node.id)
+            && may_run(task)
+            && ctx
+                .known_services()
+                .iter()
+                .all(|service| service.id != task.service)
+    };
+    let is_long_down = node
+        .updated
+        .is_some_and(|since| ctx.snapshot.taken.duration_since(since) >= DROPPED_AFTER);
+    if !is_long_down && !ctx.snapshot.tasks.items().iter().any(is_unlisted) {
+        return None;
+    }
+
+    let site = Site::of_node(node, ctx);
+    if task_containers(&site).is_some_and(<[_]>::is_empty) {
+        return None;
+    }
+    let summary = format!(
+        "{name} may still run tasks that the managers have dropped, and stops them as soon as it is back"
+    );
+    Some(Loss::unknown(LossKind::ReplacedTask, name, summary).wanting(site.missing_look()))
 }
 
 /// `changed` is the machine that the plan changes. A manager may bring back any node, and a worker only itself.

@@ -269,6 +269,12 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
             );
             return Some(Loss::unknown(LossKind::LocalData, service, summary));
         }
+        Impact::LeaveVolume { service, path } => {
+            let summary = format!(
+                "the next task of {service} starts with an empty {path}, because that is an anonymous volume on {node}"
+            );
+            return Some(Loss::new(LossKind::LocalData, service, summary));
+        }
         Impact::RepeatWork(name) => return Some(interrupted_work(name, site)),
         _ => return None,
     };
@@ -277,7 +283,7 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
 
 fn interrupted_work(name: &str, site: &Site<'_>) -> Loss {
     let summary = format!(
-        "{name} was interrupted on {}, and may do its work again when dockerd starts",
+        "{name} starts with dockerd on {}, and may do its work again",
         site.name
     );
     Loss::new(LossKind::Rerun, name, summary)

@@ -65,7 +65,7 @@ pub enum Impact {
     StartContainers,
     /// dockerd starts this stopped container, because of its restart policy.
     WakeContainer(String),
-    /// This service or plain container may be one-off work that was interrupted, and starts again with dockerd.
+    /// This service, plain container or unit may be one-off work that was interrupted, and starts again with dockerd.
     RepeatWork(String),
     /// The node comes back, and does not know itself which tasks swarm gives it again.
     ResumeTasks,
@@ -73,6 +73,8 @@ pub enum Impact {
     ResumeUpdate(String),
     /// A manager comes back, and may give the next task of this service to a node that lacks this data.
     Reschedule { service: String, data: String },
+    /// The next task of this service gets a new anonymous volume at this path.
+    LeaveVolume { service: String, path: String },
     /// A manager comes back, and replaces a task of this service on another node unless that node reaches it soon.
     AwaitTask(String),
     /// Swarm gives a new ingress network the next subnet of its pool.

@@ -135,6 +135,11 @@ impl RuleEdit {
         }
     }
 
+    /// Whether ufw makes the change.
+    pub fn is_in_ufw(&self) -> bool {
+        matches!(self.chain, ChainName::Ufw(_))
+    }
+
     /// Whether the change may let a node reach this TCP port of another.
     pub(crate) fn may_open(&self, port: u16) -> bool {
         let excludes_it = |expr: &Expr| match expr {

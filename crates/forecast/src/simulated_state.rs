@@ -108,6 +108,7 @@ impl<'a> SimulatedState<'a> {
             | Impact::AwaitTask(_)
             | Impact::ResumeUpdate(_)
             | Impact::Reschedule { .. }
+            | Impact::LeaveVolume { .. }
             | Impact::ForgetDefaultAddress(_)
             | Impact::CreateIngress
             | Impact::CorrectOption

@@ -65,6 +65,25 @@ fn a_node_that_comes_back_loses_a_task_that_was_last_seen_at_its_start() {
 }
 
 #[test]
+fn a_node_that_is_down_may_run_the_task_of_a_removed_service() {
+    let mut snapshot = with_own_files(Some(&[]));
+    let old_address = [Impact::of_new_address("eth0", [192, 0, 2, 9].into(), 24)];
+    seen(&mut snapshot.services).clear();
+    assert_eq!(kinds(&snapshot, &old_address), []);
+
+    for node in seen(&mut snapshot.nodes) {
+        node.state = NodeState::Down;
+    }
+    assert!(kinds(&snapshot, &old_address).contains(&LossKind::ReplacedTask));
+}
+
+#[test]
+fn an_address_of_another_subnet_may_be_held_by_another_host() {
+    let old_address = [Impact::of_new_address("eth0", [198, 51, 100, 9].into(), 24)];
+    assert_eq!(kinds(&swarm(), &old_address), [LossKind::Stop]);
+}
+
+#[test]
 fn the_port_of_the_managers_need_not_be_2377() {
     let mut snapshot = with_own_files(Some(&[]));
     let worker = seen(&mut snapshot.nodes)

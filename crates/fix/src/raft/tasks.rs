@@ -153,6 +153,10 @@ impl Task {
 }
 
 impl Mount {
+    fn is_anonymous(&self) -> bool {
+        self.kind == VOLUME && self.source.is_empty() && !self.is_read_only
+    }
+
     /// Describes the data that a task writes to its node's disks through this mount, if any.
     fn local_data(&self) -> Option<String> {
         if self.is_read_only {
@@ -160,7 +164,7 @@ impl Mount {
         }
         let kind = match self.kind {
             // An anonymous volume has no name, so it is described by its path in the container.
-            VOLUME if self.source.is_empty() => {
+            VOLUME if self.is_anonymous() => {
                 return Some(LocalData::Path(&self.target).to_string());
             }
             VOLUME => "volume",
@@ -203,7 +207,8 @@ impl Store {
                 impacts.push(Impact::RepeatWork(name()));
             }
 
-            if may_start_here
+            // The node of any task may be away, as after a power cut.
+            if is_wanted
                 && has_other_nodes
                 && let Some(data) = task.data_left_behind(self.managers.len() == 1)
             {
@@ -211,6 +216,16 @@ impl Store {
                     service: name(),
                     data,
                 });
+            }
+
+            if is_here && is_wanted {
+                let mounts = task.spec.container.mounts.iter();
+                impacts.extend(mounts.filter(|mount| mount.is_anonymous()).map(|mount| {
+                    Impact::LeaveVolume {
+                        service: name(),
+                        path: mount.target.clone(),
+                    }
+                }));
             }
 
             if is_wanted && !may_start_here {
