@@ -25,6 +25,7 @@ mod harm;
 mod healthy;
 mod ingress_fix;
 mod lasting;
+mod looks;
 mod mcp;
 mod members;
 mod merged;

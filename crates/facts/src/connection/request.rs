@@ -321,7 +321,7 @@ pub struct SiteRequests {
 pub struct Unsent {
     /// The SHA-256 digest of the URL.
     pub digest: String,
-    /// Its scheme, host and port.
+    /// Its scheme, host and port, and the path of a route that was left out.
     pub site: String,
     /// The reason. It is `NotAsked` for a site that `--sites` leaves out on purpose.
     pub why: GapReason,

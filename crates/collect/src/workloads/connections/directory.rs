@@ -186,6 +186,14 @@ impl Directory {
         }
     }
 
+    /// Whether `host` stands for an endpoint on any network of this node.
+    pub(super) fn has_endpoint(&self, host: &str) -> bool {
+        self.networks.iter().any(|network| {
+            let mut records = network.records.iter().flatten();
+            records.any(|record| self.is_record_of(host, record, network))
+        })
+    }
+
     /// Whether `host` is a service on any network, or an endpoint on one of the container's networks.
     pub(super) fn knows(&self, host: &str, attachments: &[Attachment]) -> bool {
         let name = host.strip_prefix("tasks.").unwrap_or(host);

@@ -121,10 +121,11 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
                 "subroute" => add_loaded(&handler["routes"], route.clone(), routes),
                 "authentication" | "rate_limit" | "crowdsec" => route.is_guarded = true,
                 "sablier" => route.is_on_demand = true,
-                "reverse_proxy" | "file_server" | "static_response" => {
+                "reverse_proxy" | "file_server" | "static_response" | "error" => {
                     routes.push(Route {
                         backends: tcp_upstreams(handler),
                         is_closed: handler["abort"] == true
+                            || handler["handler"] == "error"
                             || handler["status_code"].as_u64() >= Some(400),
                         ..route.clone()
                     });

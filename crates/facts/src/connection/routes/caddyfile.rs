@@ -1,4 +1,4 @@
-//! The routes in a Caddyfile. Ports are known only from what Caddy has loaded.
+//! The routes in a Caddyfile.
 
 use super::{Route, Upstream, masked_path};
 use crate::connection::proxy::statements;
@@ -22,7 +22,9 @@ const GUARDS: [&str; 9] = [
 struct Site {
     hosts: Vec<String>,
     routes: Vec<Route>,
+    listeners: Vec<(u16, bool)>,
     has_guard: bool,
+    is_closed: bool,
     has_import: bool,
 }
 
@@ -42,6 +44,8 @@ pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
         routes.extend(site.routes.into_iter().map(|route| Route {
             hosts: site.hosts.clone(),
             is_guarded: site.has_guard || (site.has_import && may_import_guard),
+            listeners: site.listeners.clone(),
+            is_closed: site.is_closed,
             is_on_demand,
             ..route
         }));
@@ -58,6 +62,12 @@ fn read_sites(file: &str, text: &str) -> Vec<Site> {
         site.has_guard |= words.iter().any(|word| GUARDS.contains(word));
         match words[..] {
             ["}"] => drop(blocks.pop()),
+            ["abort" | "error" | "respond", ref rest @ ..] => {
+                let is_error = |word: &&str| word.parse::<u16>().is_ok_and(|status| status >= 400);
+                let has_own_path = rest.first().is_some_and(|word| word.starts_with('/'));
+                let fails = words[0] != "respond" || rest.iter().any(is_error);
+                site.is_closed |= fails && path == "/" && !has_own_path;
+            }
             ["import", ..] => site.has_import = true,
             ["handle" | "handle_path" | "route", matcher, ..] => path = narrow(path, matcher),
             // These answer only in place of another route.
@@ -88,8 +98,10 @@ fn read_sites(file: &str, text: &str) -> Vec<Site> {
             [ref names @ .., "{"] if blocks.is_empty() => {
                 let has_address = names.first().is_some_and(|name| name.contains(['.', ':']));
                 let addresses = names.iter().filter(|_| has_address);
-                let hosts = addresses.filter_map(|name| host_and_port(name.trim_end_matches(',')));
+                let addresses = addresses.map(|name| name.trim_end_matches(','));
                 sites.push(std::mem::take(&mut site));
+                site.listeners = addresses.clone().map(listener_of).collect();
+                let hosts = addresses.filter_map(host_and_port);
                 site.hosts = hosts.map(|(host, _)| host.to_owned()).collect();
             }
             _ => {}
@@ -100,6 +112,19 @@ fn read_sites(file: &str, text: &str) -> Vec<Site> {
     }
     sites.push(site);
     sites
+}
+
+/// The port of a site's address, and whether it has TLS. Caddy uses that for each name, unless the scheme or the port is that of HTTP.
+fn listener_of(address: &str) -> (u16, bool) {
+    let written = address
+        .rsplit_once(':')
+        .and_then(|(_, port)| port.parse().ok());
+    let is_nameless = address.starts_with(':') && written != Some(443);
+    let is_plain = address.starts_with("http://") || written == Some(80) || is_nameless;
+    (
+        written.unwrap_or(if is_plain { 80 } else { 443 }),
+        !is_plain,
+    )
 }
 
 /// The path prefix of a directive whose first argument is `word`, in a block with the prefix `outer`. Empty if no prefix describes it.
@@ -115,6 +140,20 @@ fn narrow(outer: String, word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_address_of_a_site_gives_its_port_and_tls() {
+        let addresses = [
+            "shop.example",
+            "http://wiki.lan",
+            "shop.example:8443",
+            ":8080",
+        ];
+        assert_eq!(
+            addresses.map(listener_of),
+            [(443, true), (80, false), (8443, true), (8080, false)]
+        );
+    }
 
     #[test]
     fn a_route_has_the_path_of_its_matcher_and_the_guard_of_its_site() {

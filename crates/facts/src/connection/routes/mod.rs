@@ -81,6 +81,12 @@ pub struct Route {
     /// Whether the proxy turns a plain request away by its own rule, as with `return 444`.
     #[serde(skip)]
     pub is_closed: bool,
+    /// The statuses with which nginx answers by itself if an `if` holds.
+    #[serde(skip)]
+    pub conditional_statuses: Vec<u16>,
+    /// The ports inside the container at which the files accept a plain request for it, each with whether it has TLS. Empty if they do not say.
+    #[serde(skip)]
+    pub listeners: Vec<(u16, bool)>,
     /// Whether the route takes only its path, and nothing below it.
     #[serde(skip)]
     pub is_exact: bool,

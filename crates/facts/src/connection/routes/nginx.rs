@@ -162,6 +162,11 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
         let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
         route.is_guarded |= has_guard(block, configuration);
         route.is_closed |= is_closed(block, configuration);
+        for (condition, _) in configuration.inside(block, "if") {
+            route
+                .conditional_statuses
+                .extend(returned_statuses(condition, configuration));
+        }
         match configuration.directives[block].words[..] {
             // The innermost block comes first, so a path that is already set stays.
             ["location", prefix] | ["location", "^~" | "=", prefix]
@@ -203,9 +208,35 @@ fn apply_server(route: &mut Route, server: usize, configuration: &Configuration<
     }
     route.ports.dedup();
     // Older configurations have `ssl on` in place of the flag of `listen`.
-    route.tls |= configuration
+    let is_all_tls = configuration
         .inside(server, "ssl")
         .any(|(_, words)| words == ["on"]);
+    route.tls |= is_all_tls;
+
+    let mut listens = Vec::from_iter(
+        configuration
+            .inside(server, "listen")
+            .map(|(_, words)| words),
+    );
+    if listens.is_empty() {
+        listens.push(&["80"]);
+    }
+    for words in listens {
+        let port = words
+            .first()
+            .copied()
+            .and_then(listening_port)
+            .unwrap_or(80);
+        // Clients speak TLS to 443, even if `ssl` was forgotten.
+        let tls = is_all_tls || words.contains(&"ssl") || port == 443;
+        let needs_other_client = words.contains(&"proxy_protocol")
+            || words.contains(&"quic")
+            || (words.contains(&"http2") && !tls);
+        if !needs_other_client {
+            route.listeners.push((port, tls));
+        }
+    }
+    route.is_closed |= route.listeners.is_empty();
 }
 
 fn line_of_listen_443(server: usize, file: &str, configuration: &Configuration<'_>) -> Option<u32> {
@@ -224,13 +255,16 @@ fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
     })
 }
 
-/// Whether the block answers with a fixed error, or demands what only a load balancer sends.
+/// Whether the block answers with a fixed error, or demands a client certificate.
 fn is_closed(block: usize, configuration: &Configuration<'_>) -> bool {
-    let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
-    let mut statuses = arguments("return").filter_map(|words| words.first()?.parse::<u16>().ok());
-    statuses.any(|status| status >= 400)
-        || arguments("listen").any(|words| words.contains(&"proxy_protocol"))
-        || arguments("ssl_verify_client").any(|words| words == ["on"])
+    let mut verifications = configuration.inside(block, "ssl_verify_client");
+    returned_statuses(block, configuration).any(|status| status >= 400)
+        || verifications.any(|(_, words)| words == ["on"])
+}
+
+fn returned_statuses(block: usize, configuration: &Configuration<'_>) -> impl Iterator<Item = u16> {
+    let returns = configuration.inside(block, "return");
+    returns.filter_map(|(_, words)| words.first()?.parse().ok())
 }
 
 /// Detects a file that was cut off, which leaves a block open. Escaped and quoted braces, and those in comments, do not count.

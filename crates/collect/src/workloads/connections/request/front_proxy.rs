@@ -201,6 +201,14 @@ impl FrontProxy {
                 let looks_unknown = is_empty || answered.exchange.reply == Reply::NoHandshake;
                 let has_site = routes
                     .filter(|route| route.is_loaded != Some(false))
+                    // It also sends that page for a path that no route of the site takes.
+                    .filter(|route| {
+                        !is_empty
+                            || route.is_loaded.is_none()
+                            || url
+                                .path
+                                .starts_with(route.path.split('*').next().unwrap_or_default())
+                    })
                     .any(|route| may_serve(route, url) || route.hosts.is_empty());
                 looks_unknown && !has_site
             }

@@ -10,7 +10,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::GapReason;
 use swarm_facts::connection::request::{Exchange, Redirects, Reply, Url};
-use tokio::time::timeout_at;
 use tracing::debug;
 
 /// Reading this much of a body is enough to show that full-size packets pass.
@@ -19,8 +18,6 @@ const MAX_BODY_BYTES: usize = 1 << 20;
 /// The title of a page is looked for in this many bytes.
 const MAX_HEAD_BYTES: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 8;
-/// How long a connection stays open for an answer that comes too late. A server logs an error if its client hangs up.
-const LINGER: Duration = Duration::from_secs(10);
 
 pub(super) struct HttpAnswer {
     pub(super) exchange: Exchange,
@@ -30,6 +27,23 @@ pub(super) struct HttpAnswer {
     pub(super) signature: String,
     location: Option<String>,
     sets_cookie: bool,
+}
+
+impl HttpAnswer {
+    pub(super) fn silence(addr: SocketAddr, waited: Duration) -> Self {
+        Self {
+            exchange: Exchange {
+                addr,
+                certificate: None,
+                reply: Reply::Silent,
+                took_ms: millis(waited),
+            },
+            length: None,
+            signature: String::new(),
+            location: None,
+            sets_cookie: false,
+        }
+    }
 }
 
 /// The redirects that a request has followed so far.
@@ -66,12 +80,22 @@ pub(super) async fn http_get(
     tls: bool,
     limit: Duration,
 ) -> Result<HttpAnswer, GapReason> {
+    // The limit of the connection expires first, so that a failed one is not taken for a server that is silent.
+    http_get_within(url, addr, tls, limit / 2, limit).await
+}
+
+pub(super) async fn http_get_within(
+    url: &Url,
+    addr: SocketAddr,
+    tls: bool,
+    connect_limit: Duration,
+    limit: Duration,
+) -> Result<HttpAnswer, GapReason> {
     let (config, chain) = tls::recording_config().map_err(|error| setup_gap(&error))?;
     let client = tls::probe_client(config)
         .resolve(&url.host, addr)
-        // This expires first, so that a failed connection is not taken for a server that is silent.
-        .connect_timeout(limit / 2)
-        .timeout(limit + LINGER)
+        .connect_timeout(connect_limit)
+        .timeout(limit)
         .build()
         .map_err(|error| setup_gap(&error))?;
 
@@ -82,10 +106,8 @@ pub(super) async fn http_get(
     let request = request.map_err(|error| setup_gap(&error.without_url()))?;
 
     let began = Instant::now();
-    let deadline = (began + limit).into();
-    let mut pending = client.execute(request);
-    let response = timeout_at(deadline, &mut pending).await.ok();
-    let received = response.iter().flatten().next();
+    let response = client.execute(request).await;
+    let received = response.as_ref().ok();
     let length = received.and_then(Response::content_length);
     let location = received.and_then(|response| header_text(response, LOCATION));
     let sets_cookie = received
@@ -94,15 +116,8 @@ pub(super) async fn http_get(
 
     let mut head = Vec::new();
     let reply = match response {
-        Some(Ok(response)) => read_body(response, &mut head, deadline).await,
-        Some(Err(error)) => classify_error(&error, tls),
-        None => {
-            tokio::spawn(async move {
-                let deadline = (began + LINGER).into();
-                Some(read_body(pending.await.ok()?, &mut Vec::new(), deadline).await)
-            });
-            Reply::Silent
-        }
+        Ok(response) => read_body(response, &mut head).await,
+        Err(error) => classify_error(&error, tls),
     };
     debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
 
@@ -165,25 +180,21 @@ fn page_signature(head: &[u8]) -> String {
 }
 
 /// Reads the body to see whether it arrives completely, and keeps its first bytes in `head`.
-async fn read_body(
-    mut response: Response,
-    head: &mut Vec<u8>,
-    deadline: tokio::time::Instant,
-) -> Reply {
+async fn read_body(mut response: Response, head: &mut Vec<u8>) -> Reply {
     let status = response.status().as_u16();
     let has_length = response.content_length().is_some();
 
     let mut read = 0;
     // The page that explains an error adds nothing to its status.
     while status < 400 && read < MAX_BODY_BYTES {
-        match timeout_at(deadline, response.chunk()).await {
-            Ok(Ok(Some(chunk))) => {
+        match response.chunk().await {
+            Ok(Some(chunk)) => {
                 head.extend(chunk.iter().take(MAX_HEAD_BYTES.saturating_sub(read)));
                 read += chunk.len();
             }
-            Ok(Ok(None)) => break,
-            Err(_) if !has_length => return Reply::Unfinished(status),
-            _ => return Reply::Cut(status),
+            Ok(None) => break,
+            Err(error) if error.is_timeout() && !has_length => return Reply::Unfinished(status),
+            Err(_) => return Reply::Cut(status),
         }
     }
     Reply::Status(status)

@@ -66,7 +66,8 @@ pub(super) async fn start_pages(
                         .unwrap_or_default(),
                 );
             }
-            speaks_http = shows_http(output.as_deref().unwrap_or_default(), target, ports.len());
+            let is_only_port = ports.len() == 1 && own_urls(&health_check).next().is_none();
+            speaks_http = shows_http(output.as_deref().unwrap_or_default(), target, is_only_port);
         }
         if !speaks_http {
             continue;
@@ -150,13 +151,19 @@ fn is_used_for_http(service: &Service, port: u16, directory: &Directory) -> bool
 }
 
 /// Whether a program has announced a URL with this port. Once requests have pushed that line out, they show the same for its only port.
-fn shows_http(output: &str, port: u16, published_ports: usize) -> bool {
-    let is_request = |text: &str| text.contains("\"GET /") && text.contains(" HTTP/1.");
-    let mut lines = Line::all(output).filter(|line| !line.is_failure());
-    lines.any(|line| {
-        own_urls(line.text).any(|(own, _)| own == port)
-            || (published_ports == 1 && is_request(line.text))
-    })
+fn shows_http(output: &str, port: u16, is_only_port: bool) -> bool {
+    let lines = Line::all(output).filter(|line| !line.is_failure());
+    let lines = Vec::from_iter(lines.map(|line| line.text));
+    let announced = Vec::from_iter(lines.iter().flat_map(|line| own_urls(line)));
+    // A health check or a scraper of metrics may use a port that is not published.
+    let is_visit = |line: &&str| {
+        let is_own = ["127.0.0.1", "::1", "/metrics", "/health"]
+            .iter()
+            .any(|sign| line.contains(sign));
+        line.contains("\"GET /") && line.contains(" HTTP/1.") && !is_own
+    };
+    announced.iter().any(|(own, _)| *own == port)
+        || (is_only_port && announced.is_empty() && lines.iter().any(is_visit))
 }
 
 /// The last lines of one task of the service.
@@ -204,11 +211,11 @@ mod tests {
 
     #[test]
     fn only_a_line_about_its_own_server_shows_http() {
-        let shows = |line: &str, ports| {
+        let shows = |line: &str, ports: usize| {
             shows_http(
                 &format!("2027-01-08T10:00:00.000000000Z {line}\n"),
                 8000,
-                ports,
+                ports == 1,
             )
         };
         assert!(shows("[INFO] Listening at: http://0.0.0.0:8000 (1)", 2));
@@ -216,5 +223,6 @@ mod tests {
         assert!(!shows("metrics at http://0.0.0.0:9090", 1));
         let request = r#"10.0.0.2 - - [08/Jan/2027 10:00:00] "GET /cart HTTP/1.1" 200 -"#;
         assert!(shows(request, 1) && !shows(request, 2));
+        assert!(!shows(&request.replace("10.0.0.2", "127.0.0.1"), 1));
     }
 }

@@ -10,6 +10,7 @@ mod http_ports;
 mod public;
 mod sender;
 mod sites;
+mod slow;
 
 use crate::{Artifact, ArtifactLocation, Session, join_at_most, millis};
 use entrance::Entrance;
@@ -141,7 +142,10 @@ async fn send_all(session: &Session) -> Outcomes {
                     let why = GapReason::NotAsked {
                         reason: reason.into(),
                     };
-                    outcomes.others.unsent.push(unsent(&url, why));
+                    let mut skipped = unsent(&url, why);
+                    // The path is that of a route, and already masked.
+                    skipped.site += url.path.trim_end_matches('/');
+                    outcomes.others.unsent.push(skipped);
                 }
                 None => urls.push((url, Occasion::Discovered(how))),
             }
@@ -188,7 +192,7 @@ async fn send_unless_late(
     }
     let sender = sender.as_ref().map_err(Clone::clone)?;
     let first = Box::pin(sender.send(url, occasion)).await?;
-    // A site that nobody has named fails only if a second request agrees. One that was silent has had its first in the round before.
+    // A site that nobody has named fails only if a second request agrees. One that was silent has had that already.
     let has_failed = first.redirects.is_loop
         || first.is_default_site
         || !matches!(

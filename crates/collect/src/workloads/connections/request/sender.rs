@@ -6,6 +6,7 @@ use super::get::{HttpAnswer, Trail, http_get};
 use super::http_ports;
 use super::public::{self, PublicAnswer};
 use super::sites::{self, StartPage};
+use super::slow::{self, BRIEF_LIMIT, FRONT_LIMIT};
 use crate::workloads::connections::directory::Directory;
 use crate::{Session, join_all, join_at_most};
 use std::collections::BTreeMap;
@@ -13,17 +14,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::connection::request::{PublicExchange, Redirects, Reply, Request, Sites, Url};
 use swarm_facts::connection::router::Router;
-use swarm_facts::connection::traefik_rule;
+use swarm_facts::connection::routes::Route;
+use swarm_facts::connection::{Proxy, traefik_rule};
 use swarm_facts::host::Protocol;
 use swarm_facts::network::Network;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{FactGroup, GapReason, Snapshot, artifact};
 use tokio::sync::OnceCell;
 
-/// How long the published port may take to answer, with all redirects.
-const FRONT_LIMIT: Duration = Duration::from_secs(10);
-/// The same for a site that nobody has asked for, at first. The probes of a run wait as long.
-const BRIEF_LIMIT: Duration = Duration::from_secs(1);
 /// How long port 80 may take after that, behind a load balancer.
 const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
 /// How long a repeat may take.
@@ -240,7 +238,7 @@ impl<'s> Sender<'s> {
             .into_iter()
             .map(|addr| public::request_at(addr, asked, deadline));
         let (arrival, public) = tokio::join!(
-            self.follow_redirects(url, entrance, host_addrs, deadline),
+            self.follow_redirects(url, entrance, host_addrs, deadline, occasion),
             join_all(public_requests)
         );
         let mut arrival = arrival?;
@@ -274,6 +272,11 @@ impl<'s> Sender<'s> {
             return Err(GapReason::Unreachable { what });
         }
 
+        if occasion.is_discovered() && self.may_be_turned_away(&arrival).await {
+            let reason = "its proxy may turn such a request away on purpose".to_owned();
+            return Err(GapReason::NotApplicable { reason });
+        }
+
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
         let mut discarded = Vec::new();
         if arrival.departure.url.tls
@@ -284,7 +287,7 @@ impl<'s> Sender<'s> {
         {
             let deadline = Instant::now() + SECOND_PORT_LIMIT;
             let mut other = self
-                .follow_redirects(plain, entrance, host_addrs, deadline)
+                .follow_redirects(plain, entrance, host_addrs, deadline, occasion)
                 .await?;
             let is_redirected_to_https = other.url.tls;
             if !is_redirected_to_https && other.explains_better(&arrival, public_answer) {
@@ -336,6 +339,31 @@ impl<'s> Sender<'s> {
         Ok(request)
     }
 
+    /// Whether a rule of nginx may have given this answer to our request, and not to those of visitors.
+    async fn may_be_turned_away(&self, arrival: &Arrival<'_>) -> bool {
+        let status = match arrival.answered.exchange.reply {
+            Reply::Status(status @ 500..) => status,
+            // nginx's code for a connection that it closes without an answer.
+            Reply::NotHttp => 444,
+            _ => return false,
+        };
+        let name = arrival.entrance.service.as_deref().unwrap_or_default();
+        let routes = self.proxy(name).await.map_or_default(FrontProxy::routes);
+        if routes.is_empty() {
+            // Without its routes we know no name of a site, and generated files answer other names so.
+            let mut tasks = self.directory.containers().iter();
+            let task = tasks.find(|task| task.workload() == name);
+            let service = self.directory.service(name);
+            let image = service
+                .map(|service| &service.image)
+                .or(task.map(|task| &task.image));
+            return status == 503 && image.is_some_and(|image| Proxy::in_image(image).is_some());
+        }
+        let is_meant = |route: &&Route| route.hosts.is_empty() || route.names_host(&arrival.url);
+        let mut meant = routes.iter().filter(is_meant);
+        meant.any(|route| route.conditional_statuses.contains(&status))
+    }
+
     /// The answer of a node that serves the port. `None` if it takes no connection either, or if it is the one that has `failed`.
     async fn ask_node_instead(&self, asked: &Url, failed: IpAddr) -> Option<Arrival<'s>> {
         if self.surroundings.is_node(failed) {
@@ -343,7 +371,9 @@ impl<'s> Sender<'s> {
         }
         let (url, entrance) = self.choose_entrance(asked, &[]).ok()?;
         let deadline = Instant::now() + SECOND_PORT_LIMIT;
-        let arrival = self.follow_redirects(url, entrance, &[], deadline).await;
+        let arrival = self
+            .follow_redirects(url, entrance, &[], deadline, Occasion::Configured)
+            .await;
         arrival.ok().filter(Arrival::has_connected)
     }
 
@@ -520,6 +550,7 @@ impl<'s> Sender<'s> {
         mut entrance: Entrance<'s>,
         host_addrs: &[IpAddr],
         deadline: Instant,
+        occasion: Occasion,
     ) -> Result<Arrival<'s>, GapReason> {
         let departure = Departure {
             url: url.clone(),
@@ -529,13 +560,12 @@ impl<'s> Sender<'s> {
         let mut trail = Trail::default();
         loop {
             let limit = deadline.saturating_duration_since(Instant::now());
-            let answered = http_get(
-                &url,
-                SocketAddr::new(entrance.addr, url.port),
-                url.tls,
-                limit,
-            )
-            .await?;
+            let addr = SocketAddr::new(entrance.addr, url.port);
+            let answered = match occasion {
+                Occasion::Discovered(Sites::Brief) => slow::get_briefly(&url, addr, limit).await?,
+                Occasion::Discovered(_) => slow::get_patiently(&url, addr, limit).await?,
+                _ => http_get(&url, addr, url.tls, limit).await?,
+            };
 
             if let Some(next) = trail.next(&url, &answered)
                 && let Some(next_entrance) = self.entrance_for_redirect(&url, &next, host_addrs)

@@ -159,9 +159,15 @@ fn best_candidate(routes: &[&Route], ports: &BTreeMap<u16, u16>) -> Option<Candi
     let mut candidates = Vec::new();
     for route in routes {
         for (&published, &target) in ports {
-            if listens_on(route, target) {
+            let mut listeners = route.listeners.iter();
+            let tls = match listeners.find(|(port, _)| *port == target) {
+                Some(&(_, tls)) => Some(tls),
+                None => (route.listeners.is_empty() && listens_on(route, target))
+                    .then(|| uses_tls(route, target)),
+            };
+            if let Some(tls) = tls {
                 candidates.push(Candidate {
-                    tls: uses_tls(route, target),
+                    tls,
                     is_standard_port: [80, 443].contains(&published),
                     port: Reverse(published),
                 });
@@ -208,8 +214,10 @@ fn find_skip_reason(routes: &[&Route], path: &str, directory: &Directory) -> Opt
         Some("its path may start a job or a stream")
     } else if backends.any(|backend| is_third_party(backend, directory)) {
         Some("it leads out of the swarm")
-    } else if at_path.any(|route| is_stopped(route, directory)) {
+    } else if at_path.clone().any(|route| is_stopped(route, directory)) {
         Some("its service is scaled to 0")
+    } else if at_path.all(|route| may_be_stopped(route, directory)) {
+        Some("its backend has no task, and only a manager knows whether it is meant to")
     } else {
         None
     }
@@ -231,6 +239,17 @@ fn is_stopped(route: &Route, directory: &Directory) -> bool {
         .map(|backend| &backend.host)
         .chain(&route.owner);
     names.any(|name| is_scaled_to_zero(name, directory))
+}
+
+/// A request to such a route would leave an error in the proxy's log, which a later run would take for a visitor's.
+fn may_be_stopped(route: &Route, directory: &Directory) -> bool {
+    let is_missing = |backend: &Upstream| {
+        let is_service = !backend.host.contains(['.', ':']) && backend.host != "localhost";
+        is_service && !directory.has_endpoint(&backend.host)
+    };
+    directory.services().is_empty()
+        && !route.backends.is_empty()
+        && route.backends.iter().all(is_missing)
 }
 
 fn is_scaled_to_zero(name: &str, directory: &Directory) -> bool {
