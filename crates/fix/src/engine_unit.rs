@@ -28,9 +28,15 @@ pub(crate) fn bound_units(context: &FixContext<'_>) -> Option<Vec<String>> {
     Some(bound)
 }
 
-/// The services that systemd starts with dockerd, apart from its runtime. If systemd does not answer, it starts no dockerd either.
-pub(crate) fn wanted_units(context: &FixContext<'_>) -> Vec<String> {
-    let wanted = unit_name(context).and_then(|engine| property(&engine, "Wants", context));
+/// What systemd runs with dockerd, apart from its runtime. If systemd does not answer, it starts no dockerd either.
+pub(crate) fn started_with_engine(context: &FixContext<'_>) -> Vec<String> {
+    let Some(engine) = unit_name(context) else {
+        return Vec::new();
+    };
+    let hook = property(&engine, "ExecStartPost", context).filter(|commands| !commands.is_empty());
+    let hook = hook.map(|_| "ExecStartPost".to_owned());
+
+    let wanted = property(&engine, "Wants", context);
     let is_started = |unit: &&str| {
         unit.ends_with(".service")
             && *unit != "containerd.service"
@@ -38,7 +44,11 @@ pub(crate) fn wanted_units(context: &FixContext<'_>) -> Vec<String> {
             && property(unit, "ActiveState", context).is_none_or(|state| state != "active")
     };
     let units = wanted.iter().flat_map(|units| units.split_whitespace());
-    units.filter(is_started).map(str::to_owned).collect()
+    units
+        .filter(is_started)
+        .map(str::to_owned)
+        .chain(hook)
+        .collect()
 }
 
 fn unit_name(context: &FixContext<'_>) -> Option<String> {

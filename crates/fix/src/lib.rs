@@ -29,6 +29,7 @@ mod history;
 mod interrupted;
 mod journal;
 pub mod lasting;
+mod left_workers;
 mod lock;
 mod moved_tags;
 mod node_changes;

@@ -9,7 +9,7 @@ use crate::moved_tags;
 use crate::ops::{Operation, PlannedOperations, Reversal};
 use crate::restart;
 use crate::spec::diff::ServiceDiff;
-use crate::ufw_reload;
+use crate::{left_workers, ufw_reload};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -64,6 +64,7 @@ impl Preview {
         restart::add_impacts(&mut impacts, context).await;
         moved_tags::add_impacts(&mut impacts, context).await;
         ufw_reload::add_impacts(&mut impacts, context);
+        left_workers::add_impacts(&mut impacts, context).await;
         hidden_state::add_impacts(&mut impacts, planned.starts_engine(), context);
         Ok(Self::with_impacts(planned, impacts))
     }

@@ -33,7 +33,7 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 
     impacts.extend(
-        engine_unit::wanted_units(context)
+        engine_unit::started_with_engine(context)
             .into_iter()
             .map(Impact::RepeatWork),
     );

@@ -2,10 +2,11 @@
 
 use crate::api::{items, text};
 use crate::context::FixContext;
-use crate::engine_unit::wanted_units;
+use crate::engine_unit::started_with_engine;
 use crate::error::Result;
 use crate::hidden_state::{data_root, present_options};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 use swarm_forecast::Impact;
@@ -77,23 +78,19 @@ impl Stored {
             })
     }
 
-    /// The anonymous volumes of a task that was cut off, which include those that its image declares.
-    fn volumes_left_behind(&self) -> Vec<Impact> {
-        let is_cut_off = self.config["State"]["Running"] == true;
-        let Some(service) = self.service().filter(|_| is_cut_off) else {
-            return Vec::new();
-        };
+    /// A dockerd that stops in order removes the containers of its tasks. After a crash they remain, with whatever they have written.
+    fn files_left_behind(&self) -> Option<Impact> {
+        let service = self
+            .service()
+            .filter(|_| self.config["State"]["Running"] == true)?;
+        Some(Impact::Unknown(format!(
+            "the next task of {service} starts without the files that the last one has written outside its named volumes"
+        )))
+    }
+
+    fn volumes(&self) -> impl Iterator<Item = &str> {
         let mounts = self.config["MountPoints"].as_object().into_iter().flatten();
-        let anonymous = mounts.filter(|(_, mount)| {
-            mount["Type"] == "volume"
-                && mount["RW"] == true
-                && text(&mount["Spec"]["Source"]).is_empty()
-        });
-        let impact = |(path, _): (&String, _)| Impact::LeaveVolume {
-            service: service.to_owned(),
-            path: path.clone(),
-        };
-        anonymous.map(impact).collect()
+        mounts.map(|(_, mount)| text(&mount["Name"]))
     }
 
     /// What is at stake if dockerd starts. Only the policy `unless-stopped` remembers a stop by hand.
@@ -105,7 +102,7 @@ impl Stored {
             "on-failure" if is_unfinished => Impact::RepeatWork(name.clone()),
             "always" if was_stopped => Impact::WakeContainer(name.clone()),
             "always" | "unless-stopped" if !was_stopped => Impact::ResumeContainer(name.clone()),
-            _ => return self.volumes_left_behind(),
+            _ => return Vec::from_iter(self.files_left_behind()),
         };
         let port = self
             .has_port_for_other_hosts()
@@ -147,13 +144,18 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
                 is_deleted: orphan.is_auto_removed,
             }));
             impacts.extend(stored.iter().flat_map(Stored::impacts_of_start));
+            impacts.extend(abandoned_volume(&stored, context));
         }
         Err(error) => impacts.push(Impact::Unknown(format!(
             "the start of dockerd may stop containers that still run ({error})"
         ))),
     }
     impacts.extend(impacts_on_tasks(context));
-    impacts.extend(wanted_units(context).into_iter().map(Impact::RepeatWork));
+    impacts.extend(
+        started_with_engine(context)
+            .into_iter()
+            .map(Impact::RepeatWork),
+    );
     // dockerd writes this file whenever its swarm component starts.
     let state = data_root(&present_options(context)).join("swarm/docker-state.json");
     impacts.extend(context.system.written(&state).map(Impact::UseStateFrom));
@@ -163,6 +165,30 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         impacts.push(Impact::StartWithFlag { name, value });
     }
     impacts
+}
+
+/// An image may declare a volume that no specification shows. Once the task's container is removed, nothing says whose it was.
+fn abandoned_volume(stored: &[Stored], context: &FixContext<'_>) -> Option<Impact> {
+    const ANONYMOUS_NAME_LENGTH: usize = 64;
+
+    let folder = data_root(&present_options(context)).join("volumes");
+    let used = BTreeSet::from_iter(stored.iter().flat_map(Stored::volumes));
+    let is_abandoned = |name: &String| {
+        let files = || context.system.list(&folder.join(name).join("_data"));
+        name.len() == ANONYMOUS_NAME_LENGTH
+            && !used.contains(name.as_str())
+            && files().is_ok_and(|files| !files.is_empty())
+    };
+    let name = context
+        .system
+        .list(&folder)
+        .ok()?
+        .into_iter()
+        .find(is_abandoned)?;
+    Some(Impact::Unknown(format!(
+        "the anonymous volume {} holds files, and has no container. If a task has left it, the next one starts without them",
+        name.get(..12)?
+    )))
 }
 
 /// The `ip` with which dockerd has last created its bridge. The database of its networks holds each one as JSON.

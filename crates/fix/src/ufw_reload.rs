@@ -13,8 +13,11 @@ const FAMILIES: [(&str, &str, &str); 2] = [
 ];
 
 pub(crate) fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
-    let edits_ufw =
-        |impact: &Impact| matches!(impact, Impact::EditFirewall(edit) if edit.is_in_ufw());
+    let edits_ufw = |impact: &Impact| match impact {
+        Impact::EditFirewall(edit) => edit.is_in_ufw(),
+        // An undo does not say in which firewall.
+        _ => matches!(impact, Impact::ClosePorts(_)),
+    };
     if !impacts.iter().any(edits_ufw) {
         return;
     }

@@ -52,6 +52,13 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 fn may_disconnect(impact: &Impact, site: &Site<'_>) -> bool {
     match impact {
         Impact::RemoveAddress => true,
+        // The firewall may pass only the sessions that exist.
+        Impact::RestartEngine => {
+            let rules = site.host.and_then(|host| host.firewall.peek());
+            let may_be_closed =
+                |port: &u16| rules.is_some_and(|rules| may_drop(rules, Some(*port)));
+            site.is_manager() && manager_ports(site).iter().any(may_be_closed)
+        }
         Impact::ClosePorts(ports) => manager_ports(site).iter().any(|port| ports.contains(port)),
         _ => false,
     }

@@ -103,38 +103,33 @@ pub(crate) fn is_uplink(interface: &Interface) -> bool {
     interface.up && interface.name != "lo" && !is_docker_bridge(interface)
 }
 
-/// Two interfaces of the host between which its firewall lets the packets of other hosts pass.
+/// A host with two networks may route between them, and one with a single network may have a rule that sends packets back into it.
 fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts> {
     let host = site.facts()?;
-    let mut uplinks = Vec::new();
-    for interface in host.interfaces.get()?.iter() {
-        let local = routable_address(interface).filter(|local| local.addr.is_ipv4());
-        if is_uplink(interface)
-            && let Some(local) = local
-        {
-            // Clouds give an interface a /32 and a route to its network, so the subnet may have no other host.
-            let neighbour = stranger_in(*local, &BTreeSet::new()).unwrap_or(OUTSIDE);
-            uplinks.push((interface, neighbour));
+    let uplinks = host
+        .interfaces
+        .get()?
+        .iter()
+        .filter(|interface| is_uplink(interface));
+    let networks = Vec::from_iter(
+        uplinks
+            .filter_map(routable_address)
+            .filter(|local| local.addr.is_ipv4()),
+    );
+    let may_route = match networks[..] {
+        [] => false,
+        [only] => {
+            let rules = all_rules(&host.firewall.get()?.value);
+            let mut targets = rules.filter_map(|(_, rule)| rule.new_destination());
+            targets.any(|target| only.covers(target) && target != only.addr)
         }
-    }
-
-    for (from, source) in &uplinks {
-        for (to, destination) in uplinks.iter().filter(|(to, _)| to.index != from.index) {
-            let packet = Packet {
-                onward: Some(link_of(to)),
-                destination_port: Some(SSH_PORT),
-                ..sample_packet(Direction::Forward, from, *source, *destination)
-            };
-            if evaluate(&host.firewall.get()?.value, &packet) == Outcome::Passes {
-                let summary = format!(
-                    "{} would forward packets of other hosts from {} to {}, because no rule drops them",
-                    site.name, from.name, to.name
-                );
-                return Ok(Some(Loss::new(LossKind::Opening, &site.name, summary)));
-            }
-        }
-    }
-    Ok(None)
+        _ => true,
+    };
+    let summary = format!(
+        "{} would forward the packets of other hosts, as far as its firewall accepts them",
+        site.name
+    );
+    Ok(may_route.then(|| Loss::new(LossKind::Opening, &site.name, summary)))
 }
 
 /// What the edited firewall lets pass beside the swarm's own traffic.
@@ -342,6 +337,7 @@ impl<'a> Comparison<'a> {
             let is_ban = |packet: &Packet| {
                 self.opens(packet)
                     && (banned.contains(&node)
+                        || self.may_ban_by_hardware()
                         || strangers
                             .iter()
                             .flatten()
@@ -358,6 +354,13 @@ impl<'a> Comparison<'a> {
             }
         }
         None
+    }
+
+    /// Whether a rule drops by something that we do not decode and that may be a node's MAC address.
+    fn may_ban_by_hardware(&self) -> bool {
+        let may_be_mac = |expr: &Expr| matches!(expr, Expr::Unknown { name, .. } if name == "-m mac" || name == "payload");
+        all_rules(self.before)
+            .any(|(table, rule)| rule.exprs.iter().any(may_be_mac) && drops_or_rejects(table, rule))
     }
 
     /// The requests to each port of the swarm, and the answers from it.

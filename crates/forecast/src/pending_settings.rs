@@ -327,10 +327,6 @@ pub(crate) fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info
         "insecure-registries" => has_same_entries(value, &info.reloadable.insecure_registries)?,
         "registry-mirrors" => has_same_entries(value, &info.reloadable.registry_mirrors)?,
         "default-runtime" => *value == info.reloadable.default_runtime,
-        "runtimes" => {
-            let mut names = value.as_object()?.keys();
-            names.all(|name| info.reloadable.runtimes.contains(name))
-        }
         _ => return None,
     })
 }

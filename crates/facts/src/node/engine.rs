@@ -61,7 +61,6 @@ pub struct Info {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReloadableSettings {
     pub default_runtime: String,
-    pub runtimes: Vec<String>,
     pub authorization_plugins: Vec<String>,
     pub registry_mirrors: Vec<String>,
     /// Names and subnets.

@@ -5,7 +5,6 @@ use crate::NodeId;
 use crate::cluster::swarm::{LocalState, Membership, RemoteManager};
 use crate::node::engine::{Info, Proxy, ReloadableSettings, Version};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 
 #[derive(Deserialize)]
@@ -46,8 +45,6 @@ pub(crate) struct InfoAnswer {
     memory_limit: Option<bool>,
     #[serde(default, deserialize_with = "or_default")]
     default_runtime: String,
-    #[serde(default, deserialize_with = "or_default")]
-    runtimes: BTreeMap<String, IgnoredAny>,
     #[serde(default, deserialize_with = "or_default")]
     plugins: PluginsAnswer,
     #[serde(default, deserialize_with = "or_default")]
@@ -190,7 +187,6 @@ pub(crate) fn parse_info(answer: InfoAnswer) -> Info {
         labels: answer.labels,
         reloadable: ReloadableSettings {
             default_runtime: answer.default_runtime,
-            runtimes: answer.runtimes.into_keys().collect(),
             authorization_plugins: answer.plugins.authorization,
             registry_mirrors: registries.mirrors,
             insecure_registries: insecure_names.chain(registries.insecure_subnets).collect(),

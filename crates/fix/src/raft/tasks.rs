@@ -228,6 +228,14 @@ impl Store {
                 }));
             }
 
+            // The managers have given its node up, which may reach this one once it is back.
+            if !is_here && task.status.state == RUNNING && task.desired_state >= SHUTDOWN {
+                impacts.push(Impact::Unknown(format!(
+                    "swarm has replaced a task of {} on another node, which may still serve, and stops it as soon as that node is back",
+                    name()
+                )));
+            }
+
             if is_wanted && !may_start_here {
                 impacts.push(Impact::AwaitTask(name()));
             }
