@@ -11,7 +11,7 @@ use super::{Forecast, Impact, Loss, LossKind, MissingFacts, SimulatedState, Site
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
-    Direction, Expr, Fib, Field, Flow, Link, Outcome, Packet, Protocol, Rule, Ruleset, Xt,
+    Direction, Expr, Fib, Field, Flow, Link, Load, Outcome, Packet, Protocol, Rule, Ruleset, Xt,
     evaluate, evaluate_after_dnat,
 };
 use swarm_facts::host::{Address, Interface};
@@ -356,9 +356,20 @@ impl<'a> Comparison<'a> {
         None
     }
 
-    /// Whether a rule drops by something that we do not decode and that may be a node's MAC address.
+    /// Whether a rule drops by a MAC address. Our samples have none, so it may be that of any node.
     fn may_ban_by_hardware(&self) -> bool {
-        let may_be_mac = |expr: &Expr| matches!(expr, Expr::Unknown { name, .. } if name == "-m mac" || name == "payload");
+        let may_be_mac = |expr: &Expr| {
+            matches!(
+                expr,
+                Expr::Match {
+                    ask: Xt::SourceMac(_),
+                    ..
+                } | Expr::Load {
+                    what: Load::SourceMac,
+                    ..
+                }
+            )
+        };
         all_rules(self.before)
             .any(|(table, rule)| rule.exprs.iter().any(may_be_mac) && drops_or_rejects(table, rule))
     }

@@ -110,6 +110,9 @@ impl UrlProbes<'_> {
             // An API need not have a start page.
             Reply::Status(400..=499) if !request.is_default_site => UNDECIDED_WITHOUT_REASON,
             Reply::Status(501 | 505) => Outcome::Undecided("; it does not take such a request"),
+            Reply::NoHandshake if self.is_nameless() => {
+                Outcome::Undecided("; it may have certificates only for the names of its sites")
+            }
             Reply::NotHttp if self.is_nameless() => {
                 Outcome::Undecided("; the port may be for TLS or another protocol")
             }

@@ -23,6 +23,9 @@ pub struct Upstream {
     /// The line with the port, if the port is set separately from the host.
     #[serde(skip)]
     pub port_line: Option<u32>,
+    /// Whether its address asks for HTTP/2 without TLS, as that of a server for gRPC does.
+    #[serde(skip)]
+    pub is_grpc: bool,
 }
 
 impl Upstream {
@@ -32,11 +35,15 @@ impl Upstream {
             port,
             file: None,
             port_line: None,
+            is_grpc: false,
         }
     }
 
     pub(in crate::connection) fn parse(text: &str) -> Option<Self> {
-        Address::parse(text).map(|address| Self::new(address.host, address.port.unwrap_or(80)))
+        Address::parse(text).map(|address| Self {
+            is_grpc: text.starts_with("h2c://"),
+            ..Self::new(address.host, address.port.unwrap_or(80))
+        })
     }
 
     /// The server that a word in a line of a file names. A variable may follow it, as in `http://api:80$PATH`.
@@ -45,6 +52,7 @@ impl Upstream {
         let file = Some(FileLine::new(path, line, address.written));
         Some(Self {
             file,
+            is_grpc: word.starts_with("h2c://"),
             ..Self::new(address.host, address.port.unwrap_or(80))
         })
     }

@@ -126,6 +126,8 @@ fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
                         backends: tcp_upstreams(handler),
                         is_closed: handler["abort"] == true
                             || handler["handler"] == "error"
+                            || string_items(&handler["transport"]["versions"])
+                                .any(|version| version == "h2c")
                             || handler["status_code"].as_u64() >= Some(400),
                         ..route.clone()
                     });
@@ -175,7 +177,19 @@ fn tcp_upstreams(handler: &Value) -> Vec<Upstream> {
         .filter_map(|upstream| upstream["dial"].as_str())
         .filter(|dial| !dial.contains('/'))
         .filter_map(Upstream::parse)
+        .chain(dynamic_upstream(&handler["dynamic_upstreams"]))
         .collect()
+}
+
+/// The name of `dynamic a`, whose addresses Caddy looks up by itself.
+fn dynamic_upstream(source: &Value) -> Option<Upstream> {
+    let name = source["name"]
+        .as_str()
+        .filter(|_| source["source"] == "a")?;
+    Upstream::parse(&format!(
+        "{name}:{}",
+        source["port"].as_str().unwrap_or("80")
+    ))
 }
 
 fn array_items(value: &Value) -> &[Value] {

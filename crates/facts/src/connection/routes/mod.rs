@@ -78,7 +78,7 @@ pub struct Route {
     pub obstacle: Option<Obstacle>,
     /// Whether a login, a list of addresses or a rate limit may answer in place of the backend.
     pub is_guarded: bool,
-    /// Whether the proxy turns a plain request away by its own rule, as with `return 444`.
+    /// Whether the proxy turns a plain request away by its own rule, as with `return 444`, or takes only gRPC.
     #[serde(skip)]
     pub is_closed: bool,
     /// The statuses with which nginx answers by itself if an `if` holds.

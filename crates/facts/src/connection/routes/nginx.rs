@@ -106,6 +106,7 @@ fn unused_upstream_servers(routes: &[Route], configuration: &Configuration<'_>) 
 
 fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<Route> {
     let mut route = route_around(index, configuration)?;
+    route.is_closed |= configuration.directives[index].words[0] == "grpc_pass";
     let Some(target) = Target::of(index, configuration) else {
         // The address cannot be worked out from the files, so the route has no known backends.
         return Some(route);
@@ -180,6 +181,12 @@ fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route
                     return None;
                 }
                 apply_server(&mut route, block, configuration);
+                // An exact location comes first.
+                route.is_closed |= configuration
+                    .inside(block, "location")
+                    .any(|(exact, words)| {
+                        words == ["=", route.path.as_str()] && is_closed(exact, configuration)
+                    });
                 // A certificate without TLS suggests that `ssl` was forgotten in `listen 443 ssl`, so record that line.
                 if !route.tls && configuration.has(block, "ssl_certificate") {
                     route.plain_listen_line = line_of_listen_443(block, &place.path, configuration);

@@ -88,6 +88,7 @@ pub(super) async fn start_pages(
                         path: path.to_owned(),
                     },
                     skip_reason,
+                    backend: None,
                 }),
         );
     }
@@ -111,9 +112,26 @@ fn find_skip_reason(service: &Service) -> Option<&'static str> {
         .any(|label| label.starts_with("sablier."))
     {
         Some("a request would wake it")
+    } else if may_report_unknown_host(service) {
+        Some("it may report a request without the name of its site")
     } else {
         (service.replicas == Some(0)).then_some("its service is scaled to 0")
     }
+}
+
+/// Django mails its admins about each request for a host that its settings do not list.
+fn may_report_unknown_host(service: &Service) -> bool {
+    let mut variables = service.env.iter();
+    if let Some((_, hosts)) = variables.find(|(name, _)| name.ends_with("ALLOWED_HOSTS")) {
+        return !hosts.contains("localhost") && !hosts.contains('*');
+    }
+    let mut words = service.command.iter().chain(&service.args);
+    service.env.keys().any(|name| name.starts_with("DJANGO_"))
+        || words.any(|word| {
+            [".wsgi", ".asgi", "manage.py"]
+                .iter()
+                .any(|sign| word.contains(sign))
+        })
 }
 
 /// The port and the path of each such URL in a text. A path that needs a query counts as the start page.

@@ -15,6 +15,7 @@ mod slow;
 use crate::{Artifact, ArtifactLocation, Session, join_at_most, millis};
 use entrance::Entrance;
 use sender::{Occasion, Sender};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 use swarm_facts::connection::request::{Reply, Request, SiteRequests, Sites, Unsent, Url};
@@ -129,10 +130,18 @@ async fn send_all(session: &Session) -> Outcomes {
             .iter()
             .map(|url| (url.clone(), Occasion::Configured)),
     );
+    // A server with one worker would queue the requests for its names, so the others wait for the result of the first.
+    let mut first_of_backend = BTreeMap::new();
+    let mut waiting = Vec::new();
     if let Some(how) = options.sites
         && let Ok(sender) = &sender
     {
-        for sites::StartPage { url, skip_reason } in sender.start_pages().await {
+        for sites::StartPage {
+            url,
+            skip_reason,
+            backend,
+        } in sender.start_pages().await
+        {
             let is_already_listed = urls.iter().any(|(known, _)| *known == url);
             if is_already_listed {
                 continue;
@@ -147,16 +156,43 @@ async fn send_all(session: &Session) -> Outcomes {
                     skipped.site += url.path.trim_end_matches('/');
                     outcomes.others.unsent.push(skipped);
                 }
-                None => urls.push((url, Occasion::Discovered(how))),
+                None => {
+                    let own = urls.len();
+                    let first = backend.map_or(own, |backend| {
+                        *first_of_backend.entry(backend).or_insert(own)
+                    });
+                    if first == own {
+                        urls.push((url, Occasion::Discovered(how)));
+                    } else {
+                        waiting.push((first, (url, Occasion::Discovered(how))));
+                    }
+                }
             }
         }
     }
 
     let began = Instant::now();
-    let requests = urls
-        .iter()
-        .map(|(url, occasion)| send_unless_late(&sender, url, *occasion, began));
-    let results = join_at_most(PARALLEL, requests).await;
+    let send = async |urls: &[(Url, Occasion)]| {
+        let requests = urls
+            .iter()
+            .map(|(url, occasion)| send_unless_late(&sender, url, *occasion, began));
+        join_at_most(PARALLEL, requests).await
+    };
+    let mut results = send(&urls).await;
+    for (first, (url, occasion)) in waiting {
+        let is_slow = |request: &Request| request.is_cut_short || request.front.is_slow();
+        if results[first].as_ref().is_ok_and(is_slow) {
+            let reason = "another site of its backend is slow".to_owned();
+            outcomes
+                .others
+                .unsent
+                .push(unsent(&url, GapReason::NotAsked { reason }));
+        } else {
+            urls.push((url, occasion));
+        }
+    }
+    results.extend(send(&urls[results.len()..]).await);
+
     for ((url, occasion), result) in urls.iter().zip(results) {
         match (occasion, result) {
             (Occasion::Typed, result) => outcomes.typed = Some(result),

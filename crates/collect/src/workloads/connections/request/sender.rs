@@ -273,7 +273,7 @@ impl<'s> Sender<'s> {
         }
 
         if occasion.is_discovered() && self.may_be_turned_away(&arrival).await {
-            let reason = "its proxy may turn such a request away on purpose".to_owned();
+            let reason = "its proxy turns such a request away, which may be on purpose".to_owned();
             return Err(GapReason::NotApplicable { reason });
         }
 

@@ -11,6 +11,8 @@ pub(super) struct StartPage {
     pub(super) url: Url,
     /// Why the page must not be requested.
     pub(super) skip_reason: Option<&'static str>,
+    /// The first server behind it, if it is a proxy's.
+    pub(super) backend: Option<Upstream>,
 }
 
 /// The most routes of one host that get a request.
@@ -74,6 +76,9 @@ pub(super) fn start_pages(
                         path: path.to_owned(),
                     },
                     skip_reason: find_skip_reason(&routes, path, directory),
+                    backend: at_path
+                        .iter()
+                        .find_map(|route| route.backends.first().cloned()),
                 });
             }
         }
@@ -110,6 +115,16 @@ fn may_name_action(route: &Route) -> bool {
     let has_action =
         words.any(|word| ACTIONS.contains(&word.trim_end_matches('s')) || word == "ws");
     path != "/" && (is_exact || !is_mount || has_action)
+}
+
+fn leads_to_grpc(route: &Route, directory: &Directory) -> bool {
+    let owner = route
+        .owner
+        .as_deref()
+        .and_then(|name| directory.service(name));
+    let mut labels = owner.into_iter().flat_map(|service| &service.labels);
+    route.backends.iter().any(|backend| backend.is_grpc)
+        || labels.any(|(label, value)| label.ends_with(".server.scheme") && value == "h2c")
 }
 
 /// Whether the backend is on the internet, where a request may cost money.
@@ -208,8 +223,11 @@ fn find_skip_reason(routes: &[&Route], path: &str, directory: &Directory) -> Opt
         Some("it has a login, a rate limit or a list of allowed addresses")
     } else if at_path.clone().all(|route| needs_more_than_url(route)) {
         Some("its route takes only certain requests")
-    } else if at_path.clone().all(|route| route.is_closed) {
-        Some("the proxy turns a plain request away on purpose")
+    } else if at_path
+        .clone()
+        .all(|route| route.is_closed || leads_to_grpc(route, directory))
+    {
+        Some("it is not meant to take a plain request")
     } else if at_path.clone().any(|route| may_name_action(route)) {
         Some("its path may start a job or a stream")
     } else if backends.any(|backend| is_third_party(backend, directory)) {
@@ -256,7 +274,7 @@ fn is_scaled_to_zero(name: &str, directory: &Directory) -> bool {
     let services: Vec<_> = directory
         .services()
         .iter()
-        .filter(|service| service.is_called(name))
+        .filter(|service| service.is_called(name.trim_start_matches("tasks.")))
         .collect();
     !services.is_empty() && services.iter().all(|service| service.replicas == Some(0))
 }

@@ -16,7 +16,7 @@ pub(super) fn notes(ctx: &CheckContext<'_>, are_sites_asked: bool) -> Vec<String
     for (unsent, _) in unsent_requests(ctx) {
         if let GapReason::NotAsked { reason } = &unsent.why {
             by_remark
-                .entry(format!("not requested, because {reason}"))
+                .entry(format!("not tried, because {reason}"))
                 .or_default()
                 .push(unsent.site.clone());
         }
