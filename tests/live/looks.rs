@@ -38,6 +38,12 @@ fn a_plain_run_requests_the_start_page_and_no_port_that_may_not_speak_http() {
     let quiet = run_as(node, &["--config", "/srv/site/quiet.toml"], None);
     assert_eq!((quiet.exit, read("visits").as_str()), (0, ""));
 
+    // A site fails only once its service has had time to start.
+    lab.wait("a verdict", Duration::from_secs(90), || {
+        Ok(run(node).exit != 3)
+    })
+    .unwrap();
+    node.shell(": > /srv/site/visits", &[]).unwrap();
     let broken = run(node);
     assert_eq!(
         (broken.exit, broken.causes()),

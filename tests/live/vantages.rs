@@ -328,7 +328,7 @@ fn without_the_option(lab: &Lab) {
         "network/vxlan-blocked cannot run here",
     );
     expect(lab, SUDO, "run", 2, "sudo has dropped DOCKER_HOST");
-    expect(lab, SUDO, "run --context default", 0, "Not in a swarm");
+    expect(lab, SUDO, "run --context default", 3, "Not in a swarm");
     expect(
         lab,
         RUNNER,

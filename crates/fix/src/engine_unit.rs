@@ -3,6 +3,7 @@
 use crate::context::FixContext;
 use crate::system::ServiceManager;
 use std::time::Duration;
+use swarm_forecast::Impact;
 
 const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -29,7 +30,7 @@ pub(crate) fn bound_units(context: &FixContext<'_>) -> Option<Vec<String>> {
 }
 
 /// What systemd runs with dockerd, apart from its runtime. If systemd does not answer, it starts no dockerd either.
-pub(crate) fn started_with_engine(context: &FixContext<'_>) -> Vec<String> {
+pub(crate) fn started_with_engine(context: &FixContext<'_>) -> Vec<Impact> {
     let Some(engine) = unit_name(context) else {
         return Vec::new();
     };
@@ -48,6 +49,11 @@ pub(crate) fn started_with_engine(context: &FixContext<'_>) -> Vec<String> {
         .filter(is_started)
         .map(str::to_owned)
         .chain(hook)
+        .map(|name| {
+            Impact::Unknown(format!(
+                "systemd runs {name} with dockerd, and it may do its work again"
+            ))
+        })
         .collect()
 }
 

@@ -21,7 +21,12 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     if !edits_firewall || context.system.engine_pid().is_none() {
         return;
     }
-    let Ok(Ok(nodes)) = tokio::time::timeout(LIMIT, context.get("/nodes")).await else {
+    let listed = async {
+        // The engine of a worker would log the request as an error.
+        let is_manager = context.get("/info").await.ok()?["Swarm"]["ControlAvailable"] == true;
+        is_manager.then_some(context.get("/nodes"))?.await.ok()
+    };
+    let Ok(Some(nodes)) = tokio::time::timeout(LIMIT, listed).await else {
         return;
     };
     let is_down_worker =

@@ -32,11 +32,7 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         )),
     }
 
-    impacts.extend(
-        engine_unit::started_with_engine(context)
-            .into_iter()
-            .map(Impact::RepeatWork),
-    );
+    impacts.extend(engine_unit::started_with_engine(context));
 
     // The fix itself starts the plain containers again that ran before.
     impacts.push(Impact::StartContainers);

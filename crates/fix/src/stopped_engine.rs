@@ -151,11 +151,7 @@ pub(crate) fn impacts_of_start(context: &FixContext<'_>) -> Vec<Impact> {
         ))),
     }
     impacts.extend(impacts_on_tasks(context));
-    impacts.extend(
-        started_with_engine(context)
-            .into_iter()
-            .map(Impact::RepeatWork),
-    );
+    impacts.extend(started_with_engine(context));
     // dockerd writes this file whenever its swarm component starts.
     let state = data_root(&present_options(context)).join("swarm/docker-state.json");
     impacts.extend(context.system.written(&state).map(Impact::UseStateFrom));

@@ -283,7 +283,7 @@ fn loss_beside_engine(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
 
 fn interrupted_work(name: &str, site: &Site<'_>) -> Loss {
     let summary = format!(
-        "{name} starts with dockerd on {}, and may do its work again",
+        "{name} was interrupted on {}, and may do its work again when dockerd starts",
         site.name
     );
     Loss::new(LossKind::Rerun, name, summary)

@@ -65,7 +65,7 @@ pub enum Impact {
     StartContainers,
     /// dockerd starts this stopped container, because of its restart policy.
     WakeContainer(String),
-    /// This service, plain container or unit may be one-off work that was interrupted, and starts again with dockerd.
+    /// This service or plain container may be one-off work that was interrupted, and starts again with dockerd.
     RepeatWork(String),
     /// The node comes back, and does not know itself which tasks swarm gives it again.
     ResumeTasks,

@@ -272,7 +272,8 @@ impl Conversation<'_> {
         let is_unique = |step: &Step| {
             matches!(
                 step,
-                Step::Leave { .. }
+                Step::DemoteManager { .. }
+                    | Step::Leave { .. }
                     | Step::Join { .. }
                     | Step::Init { .. }
                     | Step::ForceNewCluster { .. }

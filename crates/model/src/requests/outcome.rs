@@ -5,11 +5,13 @@
 
 use super::{PublicOutcome, UrlProbes};
 use crate::conditions::{Observation, State};
+use crate::networks::backend::ensure_ipvs_is_used;
 use crate::paths::{Platform, RunningWorkload};
 use crate::{CheckContext, Condition};
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Exchange, Reply, Served};
 use swarm_facts::host::Interface;
+use swarm_facts::host::ModuleState;
 use swarm_facts::{TaskState, Timestamp, Vantage};
 
 /// How a request ended.
@@ -38,6 +40,9 @@ impl UrlProbes<'_> {
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
         let request = self.sent.request;
         let front = &request.front;
+        if request.is_discovered && self.enters_mesh_without_ipvs() {
+            return Outcome::Undecided("; the routing mesh of this node has no IPVS");
+        }
         if request.is_cut_short {
             return Outcome::Undecided("; it may only be slow");
         }
@@ -127,6 +132,24 @@ impl UrlProbes<'_> {
             }
             _ => Outcome::Failed,
         }
+    }
+
+    /// Such a request says nothing about the site, and the kernel has a finding of its own.
+    fn enters_mesh_without_ipvs(&self) -> bool {
+        let (host, front) = (self.sent.from, &self.sent.request.front);
+        let module = host
+            .modules
+            .peek()
+            .and_then(|modules| modules.0.get("ip_vs"));
+        let mut mesh_ports = host
+            .networks
+            .items()
+            .iter()
+            .flat_map(|network| &network.ports);
+        !matches!(front.reply, Reply::Status(_))
+            && module.is_some_and(|module| module.state == ModuleState::Missing)
+            && ensure_ipvs_is_used(host).is_ok()
+            && mesh_ports.any(|port| port.published == front.addr.port())
     }
 
     /// Whether the proxy's default page cannot be the user's site, which is so for Caddy and for the proxy of a platform.
