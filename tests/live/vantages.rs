@@ -338,7 +338,7 @@ fn without_the_option(lab: &Lab) {
     );
 
     shell(lab.node("node3"), "echo '{' > /root/.docker/config.json");
-    expect(lab, RUNNER, "run", 0, "config.json is ignored");
+    expect(lab, RUNNER, "run", 3, "config.json is ignored");
     shell(lab.node("node3"), "rm /root/.docker/config.json");
 }
 
