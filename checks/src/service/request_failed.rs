@@ -12,8 +12,8 @@ use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, UrlProbes, describe_exchange, unsent_requests, visits};
 use swarm_model::vitals::{Component, Health, fails_while_starting};
 use swarm_model::{
-    CausalLinks, CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Look,
-    Severity, Subject, Target,
+    CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Look, Severity, Subject,
+    Target,
 };
 
 check! {
@@ -36,6 +36,7 @@ check! {
     healthy "the requests succeed";
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps, Interfaces, Firewall;
     shows Request, PublicAddress, Entrance, Mesh, Certificate, Loaded, Delivery, Response;
+    may rest on MeshRules, Chains;
     it measures;
     for each Cluster: run
 }
@@ -169,6 +170,15 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
             };
             is_on_way && vital.health == Health::Broken
         })
+    }
+
+    /// dockerd holds each port of the routing mesh itself, so without its rules a connection is accepted and never answered.
+    fn may_have_missed_mesh(&self) -> bool {
+        let request = self.visit.sent.request;
+        let mut answers = request.backends.iter().flat_map(|backend| &backend.tasks);
+        request.front.reply == Reply::Silent
+            && entrance::is_in_mesh(self)
+            && answers.all(Exchange::succeeded)
     }
 
     fn report_redirect_loop(&self, out: &mut Findings<'_>) {
@@ -368,7 +378,13 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         };
 
         let finding = out.report(subject, summary, to_evidence(&request.front));
-        finding.role = CausalLinks::showing(shows);
+        finding.role.shows = shows;
+        if self.may_have_missed_mesh() {
+            finding
+                .may_be_caused_by(Condition::MeshRules)
+                .may_be_caused_by(Condition::Chains)
+                .on_nodes([self.visit.node.clone()]);
+        }
         finding.urls = vec![request.digest.clone()];
         finding.with_all(
             request

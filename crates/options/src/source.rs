@@ -86,7 +86,14 @@ pub struct Source {
     #[arg(long = "request-listed", value_name = "URL", hide = true)]
     pub listed_urls: Vec<swarm_facts::connection::request::Url>,
     /// Have each node request the sites that it finds
-    #[arg(long, value_name = "HOW", hide = true)]
+    #[arg(
+        long,
+        value_name = "HOW",
+        hide = true,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "asked"
+    )]
     pub request_sites: Option<Sites>,
     /// A URL whose secret parts are taken out of logs
     #[arg(long = "mask-url", value_name = "URL", hide = true)]

@@ -437,14 +437,14 @@ impl Bench {
     }
 }
 
-/// Writes the log and a bundle of the node to the folder.
+/// Writes the log of the node to the folder, and a bundle with the looks of a run.
 fn save_node(node: &Node, folder: &Path) -> Result<()> {
     const BUNDLE: &str = "/run/lab/failure.tar.zst";
     let file = |extension: &str| folder.join(node.name()).with_extension(extension);
     fs::create_dir_all(folder)?;
     fs::write(file("log"), node.log())?;
     node.remove_file(BUNDLE)?;
-    node.exec(&["swarm-doctor", "collect", "-f", BUNDLE])?;
+    node.exec(&["swarm-doctor", "run", "--save", BUNDLE])?;
     Ok(fs::write(file("tar.zst"), node.read_file(BUNDLE)?)?)
 }
 

@@ -48,6 +48,9 @@ fn command_line(parent: &str, command: &clap::Command, lines: &mut Interface) {
                         ""
                     };
                     lines.insert(format!("option {name} {flag}{value}"));
+                    if option.get_num_args().is_some_and(|it| it.min_values() == 0) {
+                        lines.insert(format!("option {name} {flag}"));
+                    }
                     for value in option.get_possible_values() {
                         lines.extend(
                             value
