@@ -436,3 +436,14 @@ fn a_network_that_the_engine_is_still_setting_up_is_waited_for() {
         assert!(!diagnosis.is_settled(), "{name}");
     }
 }
+
+#[test]
+fn a_request_that_only_dockerd_accepts_follows_from_the_missing_rule() {
+    let diagnosis = diagnosis_after(&bundle("mesh-rules-flushed"), |_| {});
+
+    let [cause] = &diagnosis.findings[..] else {
+        panic!("{:#?}", diagnosis.findings);
+    };
+    assert_eq!(cause.finding.check, "host/ingress-rules-missing");
+    assert_eq!(cause.consequences[0].check, "service/request-failed");
+}
