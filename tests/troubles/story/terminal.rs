@@ -55,7 +55,8 @@ fn answer_to(shown: &str, token: Option<&str>, has_agreed: &mut bool) -> Option<
         return None;
     }
 
-    if *has_agreed {
+    // The doctor asks about the same plan again if a further loss has appeared.
+    if *has_agreed && !shown.contains("Not applied yet:") {
         return Some("n".into());
     }
     if question.starts_with("Which way?") {
