@@ -12,8 +12,8 @@ use swarm_model::remedies::roll_back::or_roll_back;
 use swarm_model::requests::{Outcome, UrlProbes, describe_exchange, unsent_requests, visits};
 use swarm_model::vitals::{Component, Health, fails_while_starting};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Look, Severity, Subject,
-    Target,
+    CheckContext, CheckResult, Condition, Confidence, Finding, Findings, Flow, Look, Severity,
+    Subject, Target,
 };
 
 check! {
@@ -36,7 +36,6 @@ check! {
     healthy "the requests succeed";
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps, Interfaces, Firewall;
     shows Request, PublicAddress, Entrance, Mesh, Certificate, Loaded, Delivery, Response;
-    may rest on MeshRules, Chains;
     it measures;
     for each Cluster: run
 }
@@ -381,8 +380,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         finding.role.shows = shows;
         if self.may_have_missed_mesh() {
             finding
-                .may_be_caused_by(Condition::MeshRules)
-                .may_be_caused_by(Condition::Chains)
+                .about(Flow::tcp(self.visit.port()))
                 .on_nodes([self.visit.node.clone()]);
         }
         finding.urls = vec![request.digest.clone()];
