@@ -7,7 +7,7 @@ use swarm_facts::log::Line;
 use swarm_facts::swarm::{LocalState, Node, saved_ip};
 use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::local_addresses::{
-    is_in_own_network, local_holder, private_side_of, stopped_uplink, uplink_address,
+    address_in_place_of, is_in_own_network, local_holder, private_side_of, stopped_uplink,
     uplink_without_address,
 };
 use swarm_model::members::identity::Roster;
@@ -318,7 +318,7 @@ impl StaleAddress<'_> {
         } = *self;
         let is_manager = host.is_manager().unwrap_or(false);
         let role = if is_manager { "manager" } else { "node" };
-        let uplink_note = describe_uplink(interfaces, self.stopped_interface());
+        let uplink_note = describe_uplink(host, advertised, self.stopped_interface());
         let holder_note = holder
             .map(|holder| format!(", and {} has it now", holder.name))
             .unwrap_or_default();
@@ -387,7 +387,7 @@ impl StaleAddress<'_> {
         // A node can join again only if a manager answers it. If none does, a worker needs its old network back, and so does
         // a manager with an interface that is down.
         let needs_old_network = cannot_rejoin && (stopped.is_some() || !is_manager);
-        let repair = match (holder, uplink_address(interfaces)) {
+        let repair = match (holder, address_in_place_of(advertised, host)) {
             // The only manager needs its old address, so it has to be taken from the machine that has it now.
             (Some(holder), Some((device, _))) if role == Role::OnlyManager => {
                 move_address_back(host, advertised, &holder, device, ctx)
@@ -428,10 +428,10 @@ fn address_seen_by_leader(host: &Host, ctx: &CheckContext<'_>) -> Option<IpAddr>
     if is_leader { None } else { node.addr }
 }
 
-fn describe_uplink(interfaces: &[Interface], stopped: Option<&Interface>) -> String {
+fn describe_uplink(host: &Host, old: IpAddr, stopped: Option<&Interface>) -> String {
     match (
-        uplink_address(interfaces),
-        uplink_without_address(interfaces),
+        address_in_place_of(old, host),
+        uplink_without_address(host.interfaces.items()),
     ) {
         (Some((device, address)), _) => match stopped {
             Some(stopped) => format!(
@@ -514,7 +514,7 @@ fn report_from_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
         return None;
     }
 
-    let present = uplink_address(interfaces)
+    let present = address_in_place_of(advertised, host)
         .map(|(device, address)| format!(" ({device} has {})", address.addr));
     let summary = format!(
         "this node advertises {advertised}, but none of its interfaces has that address{}",
@@ -601,7 +601,7 @@ fn restore_or_rejoin(
     role: Role,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    match uplink_address(interfaces) {
+    match address_in_place_of(old, host) {
         // Without an address that others can reach there is nothing to rejoin with.
         None => {
             let device =

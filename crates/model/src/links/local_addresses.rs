@@ -2,6 +2,7 @@
 //!
 //! An *uplink* is an interface that can lead to other hosts, unlike loopback and the devices that Docker creates.
 
+use std::cmp::Reverse;
 use std::net::IpAddr;
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::only;
@@ -91,6 +92,36 @@ pub fn is_routable(addr: IpAddr) -> bool {
 /// The first routable address of an uplink, IPv4 before IPv6, with its interface.
 pub fn uplink_address(interfaces: &[Interface]) -> Option<(&str, &Address)> {
     uplinks(interfaces).find_map(|uplink| Some((uplink.name.as_str(), routable_address(uplink)?)))
+}
+
+/// The address that has taken the place of `old`, with its interface. Among several uplinks that is the one in the old subnet,
+/// or else the one in the subnet of a manager, or else the first that is as private as `old` was.
+pub fn address_in_place_of(old: IpAddr, host: &Host) -> Option<(&str, &Address)> {
+    let reported = host.info.peek().into_iter();
+    let reported = reported.flat_map(|info| &info.swarm.managers);
+    let managers = reported.chain(host.remembered_managers.items());
+    let managers = Vec::from_iter(managers.map(|manager| manager.addr.ip()));
+    nearest_address(old, &managers, host.interfaces.items())
+}
+
+fn nearest_address<'a>(
+    old: IpAddr,
+    managers: &[IpAddr],
+    interfaces: &'a [Interface],
+) -> Option<(&'a str, &'a Address)> {
+    let candidates = uplinks(interfaces).filter_map(|uplink| {
+        let in_old_subnet = uplink.addresses.iter().find(|address| address.covers(old));
+        let address = in_old_subnet.or_else(|| routable_address(uplink))?;
+        Some((uplink.name.as_str(), address))
+    });
+    candidates.min_by_key(|(_, address)| {
+        Reverse((
+            address.covers(old),
+            managers.iter().any(|manager| address.covers(*manager)),
+            address.addr.is_ipv4() == old.is_ipv4(),
+            is_private(address.addr) == is_private(old),
+        ))
+    })
 }
 
 /// The address of an interface that other hosts can reach, IPv4 before IPv6.
@@ -183,7 +214,7 @@ fn leads_out(interface: &Interface) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{uplink_address, uplink_without_address};
+    use super::{nearest_address, uplink_address, uplink_without_address};
     use swarm_facts::host::{Address, Interface};
 
     fn interface(name: &str, kind: &str, addresses: &[&str]) -> Interface {
@@ -218,6 +249,27 @@ mod tests {
             "192.0.2.2"
         );
         assert!(uplink_without_address(&both).is_none());
+    }
+
+    #[test]
+    fn a_new_address_is_looked_for_on_the_network_of_the_swarm() {
+        let chosen = |second: &str, old: &str, manager: &str| {
+            let cards = [
+                interface("eth0", "", &["203.0.113.4/24"]),
+                interface("eth1", "", &[second]),
+            ];
+            let managers = [manager.parse().unwrap()];
+            let (device, _) = nearest_address(old.parse().unwrap(), &managers, &cards).unwrap();
+            device.to_owned()
+        };
+        assert_eq!(chosen("10.1.0.50/24", "10.1.0.4", "203.0.113.1"), "eth1");
+        assert_eq!(chosen("10.2.0.4/24", "198.51.100.4", "10.2.0.1"), "eth1");
+        assert_eq!(chosen("10.2.0.4/32", "10.1.0.4", "10.1.0.1"), "eth1");
+        assert_eq!(chosen("10.2.0.4/24", "10.1.0.4", "203.0.113.1"), "eth0");
+        assert_eq!(
+            chosen("10.2.0.4/24", "198.51.100.4", "198.51.100.1"),
+            "eth0"
+        );
     }
 
     #[test]

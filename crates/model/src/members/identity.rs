@@ -3,7 +3,7 @@
 //! Addresses and hostnames do not identify a node: they change, are swapped, and are copied with a disk. So each node is known by
 //! its ID, with the address that the swarm has for it and the one that it has now.
 
-use crate::links::local_addresses::{is_docker_bridge, uplink_address};
+use crate::links::local_addresses::{address_in_place_of, is_docker_bridge, uplink_address};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::host::Address;
@@ -103,7 +103,7 @@ impl Identity {
     }
 }
 
-/// The interface that has the address with which the host joined, or else its first uplink.
+/// The interface that has the address with which the host joined, or else the one that has taken its place.
 fn find_uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
     let interfaces = host.interfaces.peek()?;
     for interface in interfaces {
@@ -121,7 +121,11 @@ fn find_uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
         }
     }
 
-    uplink_address(interfaces).map(|(device, address)| Uplink {
+    let present = match joined {
+        Some(joined) => address_in_place_of(joined, host),
+        None => uplink_address(interfaces),
+    };
+    present.map(|(device, address)| Uplink {
         device: device.to_owned(),
         address: *address,
     })
