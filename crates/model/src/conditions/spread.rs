@@ -187,9 +187,17 @@ impl<'a> Spread<'a> {
             }
         });
 
+        // A connection that nobody accepts is best explained by an error about the listener of its port.
+        let is_refused = effect.shows(Condition::Request) && effect.shows(Condition::Entrance);
+        let closes_port = |cause: &Finding| {
+            is_refused && cause.breaks_any(&[Condition::Listening, Condition::Published])
+        };
         // Services may need each other in a ring, so prefer an error that points at no further service.
         errors
-            .min_by_key(|(_, cause)| (Reverse(cause.severity), cause.needs.is_some()))
+            .min_by_key(|(_, cause)| {
+                let best = Reverse((cause.severity, closes_port(cause)));
+                (best, cause.needs.is_some())
+            })
             .map(|(index, _)| index)
     }
 
