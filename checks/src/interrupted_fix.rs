@@ -15,7 +15,7 @@ pub static META: Meta = Meta {
          The next `swarm-doctor run --fix` completes the change or rolls it back.",
     ),
     needs: Cow::Borrowed(&[]),
-    role: CausalLinks::NONE,
+    links: CausalLinks::NONE,
     caused_by: Cow::Borrowed(&[]),
     remaining: false,
 };

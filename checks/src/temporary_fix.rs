@@ -17,7 +17,7 @@ pub static META: Meta = Meta {
          The doctor does not know whether you have done that since.",
     ),
     needs: Cow::Borrowed(&[]),
-    role: CausalLinks::NONE,
+    links: CausalLinks::NONE,
     caused_by: Cow::Borrowed(&[]),
     remaining: false,
 };

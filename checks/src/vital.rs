@@ -5,16 +5,16 @@ use swarm_model::{CausalLinks, Confidence, Finding, Findings, Flow, Subject};
 
 pub(crate) fn report_broken_vital<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut Finding {
     let finding = out.report(
-        vital.part.subject(),
-        vital.part.failure_headline(),
+        vital.component.subject(),
+        vital.component.failure_headline(),
         vital.as_evidence(),
     );
     // Mark the finding as a mere symptom, so that any finding that explains this vital takes precedence.
-    finding.role = CausalLinks::showing(vital.part.conditions());
-    finding.restates = Some(vital.part.clone());
+    finding.links = CausalLinks::showing(vital.component.conditions());
+    finding.restates = Some(vital.component.clone());
 
     // Record which traffic is affected, so that the finding can be matched with a cause that affects the same traffic.
-    match &vital.part {
+    match &vital.component {
         Component::Link {
             channel: Channel::GossipTcp,
             ..

@@ -80,7 +80,7 @@ pub enum Command {
     ///
     /// Read-only unless --fix is given.
     #[command(visible_alias = "check")]
-    Run(Box<Chosen>),
+    Run(Box<RunCommand>),
     /// Show why a service, connection or URL does not work
     ///
     /// One line for each thing that has to hold, then the cause and the remedy. Examples: `why shop_web`, `why shop`, `why node2`,

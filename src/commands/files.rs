@@ -1,6 +1,6 @@
 //! `run FILE...`: finds the files among the arguments, and reports on them.
 
-use crate::cli::{Chosen, Run};
+use crate::cli::{Run, RunCommand};
 use crate::error::{ExpectedError, notice};
 use crate::exit::ExitCode;
 use crate::policy::{Policy, Selection};
@@ -20,8 +20,8 @@ pub(super) struct NamedFiles {
 
 impl NamedFiles {
     /// Returns `None` if the arguments select checks instead.
-    pub(super) fn find(chosen: &Chosen) -> Result<Option<Self>, ExpectedError> {
-        let (exclusions, words): (Vec<String>, Vec<String>) = chosen
+    pub(super) fn find(command: &RunCommand) -> Result<Option<Self>, ExpectedError> {
+        let (exclusions, words): (Vec<String>, Vec<String>) = command
             .checks
             .iter()
             .cloned()
@@ -33,10 +33,10 @@ impl NamedFiles {
             return Ok(None);
         }
 
-        let catalogue = Catalogue::load(&chosen.run.gate.rules.rules)?;
-        let needs_engine = asks_for_engine(&chosen.run)
-            || chosen.coverage.api_only
-            || chosen.coverage.require_swarm;
+        let catalogue = Catalogue::load(&command.run.gate.rules.rules)?;
+        let needs_engine = asks_for_engine(&command.run)
+            || command.coverage.api_only
+            || command.coverage.require_swarm;
         let (paths, checks): (Vec<String>, Vec<String>) = words
             .into_iter()
             .partition(|word| is_file(word, needs_engine, &catalogue));
@@ -53,9 +53,13 @@ impl NamedFiles {
         }
     }
 
-    pub(super) fn run(&self, chosen: &Chosen, started: Instant) -> Result<ExitCode, ExpectedError> {
+    pub(super) fn run(
+        &self,
+        command: &RunCommand,
+        started: Instant,
+    ) -> Result<ExitCode, ExpectedError> {
         let policy =
-            Policy::of(&chosen.run.gate, &self.exclusions)?.for_question(Default::default());
+            Policy::of(&command.run.gate, &self.exclusions)?.for_question(Default::default());
         super::block_on_interruptibly(async {
             let mut diagnoses = Vec::new();
             for path in self.paths.iter().map(Path::new) {
@@ -67,7 +71,7 @@ impl NamedFiles {
                 .into_iter()
                 .reduce(files::combine)
                 .ok_or_else(|| ExpectedError::usage("name a file"))?;
-            super::output::print_report(&combined, &policy, &chosen.run.output, started)
+            super::output::print_report(&combined, &policy, &command.run.output, started)
         })
     }
 }

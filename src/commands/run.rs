@@ -4,7 +4,7 @@ use super::fix::fix_and_report;
 use super::output::{console_beside_report, print_live_report, print_report, print_stats};
 use super::repeat::{examine_until_passed, watch_changes};
 use super::runtime::{block_on, block_on_interruptibly};
-use crate::cli::{Chosen, Run, Via};
+use crate::cli::{Run, RunCommand, Via};
 use clap::ValueEnum as _;
 use std::io::{self, IsTerminal as _};
 use std::time::Instant;
@@ -27,10 +27,10 @@ enum Mode {
     Fix,
 }
 
-pub(super) fn execute(chosen: &Chosen, started: Instant) -> Result<ExitCode, ExpectedError> {
-    let run = &chosen.run;
-    reject_detached_fix_level(chosen)?;
-    let policy = load_policy(chosen)?;
+pub(super) fn execute(command: &RunCommand, started: Instant) -> Result<ExitCode, ExpectedError> {
+    let run = &command.run;
+    reject_detached_fix_level(command)?;
+    let policy = load_policy(command)?;
 
     let wants_notifications = run.notify.notify_test || !run.notify.urls.is_empty();
     if wants_notifications && run.watch.is_none() {
@@ -42,7 +42,7 @@ pub(super) fn execute(chosen: &Chosen, started: Instant) -> Result<ExitCode, Exp
     let level = run.fix.flatten();
     match choose_mode(run)? {
         Mode::Report => block_on_interruptibly(examine_and_report(run, &policy, started)),
-        Mode::Fix if chosen.force_new_cluster => {
+        Mode::Fix if command.force_new_cluster => {
             // The option itself names a destructive fix. That fix still asks for its confirmation.
             let level = level.or(Some(Level::Destructive));
             block_on(fix_and_report(
@@ -69,9 +69,9 @@ fn has_bare_fix(run: &Run) -> bool {
 }
 
 /// In `--fix safe`, clap takes the level for the name of a check.
-fn reject_detached_fix_level(chosen: &Chosen) -> Result<(), ExpectedError> {
-    if has_bare_fix(&chosen.run)
-        && let [level] = chosen.checks.as_slice()
+fn reject_detached_fix_level(command: &RunCommand) -> Result<(), ExpectedError> {
+    if has_bare_fix(&command.run)
+        && let [level] = command.checks.as_slice()
         && Level::from_str(level, false).is_ok()
     {
         return Err(ExpectedError::usage(format!(
@@ -81,16 +81,16 @@ fn reject_detached_fix_level(chosen: &Chosen) -> Result<(), ExpectedError> {
     Ok(())
 }
 
-fn load_policy(chosen: &Chosen) -> Result<Policy, ExpectedError> {
-    let run = &chosen.run;
-    let error = match Policy::of(&run.gate, &chosen.checks) {
-        Ok(policy) => return Ok(policy.with_sites(run.sites).covering(chosen.coverage)),
+fn load_policy(command: &RunCommand) -> Result<Policy, ExpectedError> {
+    let run = &command.run;
+    let error = match Policy::of(&run.gate, &command.checks) {
+        Ok(policy) => return Ok(policy.with_sites(run.sites).covering(command.coverage)),
         Err(error) => error,
     };
 
     // If the policy loads without the only argument, that argument is wrong. Unless it looks like an ID (`/`) or an exclusion
     // (`!`), the user has probably named a service instead of a check.
-    if let [name] = chosen.checks.as_slice()
+    if let [name] = command.checks.as_slice()
         && !name.contains(['/', '!'])
         && Policy::of(&run.gate, &[]).is_ok()
     {

@@ -118,7 +118,7 @@ fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![FactGroup::Overlays].into(),
             caused_by: caused_by.into(),
-            role: swarm_model::CausalLinks::NONE,
+            links: swarm_model::CausalLinks::NONE,
             remaining: false,
         })
     };

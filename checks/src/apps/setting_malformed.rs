@@ -49,7 +49,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let finding = out.report(member.subject(), summary, member.evidence(setting));
             finding.remedy(remedy!("apps/correct-setting", Target::AnyManager, name).then(steps));
             // NiFi runs with an invalid value, and only the part that reads it fails.
-            finding.role.explains = match member.is_nifi().then(|| NifiPurpose::of(name)) {
+            finding.links.explains = match member.is_nifi().then(|| NifiPurpose::of(name)) {
                 None | Some(NifiPurpose::WebServer) => &[Condition::Settings],
                 Some(NifiPurpose::Cluster) => &[Condition::Advertise],
                 Some(NifiPurpose::Feature) => &[],

@@ -80,7 +80,7 @@ struct Waiting<'a> {
     /// The last lines of a killed container, if its node was examined.
     output: Option<(&'a Sourced<Apps>, &'a [String])>,
     /// A container that is still waiting, if its output was read.
-    client_service: Option<RunningWorkload<'a>>,
+    workload: Option<RunningWorkload<'a>>,
 }
 
 /// One edge of a cycle: a waiting service, and its use of the next service's name.
@@ -234,7 +234,7 @@ impl<'a> Waiting<'a> {
             task,
             killed_count: killed.len(),
             output,
-            client_service: RunningWorkload::called(&service.name, ctx),
+            workload: RunningWorkload::called(&service.name, ctx),
         })
     }
 
@@ -253,15 +253,15 @@ impl<'a> Waiting<'a> {
 
     /// The log line of a running container that has failed to resolve this name more than once.
     fn repeated_failed_lookup(&self, name: &str) -> Option<Evidence> {
-        let client_service = self.client_service.as_ref()?;
-        let named = client_service
+        let workload = self.workload.as_ref()?;
+        let named = workload
             .dependencies
             .iter()
             .filter(|dependency| dependency.host.eq_ignore_ascii_case(name));
         let mut failures = named.filter_map(|dependency| dependency.failure.as_ref());
         let failure =
             failures.find(|failure| failure.error == Error::Unresolved && failure.earlier > 0)?;
-        Some(client_service.evidence(format!("{}: {}", client_service.name, failure.line)))
+        Some(workload.evidence(format!("{}: {}", workload.name, failure.line)))
     }
 
     /// Finds the first place in which this service uses a name of `other`.

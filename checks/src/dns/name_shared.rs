@@ -144,10 +144,10 @@ fn report_use_in_file_or_command<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(client_service) = RunningWorkload::of_service(client, ctx) else {
+    let Some(workload) = RunningWorkload::of_service(client, ctx) else {
         return false;
     };
-    let Some(dependency) = client_service
+    let Some(dependency) = workload
         .dependencies
         .iter()
         .filter(|dependency| matches!(dependency.origin, Origin::File { .. } | Origin::Argument))
@@ -165,9 +165,9 @@ fn report_use_in_file_or_command<'a>(
         "{} connects to {name}, and both {} and {} have this name",
         client.name, intended.name, other.name
     );
-    let evidence = client_service.evidence(format!("{} names {dependency}", client.name));
+    let evidence = workload.evidence(format!("{} names {dependency}", client.name));
     let remedy = readdress(
-        &Trace::of(&client_service, dependency, ctx),
+        &Trace::of(&workload, dependency, ctx),
         &intended.name,
         dependency.port,
         ctx,
@@ -220,7 +220,7 @@ fn report(
         finding.remedy(use_full_name(clash, client));
     } else {
         // No service is known to use the name, so this finding does not explain any other.
-        finding.role = CausalLinks::NONE;
+        finding.links = CausalLinks::NONE;
         finding.remedy(remedy!(
             "dns/use-full-names",
             Target::AnyManager,

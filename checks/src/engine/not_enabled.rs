@@ -82,7 +82,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     );
     let finding = out.report(host, summary, evidence);
     // Nothing breaks before the next boot, so this finding explains no other.
-    finding.role = CausalLinks::NONE;
+    finding.links = CausalLinks::NONE;
     finding
         .confidence(Confidence::Medium)
         .remedy(remedy!("engine/enable-unit", host, unit).then([enable]));

@@ -24,7 +24,7 @@ pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &m
         // A check that reads the log can judge the line itself.
         let reads_log = meta.needs.contains(&FactGroup::EngineLog);
         // A check with an empty `explains` list reports a symptom. Other checks read the log for its cause.
-        let only_shows_failure = meta.role.explains.is_empty();
+        let only_shows_failure = meta.links.explains.is_empty();
         let is_reported = found
             .iter()
             .any(|other| other.check == check || other.evidence().contains(&evidence));

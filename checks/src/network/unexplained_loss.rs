@@ -32,7 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .filter(|vital| vital.health == Health::Broken)
     {
-        if let Component::Link { to, .. } = &vital.part {
+        if let Component::Link { to, .. } = &vital.component {
             report_broken_vital(vital, out).remedy(remedy!(
                 "network/capture-on-both",
                 to,

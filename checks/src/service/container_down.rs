@@ -190,7 +190,7 @@ fn report_stopped(
             Severity::Warning
         });
         // The container publishes no port, so it cannot be the cause of another finding about a closed port.
-        finding.role = CausalLinks::NONE;
+        finding.links = CausalLinks::NONE;
     }
     finding.remedy(if container.has_failed() {
         remedy!("paths/repair-container", host, name)

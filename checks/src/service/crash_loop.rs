@@ -163,7 +163,7 @@ impl<'a> CrashLoop<'a> {
             && began_with_update
             && self.service.changed == [Changed::HealthCheck]
         {
-            finding.role.shows = &[Condition::Healthy];
+            finding.links.shows = &[Condition::Healthy];
         }
         Ok(())
     }

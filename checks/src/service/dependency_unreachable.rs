@@ -46,7 +46,7 @@ check! {
 
 /// Traces each failing connection to its first broken hop. Connections that fail for one reason share a finding.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let workloads = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     super::gaps::ensure_manager_lists_were_read(ctx)?;
     for host in &ctx.snapshot.hosts {
         report_unread_facts(host, out);
@@ -57,7 +57,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for connection in ctx.connection_vitals() {
         // A connection that could not be judged leaves the state of its server unknown.
         if let (Some(gap), Component::Route(to) | Component::Dependency(to)) =
-            (connection.vital.gap(), &connection.vital.part)
+            (connection.vital.gap(), &connection.vital.component)
         {
             out.inconclusive(Subject::workload(&to.server), gap);
         }
@@ -66,7 +66,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(severity) = connection.severity else {
             continue;
         };
-        let Some(trace) = &connection.trace(&client_services, ctx) else {
+        let Some(trace) = &connection.trace(&workloads, ctx) else {
             continue;
         };
         let Some(fault) = &trace.fault else { continue };
@@ -74,10 +74,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let key = grouping_key(trace, fault);
         if let Some(&index) = finding_indexes.get(&key) {
             let (client_group, _) = key;
-            let is_shared_by_clients = client_group != trace.client_service.name;
+            let is_shared_by_clients = client_group != trace.workload.name;
             if is_shared_by_clients {
-                out.found[index]
-                    .also_affects(Subject::Service(trace.client_service.name.to_owned()));
+                out.found[index].also_affects(Subject::Service(trace.workload.name.to_owned()));
             }
         } else {
             finding_indexes.insert(key, out.found.len());
@@ -121,7 +120,7 @@ fn report_unread_facts(host: &Host, out: &mut Findings<'_>) {
 fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (&'c str, &'c str) {
     const ANY_CLIENT: &str = "";
 
-    let client = trace.client_service;
+    let client = trace.workload;
     match (fault, &trace.server) {
         // A server that is stopped, or listens on the wrong address, fails for all of its clients.
         (

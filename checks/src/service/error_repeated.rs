@@ -42,7 +42,7 @@ type LoggingTask<'a, 'c> = (&'c RunningWorkload<'a>, &'a Client);
 /// A line of a task's output that matches the catalogue of known errors.
 struct KnownError<'a, 'c> {
     /// The service or plain container that wrote the line. Every examined workload is called a client, even a server.
-    client_service: &'c RunningWorkload<'a>,
+    workload: &'c RunningWorkload<'a>,
     /// The container that wrote the line.
     client: &'a Client,
     cause: Explained<'a>,
@@ -52,8 +52,8 @@ struct KnownError<'a, 'c> {
 /// Reports known errors first. A server's error also explains the errors of its clients. Then reports the services that are
 /// left and repeat an unknown error, except databases, which also log the mistakes of their clients.
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
-    let tasks = tasks_with_errors(&client_services);
+    let workloads = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let tasks = tasks_with_errors(&workloads);
     let repeating_tasks: Vec<_> = tasks
         .iter()
         .copied()
@@ -61,8 +61,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .collect();
 
     let mut explained_services = Vec::new();
-    for (client_service, client) in tasks {
-        let Some(error) = KnownError::find(client_service, client, ctx) else {
+    for (workload, client) in tasks {
+        let Some(error) = KnownError::find(workload, client, ctx) else {
             continue;
         };
         if !error.is_repeated && error.cause.error.is(ErrorClass::RequestLimit) {
@@ -72,42 +72,40 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
     }
 
-    for (client_service, client) in repeating_tasks {
-        if !explained_services.contains(&client_service.name) && !is_database(client_service, ctx) {
-            report_unknown_error(client_service, client, ctx, out);
+    for (workload, client) in repeating_tasks {
+        if !explained_services.contains(&workload.name) && !is_database(workload, ctx) {
+            report_unknown_error(workload, client, ctx, out);
         }
     }
     Ok(())
 }
 
 /// Picks one task of each service, and prefers one that repeats its error.
-fn tasks_with_errors<'a, 'c>(
-    client_services: &'c [RunningWorkload<'a>],
-) -> Vec<LoggingTask<'a, 'c>> {
-    let mut tasks: Vec<_> = client_services
+fn tasks_with_errors<'a, 'c>(workloads: &'c [RunningWorkload<'a>]) -> Vec<LoggingTask<'a, 'c>> {
+    let mut tasks: Vec<_> = workloads
         .iter()
-        .filter_map(|client_service| Some((client_service, client_service.log_source?.0)))
+        .filter_map(|workload| Some((workload, workload.log_source?.0)))
         .filter(|(_, client)| !client.repeated.is_empty() || !client.errors.is_empty())
         .collect();
     // Within a service, tasks that repeat an error sort first, and `dedup_by_key` keeps the first.
-    tasks.sort_by_key(|(client_service, client)| (client_service.name, client.repeated.is_empty()));
-    tasks.dedup_by_key(|(client_service, _)| client_service.name);
+    tasks.sort_by_key(|(workload, client)| (workload.name, client.repeated.is_empty()));
+    tasks.dedup_by_key(|(workload, _)| workload.name);
     tasks
 }
 
 impl<'a, 'c> KnownError<'a, 'c> {
     /// Finds an error that the task repeats, or else one that matters even if it was written once.
     fn find(
-        client_service: &'c RunningWorkload<'a>,
+        workload: &'c RunningWorkload<'a>,
         client: &'a Client,
         ctx: &CheckContext<'_>,
     ) -> Option<Self> {
         // A database also logs the errors of its clients, so only errors about its own resources count.
-        if let Some(cause) = known_cause(&client.repeated, client_service, ctx)
-            && (is_about_own_resources(&cause) || !is_database(client_service, ctx))
+        if let Some(cause) = known_cause(&client.repeated, workload, ctx)
+            && (is_about_own_resources(&cause) || !is_database(workload, ctx))
         {
             return Some(Self {
-                client_service,
+                workload,
                 client,
                 cause,
                 is_repeated: true,
@@ -118,14 +116,14 @@ impl<'a, 'c> KnownError<'a, 'c> {
         let cause = client
             .errors
             .iter()
-            .filter_map(|line| known_cause(std::slice::from_ref(line), client_service, ctx))
+            .filter_map(|line| known_cause(std::slice::from_ref(line), workload, ctx))
             .find(|cause| {
                 is_about_own_resources(cause)
                     || cause.error.is(ErrorClass::Lasting)
                     || cause.error.is(ErrorClass::RequestLimit)
             })?;
         Some(Self {
-            client_service,
+            workload,
             client,
             cause,
             is_repeated: false,
@@ -135,20 +133,18 @@ impl<'a, 'c> KnownError<'a, 'c> {
     /// This is only an info, because anyone can send such a request and the limit may be intended.
     fn report_rejected_request(&self, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
         let Self {
-            client_service,
-            cause,
-            ..
+            workload, cause, ..
         } = self;
         let summary = format!(
             "{} has turned a request away: {}",
-            client_service.name,
+            workload.name,
             cause.error.cause()
         );
-        let evidence = client_service.evidence(cause.line.to_owned());
-        out.report(Subject::workload(client_service.name), summary, evidence)
+        let evidence = workload.evidence(cause.line.to_owned());
+        out.report(Subject::workload(workload.name), summary, evidence)
             .severity(Severity::Info)
             .known_error(&cause.error)
-            .remedy(remedy_for(cause, client_service, ctx));
+            .remedy(remedy_for(cause, workload, ctx));
     }
 
     /// Reports the error if it does harm. Returns the names of the services that the finding explains.
@@ -159,17 +155,15 @@ impl<'a, 'c> KnownError<'a, 'c> {
         out: &mut Findings<'_>,
     ) -> Vec<&'a str> {
         let Self {
-            client_service,
-            cause,
-            ..
+            workload, cause, ..
         } = self;
-        let name = client_service.name;
+        let name = workload.name;
         let failing_clients = self.find_failing_clients(repeating_tasks, ctx);
         let Some((state, shown)) = self.describe_harm(&failing_clients) else {
             return Vec::new();
         };
 
-        let failure = cause::Failure::of_line(client_service, cause.line, Some(cause.clone()), ctx);
+        let failure = cause::Failure::of_line(workload, cause.line, Some(cause.clone()), ctx);
         let has_reason = failure.has_wrong_setting(ctx);
         // An ambiguous error may also be one that a server writes about its clients, so it counts only with a reason.
         if cause.error.row.ambiguous && !has_reason {
@@ -179,7 +173,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
         let finding = out.report(
             Subject::Service(name.to_owned()),
             format!("{name} {state}"),
-            client_service.evidence(shown),
+            workload.evidence(shown),
         );
         failure.explain(finding.confidence(Confidence::Medium), ctx);
         self.adjust_severity(finding, has_reason);
@@ -187,9 +181,9 @@ impl<'a, 'c> KnownError<'a, 'c> {
         if self.is_repeated
             && !has_reason
             && !is_about_own_resources(cause)
-            && let Some(relayed) = Relayed::find(cause.line, client_service, ctx)
+            && let Some(relayed) = Relayed::find(cause.line, workload, ctx)
         {
-            link_to_server(finding, &relayed, client_service);
+            link_to_server(finding, &relayed, workload);
             let server_logs_same_error = relayed.echo.is_some();
             if server_logs_same_error {
                 finding.severity(Severity::Error);
@@ -218,7 +212,7 @@ impl<'a, 'c> KnownError<'a, 'c> {
             return Vec::new();
         }
 
-        let server = self.client_service.name;
+        let server = self.workload.name;
         repeating_tasks
             .iter()
             .copied()
@@ -265,18 +259,14 @@ impl<'a, 'c> KnownError<'a, 'c> {
 }
 
 /// Makes the server a possible cause, unless the client has changed since the server did.
-fn link_to_server(
-    finding: &mut Finding,
-    relayed: &Relayed<'_>,
-    client_service: &RunningWorkload<'_>,
-) {
-    if !relayed.is_newer_than(client_service) || !relayed.is_certain() {
+fn link_to_server(finding: &mut Finding, relayed: &Relayed<'_>, workload: &RunningWorkload<'_>) {
+    if !relayed.is_newer_than(workload) || !relayed.is_certain() {
         return;
     }
     let server = &relayed.server.name;
     let echo = relayed
         .echo
-        .map(|line| client_service.evidence(format!("{server}: {line}")));
+        .map(|line| workload.evidence(format!("{server}: {line}")));
     finding.with_all(echo).needs_service(server);
 }
 
@@ -297,7 +287,7 @@ fn is_about_own_resources(cause: &Explained<'_>) -> bool {
 
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
 fn report_unknown_error<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
@@ -306,18 +296,16 @@ fn report_unknown_error<'a>(
         return;
     };
 
-    let name = client_service.name;
+    let name = workload.name;
     let subject = Subject::Service(name.to_owned());
-    let failure = cause::Failure::of_line(client_service, line, None, ctx);
-    let relayed = Relayed::find(line, client_service, ctx).filter(Relayed::is_certain);
+    let failure = cause::Failure::of_line(workload, line, None, ctx);
+    let relayed = Relayed::find(line, workload, ctx).filter(Relayed::is_certain);
     let has_reason = relayed
         .as_ref()
-        .is_some_and(|relayed| relayed.is_to_blame(client_service, &failure.advice, ctx));
+        .is_some_and(|relayed| relayed.is_to_blame(workload, &failure.advice, ctx));
 
-    if !has_reason
-        && let Some((server, failure)) = find_database_missed_at_start(client_service, ctx)
-    {
-        report_early_start(client_service, client, server, failure, out);
+    if !has_reason && let Some((server, failure)) = find_database_missed_at_start(workload, ctx) {
+        report_early_start(workload, client, server, failure, out);
         return;
     }
 
@@ -328,12 +316,12 @@ fn report_unknown_error<'a>(
     let finding = out.report(
         subject,
         summary,
-        client_service.evidence(quote_repeated_lines(client)),
+        workload.evidence(quote_repeated_lines(client)),
     );
     failure.explain(finding.severity(Severity::Info), ctx);
 
     if let Some(relayed) = relayed {
-        link_to_server(finding, &relayed, client_service);
+        link_to_server(finding, &relayed, workload);
         if has_reason {
             let severity = if relayed.lacks_data {
                 Severity::Error
@@ -346,19 +334,19 @@ fn report_unknown_error<'a>(
 }
 
 fn report_early_start(
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     client: &Client,
     server: &str,
     failure: &Failure,
     out: &mut Findings<'_>,
 ) {
-    let name = client_service.name;
+    let name = workload.name;
     let summary = format!(
         "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
     );
-    let evidence = client_service.evidence(format!("at its start: {}", failure.line));
+    let evidence = workload.evidence(format!("at its start: {}", failure.line));
     out.report(Subject::Service(name.to_owned()), summary, evidence)
-        .with(client_service.evidence(quote_repeated_lines(client)))
+        .with(workload.evidence(quote_repeated_lines(client)))
         .severity(Severity::Error)
         .confidence(Confidence::Medium)
         .remedy(remedy!(
@@ -371,7 +359,7 @@ fn report_early_start(
 
 /// Finds a database that the task could not reach at startup. A program that retries logs more failures, and does not count.
 fn find_database_missed_at_start<'a, 'c>(
-    client_service: &'c RunningWorkload<'a>,
+    workload: &'c RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
     /// A failure counts as one at startup if it came this soon after the task started.
@@ -381,18 +369,18 @@ fn find_database_missed_at_start<'a, 'c>(
     /// With this many failures before the last one, the program is taken to retry.
     const EARLIER_FAILURES_IF_RETRYING: u32 = 2;
 
-    let (client, _) = client_service.log_source?;
+    let (client, _) = workload.log_source?;
     let tasks = ctx.snapshot.tasks.get().ok()?;
     let task = tasks
         .iter()
         .find(|task| task.container.as_ref() == Some(&client.container))?;
 
-    client_service.dependencies.iter().find_map(|dependency| {
+    workload.dependencies.iter().find_map(|dependency| {
         let failure = dependency
             .failure
             .as_ref()
             .filter(|failure| failure.earlier < EARLIER_FAILURES_IF_RETRYING)?;
-        let trace = Trace::of(client_service, dependency, ctx);
+        let trace = Trace::of(workload, dependency, ctx);
         let server = trace.server?;
         let is_reachable_database = trace.fault.is_none() && is_stateful(&server.service?.image);
         if !is_reachable_database {
@@ -420,17 +408,16 @@ fn quote_repeated_lines(client: &Client) -> String {
 }
 
 /// Whether the service is a database server. The image alone does not show that: it may run a client, which listens on no port.
-fn is_database(client_service: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> bool {
+fn is_database(workload: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> bool {
     let mut containers = ctx
         .snapshot
         .hosts
         .iter()
         .flat_map(|host| host.containers.items());
-    let Some(container) =
-        containers.find(|container| container.service_name == client_service.name)
+    let Some(container) = containers.find(|container| container.service_name == workload.name)
     else {
         // No container of the service was examined. A command of its own suggests that the image runs a client.
-        return client_service
+        return workload
             .service
             .is_some_and(|service| is_stateful(&service.image) && service.command.is_empty());
     };

@@ -413,7 +413,7 @@ fn report(
 
     if kind != ExplanationKind::Mistake {
         // The cause is unknown, so the finding is only a symptom, which another finding may explain.
-        finding.role = CausalLinks {
+        finding.links = CausalLinks {
             shows: &[Condition::Healthy],
             ..CausalLinks::NONE
         };

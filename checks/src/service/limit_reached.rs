@@ -72,7 +72,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
                 // A CPU limit may be intended and an OOM kill may be old, so neither counts as the cause of another finding.
                 finding.severity(Severity::Info);
-                finding.role = CausalLinks::NONE;
+                finding.links = CausalLinks::NONE;
             } else if usage.is_overloaded || does_damage(name, &gauge.resource, host, ctx) {
                 finding.severity(Severity::Error);
             }

@@ -31,38 +31,37 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A service may have several entries. Keep one for each swarm service that has not opened its port.
-    let mut client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
-    client_services
-        .retain(|client_service| !client_service.is_plain() && client_service.fails_to_listen(ctx));
-    client_services.sort_by_key(|client_service| client_service.name);
-    client_services.dedup_by_key(|client_service| client_service.name);
+    let mut workloads = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
+    workloads.retain(|workload| !workload.is_plain() && workload.fails_to_listen(ctx));
+    workloads.sort_by_key(|workload| workload.name);
+    workloads.dedup_by_key(|workload| workload.name);
 
-    for client_service in &client_services {
-        let Some((client, _)) = client_service.container else {
+    for workload in &workloads {
+        let Some((client, _)) = workload.container else {
             continue;
         };
         let has_fallen_silent = client.silent_since.is_some();
         // A program that keeps retrying is left to `service/error-repeated`.
         let repeats_error = !client.repeated.is_empty();
         if has_fallen_silent && !repeats_error {
-            report_halted_program(client_service, client, ctx, out);
+            report_halted_program(workload, client, ctx, out);
         }
     }
     Ok(())
 }
 
 fn report_halted_program<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     client: &'a Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let RunningWorkload { name, service, .. } = *client_service;
-    let Some(failure) = Failure::of_halt(client_service, client, ctx) else {
+    let RunningWorkload { name, service, .. } = *workload;
+    let Some(failure) = Failure::of_halt(workload, client, ctx) else {
         return;
     };
     // `service/dependency-unreachable` explains a failed connection better than an unknown error does.
-    let mut dependencies = client_service.dependencies.iter();
+    let mut dependencies = workload.dependencies.iter();
     if failure.known.is_none() && dependencies.any(|dependency| dependency.failure.is_some()) {
         return;
     }
@@ -81,9 +80,9 @@ fn report_halted_program<'a>(
         .report(
             Subject::Service(name.to_owned()),
             format!("{name} is running but has opened no port"),
-            client_service.evidence(shown),
+            workload.evidence(shown),
         )
-        .with(client_service.evidence(format!("its log: {}", line.unwrap_or_default())))
+        .with(workload.evidence(format!("its log: {}", line.unwrap_or_default())))
         .confidence(Confidence::Medium);
     failure.explain(finding, ctx);
 

@@ -76,7 +76,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
         if let Some(gap) = vital.gap() {
-            out.inconclusive(vital.part.subject(), gap);
+            out.inconclusive(vital.component.subject(), gap);
         }
         if let Some(failure) = failure {
             report(failure, vital.health, probes, ctx, out);
@@ -147,7 +147,7 @@ fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_
         summary,
         Evidence::value(probes, format!("{addr}: {outcome}")),
     );
-    finding.role = CausalLinks::showing(&[Condition::Entrance]);
+    finding.links = CausalLinks::showing(&[Condition::Entrance]);
     rule.complete(finding.on_nodes([host.name.clone()]).about(Flow::tcp(port)));
 }
 
@@ -194,7 +194,7 @@ fn report(
     }
     if !port.ingress {
         // A port in host mode does not use the routing mesh, so a fault of the mesh cannot be the cause.
-        finding.role = CausalLinks::showing(&[Condition::Entrance]);
+        finding.links = CausalLinks::showing(&[Condition::Entrance]);
     }
     finding
         .on_nodes(nodes.into_iter().cloned())

@@ -45,7 +45,7 @@ struct UrlCheck<'a, 'c> {
     /// The answers to the request: at the public address, at the published port (the "front"), and at each backend.
     visit: &'c UrlProbes<'a>,
     /// The services and plain containers.
-    client_services: &'c [RunningWorkload<'a>],
+    workloads: &'c [RunningWorkload<'a>],
     ctx: &'c CheckContext<'a>,
 }
 
@@ -61,11 +61,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let ignore_unread_facts = |_, _| ();
-    let client_services = running_workloads(ctx, ignore_unread_facts);
+    let workloads = running_workloads(ctx, ignore_unread_facts);
     for visit in &visits {
         let case = UrlCheck {
             visit,
-            client_services: &client_services,
+            workloads: &workloads,
             ctx,
         };
         public::report(&case, out);
@@ -162,7 +162,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
                 .map(|connection| &connection.vital),
         );
         vitals.any(|vital| {
-            let is_on_way = match &vital.part {
+            let is_on_way = match &vital.component {
                 Component::Port { workload, .. } => is_entrance(workload),
                 Component::Route(to) | Component::Dependency(to) => is_entrance(&to.client),
                 _ => false,
@@ -260,10 +260,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
     fn report_bad_certificate(&self, flaw: &str, out: &mut Findings<'_>) {
         let name = self.certificate_server();
         let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
-        if let Some(service) = self
-            .client_service(&name)
-            .and_then(|client_service| client_service.service)
-        {
+        if let Some(service) = self.workload(&name).and_then(|workload| workload.service) {
             remedy = or_roll_back(remedy, service, self.ctx);
         }
 
@@ -326,15 +323,13 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         }
     }
 
-    fn client_service(&self, name: &str) -> Option<&'c RunningWorkload<'a>> {
-        self.client_services
-            .iter()
-            .find(|client_service| client_service.name == name)
+    fn workload(&self, name: &str) -> Option<&'c RunningWorkload<'a>> {
+        self.workloads.iter().find(|workload| workload.name == name)
     }
 
     /// The workload that has the published port. It is called the proxy even if it serves the site itself.
     fn proxy(&self) -> Option<&'c RunningWorkload<'a>> {
-        self.client_service(self.visit.workload?)
+        self.workload(self.visit.workload?)
     }
 
     /// The start of a summary. It names the site unless the user has just typed it.
@@ -377,7 +372,7 @@ impl<'a, 'c> UrlCheck<'a, 'c> {
         };
 
         let finding = out.report(subject, summary, to_evidence(&request.front));
-        finding.role.shows = shows;
+        finding.links.shows = shows;
         if self.may_have_missed_mesh() {
             finding
                 .about(Flow::tcp(self.visit.port()))

@@ -56,9 +56,9 @@ struct BadRoute<'a, 'c> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let client_services = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
+    let workloads = running_workloads(ctx, |subject, gap| out.inconclusive(subject, gap));
     // Read the access logs of all swarm services, but of plain containers only if they are proxies.
-    let loggers = client_services.iter().filter(|workload| {
+    let loggers = workloads.iter().filter(|workload| {
         let is_swarm_service = !workload.is_plain();
         is_swarm_service || workload.is_proxy()
     });
@@ -71,7 +71,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         for requests in &container.requests {
             if are_failing_now(requests, ctx)
-                && let Some(route) = follow_to_culprit(requests, logger, &client_services, ctx)
+                && let Some(route) = follow_to_culprit(requests, logger, &workloads, ctx)
                 && needs_finding(&route, ctx)
                 && reported.insert(route.culprit.name)
             {
@@ -138,11 +138,11 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
 fn follow_to_culprit<'a, 'c>(
     requests: &'c Requests,
     logger: &'c RunningWorkload<'a>,
-    client_services: &'c [RunningWorkload<'a>],
+    workloads: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
-    let chain = match find_backend(requests, logger, client_services, ctx) {
-        Some(backend) => follow_failure(backend, symptom_of(requests), client_services, ctx),
+    let chain = match find_backend(requests, logger, workloads, ctx) {
+        Some(backend) => follow_failure(backend, symptom_of(requests), workloads, ctx),
         None => vec![logger],
     };
     let culprit = *chain.last()?;
@@ -164,7 +164,7 @@ fn follow_to_culprit<'a, 'c>(
 fn find_backend<'a, 'c>(
     requests: &Requests,
     logger: &'c RunningWorkload<'a>,
-    client_services: &'c [RunningWorkload<'a>],
+    workloads: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<&'c RunningWorkload<'a>> {
     if !logger.is_proxy() {
@@ -172,9 +172,9 @@ fn find_backend<'a, 'c>(
     }
 
     let to_workload = |server: Server<'_>| {
-        client_services
+        workloads
             .iter()
-            .find(|client_service| client_service.name == server.name)
+            .find(|workload| workload.name == server.name)
     };
     if let Some(addr) = requests.upstream
         && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(to_workload)
@@ -296,8 +296,8 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     };
 
     let finding = out.report(subject_of(culprit.name), summary, logger.evidence(counts));
-    for client_service in &bad.chain {
-        finding.also_affects(subject_of(client_service.name));
+    for workload in &bad.chain {
+        finding.also_affects(subject_of(workload.name));
     }
     finding
         .also_affects(subject_of(logger.name))

@@ -194,16 +194,16 @@ fn check_static_targets<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let Some(client_service) = RunningWorkload::called(&prometheus.name, ctx) else {
+    let Some(workload) = RunningWorkload::called(&prometheus.name, ctx) else {
         return;
     };
-    for target in client_service
+    for target in workload
         .dependencies
         .iter()
         .filter(|dependency| dependency.is_polled())
     {
         // `network` is one that the server shares with Prometheus. Without it, no task is scraped at all.
-        let server = Server::behind(&target.host, &client_service, ctx)
+        let server = Server::behind(&target.host, &workload, ctx)
             .filter(|server| server.instances.len() > 1 && server.network.is_some());
         // The finding quotes the line of the target, and the remedy needs its port.
         let (Some(server), Origin::File { at, .. }, Some(port)) =
@@ -212,7 +212,7 @@ fn check_static_targets<'a>(
             continue;
         };
 
-        let name = client_service.name;
+        let name = workload.name;
         let host = target.host.trim_start_matches("tasks.");
         let summary = format!(
             "{name} scrapes {target} as one target, and so sees one of the {} tasks of {} at a time",
@@ -222,7 +222,7 @@ fn check_static_targets<'a>(
         out.report(
             Subject::Service(server.name.to_owned()),
             summary,
-            client_service.evidence(format!("{}:{}: {target}", at.path, at.line)),
+            workload.evidence(format!("{}:{}: {target}", at.path, at.line)),
         )
         .severity(Severity::Warning)
         .remedy(remedy!(

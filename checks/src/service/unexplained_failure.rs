@@ -34,7 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|vital| vital.health == Health::Broken)
     {
         let finding = report_broken_vital(vital, out);
-        let Some(name) = responsible_workload(&vital.part) else {
+        let Some(name) = responsible_workload(&vital.component) else {
             continue;
         };
 

@@ -54,7 +54,7 @@ struct Candidate<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let ignore_unread_facts = |_, _| ();
-    let client_services = LazyCell::new(|| running_workloads(ctx, ignore_unread_facts));
+    let workloads = LazyCell::new(|| running_workloads(ctx, ignore_unread_facts));
 
     for service in services
         .iter()
@@ -66,11 +66,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
 
         let mut errors = Vec::new();
-        for client_service in client_services
+        for workload in workloads
             .iter()
-            .filter(|client_service| client_service.name == service.name)
+            .filter(|workload| workload.name == service.name)
         {
-            errors.extend(logged_errors(client_service, ctx));
+            errors.extend(logged_errors(workload, ctx));
         }
 
         // A stack file or env_file often has the same mistake in several variables, so each service gets only one finding.
@@ -161,9 +161,9 @@ fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
 }
 
 /// Collects the errors of the running container, and the last lines of those that exited.
-fn logged_errors<'a>(client_service: &RunningWorkload<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+fn logged_errors<'a>(workload: &RunningWorkload<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     let mut errors = Vec::new();
-    if let Some((client, _)) = client_service.log_source {
+    if let Some((client, _)) = workload.log_source {
         errors.extend(client.repeated.iter().map(String::as_str));
         for failure in client
             .dependencies
@@ -174,8 +174,8 @@ fn logged_errors<'a>(client_service: &RunningWorkload<'a>, ctx: &CheckContext<'a
         }
     }
 
-    let has_just_failed = client_service.exits;
-    if let Some(service) = client_service.service
+    let has_just_failed = workload.exits;
+    if let Some(service) = workload.service
         && has_just_failed
     {
         let apps = ctx

@@ -86,7 +86,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
             // No host can join a swarm without a leader. So rank this finding as a symptom, and let the lost quorum come first.
             if is_leaderless(members) {
-                finding.role = CausalLinks::showing(&[Condition::Join]);
+                finding.links = CausalLinks::showing(&[Condition::Join]);
             }
         }
     }

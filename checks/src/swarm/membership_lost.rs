@@ -188,7 +188,7 @@ fn report_departure(
         .remedy(remedy!("swarm/replace-departed-manager", host));
     if was_only_manager {
         // The only manager took the quorum with it.
-        finding.role.shows = &[Condition::Membership, Condition::Quorum];
+        finding.links.shows = &[Condition::Membership, Condition::Quorum];
     }
 }
 

@@ -33,7 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .iter()
         .filter(|vital| vital.health == Health::Broken)
     {
-        let place = match &vital.part {
+        let place = match &vital.component {
             Component::Node(node) => node.into(),
             _ => Target::AnyManager,
         };

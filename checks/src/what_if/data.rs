@@ -98,8 +98,8 @@ pub(super) fn ensure_tasks_seen(
     ctx.snapshot.services.get()?;
 
     let plan = change.plan(node, ctx);
-    let outlook = SimulatedState::new(&plan, ctx);
-    let fates = fates(&outlook);
+    let simulated = SimulatedState::new(&plan, ctx);
+    let fates = fates(&simulated);
     let mut stopped = fates.iter().flat_map(|fate| &fate.stopped);
     let is_unseen = |task: &&Task| {
         has_program(task) && container(task, node, ctx).is_none_or(|seen| seen.own_files.is_none())

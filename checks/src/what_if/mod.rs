@@ -139,7 +139,7 @@ const fn meta(
         severity,
         explain: Cow::Borrowed(explain),
         needs: Cow::Borrowed(&[FactGroup::Nodes, FactGroup::Services, FactGroup::Tasks]),
-        role: CausalLinks::NONE,
+        links: CausalLinks::NONE,
         caused_by: Cow::Borrowed(&[]),
         remaining: false,
     }

@@ -108,7 +108,7 @@ impl StateBeforeFix {
             Impact::Configure | Impact::EditManagedFile { .. } => !has_narrow_change,
             Impact::UpdateService(update) => {
                 vital.belongs_to(&update.service)
-                    || may_use(&vital.part.subject(), &update.service, before)
+                    || may_use(&vital.component.subject(), &update.service, before)
             }
             // Any other impact, such as a restart of dockerd, can break anything.
             _ => true,
@@ -480,8 +480,8 @@ fn newly_failed_tasks<'a>(
 
 /// The subject of a vital, the server that it leads to, and the subjects of the causes that have broken it.
 fn involved_subjects(vital: &Vital, diagnosis: &Diagnosis) -> Vec<Subject> {
-    let mut subjects = vec![vital.part.subject()];
-    if let Component::Route(to) | Component::Dependency(to) = &vital.part {
+    let mut subjects = vec![vital.component.subject()];
+    if let Component::Route(to) | Component::Dependency(to) = &vital.component {
         subjects.push(Subject::workload(&to.server));
     }
     if vital.state() == swarm_diagnosis::why::State::Broken {

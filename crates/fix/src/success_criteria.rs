@@ -150,13 +150,13 @@ impl SuccessCriteria {
         for vital in before.vitals.iter() {
             match vital.state() {
                 State::Holds => {
-                    goal.working_before.insert(vital.part.clone());
+                    goal.working_before.insert(vital.component.clone());
                 }
                 State::Broken
                     if explains(cause, vital)
                         && !leads_to_other_down_node(vital, cause, before) =>
                 {
-                    goal.vitals_to_restore.insert(vital.part.clone());
+                    goal.vitals_to_restore.insert(vital.component.clone());
                 }
                 // The fix is not expected to restore a vital that is broken for another reason, or whose state is unknown.
                 _ => {}
@@ -196,7 +196,7 @@ impl SuccessCriteria {
             .iter()
             .filter(|vital| vital.state() == State::Holds);
         self.working_before = holding
-            .map(|vital| vital.part.clone())
+            .map(|vital| vital.component.clone())
             .filter(|part| !self.vitals_to_restore.contains(part))
             .collect();
 
@@ -244,7 +244,7 @@ impl SuccessCriteria {
     /// Whether the fix should restore this vital, may have broken it, or has to wait for it.
     fn is_relevant(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
         self.is_target(vital)
-            || (self.working_before.contains(&vital.part)
+            || (self.working_before.contains(&vital.component)
                 && self.comparison.is_to_blame_for(vital, after, facts))
             || (vital.health == Health::Starting && self.is_peer_of_target(vital, after))
     }
@@ -263,21 +263,21 @@ impl SuccessCriteria {
 
         if let Some(vital) = unexplained
             .iter()
-            .find(|vital| self.working_before.contains(&vital.part))
+            .find(|vital| self.working_before.contains(&vital.component))
         {
-            let why = format!("since the fix, {}", vital.part.failure());
+            let why = format!("since the fix, {}", vital.component.failure());
             let harmed = Judgement::provisional(Verification::Harmed(why), RECOVERY_GRACE);
-            return Some(harmed.unless_ended(&vital.part.subject(), facts));
+            return Some(harmed.unless_ended(&vital.component.subject(), facts));
         }
         if let Some(vital) = unexplained.first() {
             let still_broken = Judgement::provisional(not_enough(vital), RECOVERY_GRACE);
-            return Some(still_broken.unless_ended(&vital.part.subject(), facts));
+            return Some(still_broken.unless_ended(&vital.component.subject(), facts));
         }
 
         // Another root cause keeps these vitals broken, so waiting will not help.
         let vital = with_other_cause
             .iter()
-            .find(|vital| self.vitals_to_restore.contains(&vital.part))?;
+            .find(|vital| self.vitals_to_restore.contains(&vital.component))?;
         Some(Judgement::conclusive(not_enough(vital)))
     }
 
@@ -313,7 +313,7 @@ impl SuccessCriteria {
 
         let why = format!(
             "nothing shows yet that {}: {}",
-            vital.part.success(),
+            vital.component.success(),
             vital.evidence
         );
         // A failed hop may recover. Without one, the proof is merely out of reach, and waiting will not bring it.
@@ -333,31 +333,31 @@ impl SuccessCriteria {
             .filter_map(|part| after.vitals.get(part));
         let working = restored.filter(|vital| vital.health == Health::Holds);
         working
-            .max_by_key(|vital| vital.part.subject() == self.problem.subject)
-            .map(|vital| vital.part.success())
+            .max_by_key(|vital| vital.component.subject() == self.problem.subject)
+            .map(|vital| vital.component.success())
     }
 
     /// Whether the vital is a cluster member that runs the same program as one that the fix is about.
     fn is_peer_of_target(&self, vital: &Vital, after: &Diagnosis) -> bool {
         let Component::Member {
             program: wanted, ..
-        } = vital.part
+        } = vital.component
         else {
             return false;
         };
         after.vitals.iter().any(|other| {
-            matches!(other.part, Component::Member { program, .. } if program == wanted)
+            matches!(other.component, Component::Member { program, .. } if program == wanted)
                 && self.is_target(other)
         })
     }
 
     /// Whether the vital is a port of an unrelated service that a firewall closes on purpose. No probe can show that it works.
     fn is_closed_on_purpose(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Component::Port { port, .. } = vital.part else {
+        let Component::Port { port, .. } = vital.component else {
             return false;
         };
         // A warning about the traffic to this port, rather than an error, is taken as the sign of such a firewall.
-        !self.services.contains(&vital.part.subject())
+        !self.services.contains(&vital.component.subject())
             && after.all_findings().any(|finding| {
                 finding.severity == Severity::Warning && finding.flows.contains(&port)
             })
@@ -388,8 +388,8 @@ impl SuccessCriteria {
 
     /// Whether the fix is meant to make this vital work.
     fn is_target(&self, vital: &Vital) -> bool {
-        self.vitals_to_restore.contains(&vital.part)
-            || self.services.contains(&vital.part.subject())
+        self.vitals_to_restore.contains(&vital.component)
+            || self.services.contains(&vital.component.subject())
     }
 
     fn has_other_cause(&self, vital: &Vital, after: &Diagnosis) -> bool {
@@ -400,23 +400,29 @@ impl SuccessCriteria {
 
     /// Whether the fix is about a vital that was neither seen to work nor counts as broken.
     fn is_unproven(&self, vital: &Vital) -> bool {
-        let is_essential = self.vitals_to_restore.contains(&vital.part)
+        let is_essential = self.vitals_to_restore.contains(&vital.component)
             || (self.is_target(vital)
-                && matches!(vital.part, Component::Service(_) | Component::Member { .. }));
+                && matches!(
+                    vital.component,
+                    Component::Service(_) | Component::Member { .. }
+                ));
         // A worker cannot read the node list to see that it is Ready. So a node needs no proof as long as none of its hops fails.
         let is_node_without_failure =
-            matches!(vital.part, Component::Node(_)) && vital.failed_hops().next().is_none();
+            matches!(vital.component, Component::Node(_)) && vital.failed_hops().next().is_none();
         is_essential && vital.state() == State::Unknown && !is_node_without_failure
     }
 }
 
 fn not_enough(vital: &Vital) -> Verification {
-    Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
+    Verification::NotEnough(format!(
+        "its cause is gone, but {}",
+        vital.component.failure()
+    ))
 }
 
 /// Whether the vital is a link to a node that is down for another reason.
 fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) -> bool {
-    let Component::Link { to, .. } = &vital.part else {
+    let Component::Link { to, .. } = &vital.component else {
         return false;
     };
     let Some(node) = before.vitals.get(&Component::Node(to.clone())) else {
@@ -428,7 +434,7 @@ fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) ->
         .iter()
         .filter(|other| Problem::of(&other.finding) != Problem::of(&cause.finding));
     node.state() == State::Broken
-        && cause.finding.subject != node.part.subject()
+        && cause.finding.subject != node.component.subject()
         && other_causes.any(|other| explains(other, node))
 }
 
@@ -439,7 +445,7 @@ fn explains(cause: &Cause, vital: &Vital) -> bool {
 }
 
 fn grace_for(vital: &Vital) -> Duration {
-    match (vital.health, &vital.part) {
+    match (vital.health, &vital.component) {
         (Health::Starting, Component::Member { .. }) => JOINING_GRACE,
         (Health::Starting, _) => STARTING_GRACE,
         _ => Duration::ZERO,

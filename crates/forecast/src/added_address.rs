@@ -16,8 +16,8 @@ use swarm_model::phrase::join_names;
 const MAX_PORTS: usize = 256;
 const MAX_BANS: usize = 8;
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    for (site, impact) in outlook.plan {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    for (site, impact) in simulated.plan {
         let Impact::AddAddress { device, address } = impact else {
             continue;
         };

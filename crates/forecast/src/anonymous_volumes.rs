@@ -16,57 +16,57 @@ use swarm_model::{ServiceChange, shell_quote};
 pub(crate) fn lost_with_task(
     task: &Task,
     service: &Service,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
     // A task that has not started yet has no files but those of its image.
     if task.state != TaskState::Running {
         return None;
     }
-    let site = Site::of_node(outlook.node_of(task)?, outlook.ctx);
+    let site = Site::of_node(simulated.node_of(task)?, simulated.ctx);
     if let Some(containers) = task_containers(&site) {
         let container = containers
             .iter()
             .find(|container| Some(&container.id) == task.container.as_ref())?;
-        return lost_with_container(container, &site, outlook);
+        return lost_with_container(container, &site, simulated);
     }
 
-    possible_loss_without_container(service, &site, outlook)
+    possible_loss_without_container(service, &site, simulated)
 }
 
 /// The container of a task that has ended keeps its volumes until swarm removes it from the history, so an update can still
 /// leave files behind.
 pub(crate) fn lost_with_ended_task(
     service: &Service,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
-    if !outlook.replaces_tasks_of(&service.name) {
+    if !simulated.replaces_tasks_of(&service.name) {
         return None;
     }
 
     // A slot for which swarm keeps creating tasks loses its volumes even without the plan.
     // So only the slots that swarm has given up count.
-    let slots = wanted_slots(service, outlook.ctx);
+    let slots = wanted_slots(service, simulated.ctx);
     let given_up_slots = slots
         .iter()
         .filter(|slot| slot.running().is_none() && slot.current().is_none());
     let task = given_up_slots
         .filter_map(|slot| slot.ended().next())
-        .chain(not_replaced(service, outlook.ctx))
+        .chain(not_replaced(service, simulated.ctx))
         .find(|task| task.container.is_some() && !never_started(task))?;
 
-    let site = Site::of_node(outlook.node_of(task)?, outlook.ctx);
-    possible_loss_without_container(service, &site, outlook)
+    let site = Site::of_node(simulated.node_of(task)?, simulated.ctx);
+    possible_loss_without_container(service, &site, simulated)
 }
 
 /// The container was not seen, so this goes by the specification and by the volumes that the image declares.
 fn possible_loss_without_container(
     service: &Service,
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &service.name;
-    let present = outlook.present_service(name)?;
-    let image_volumes = outlook
+    let present = simulated.present_service(name)?;
+    let image_volumes = simulated
         .updates()
         .filter(|update| update.service == *name)
         .find_map(|update| update.image_volumes.as_ref());
@@ -104,7 +104,7 @@ fn gets_anonymous_volume(service: &Service, image_volumes: &[String]) -> bool {
 pub(crate) fn lost_with_container(
     container: &TaskContainer,
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let volumes: Vec<&DataMount> = container
         .mounts
@@ -126,13 +126,13 @@ pub(crate) fn lost_with_container(
 
     // The commands would give all replicas the files of this one container, so offer them only for a single task.
     let has_replicas = container.is_global
-        || outlook
+        || simulated
             .present_service(service)
             .is_some_and(|listed| listed.replicas != Some(1));
     Some(if has_replicas {
         loss
     } else {
-        loss.avoided_by(move_to_named_volumes(container, &volumes, site, outlook))
+        loss.avoided_by(move_to_named_volumes(container, &volumes, site, simulated))
     })
 }
 
@@ -141,7 +141,7 @@ fn move_to_named_volumes(
     container: &TaskContainer,
     volumes: &[&DataMount],
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Vec<String> {
     let id = shell_quote(&format!("{:.12}", container.id.as_str()));
     let mut commands = vec![format!(
@@ -174,7 +174,7 @@ fn move_to_named_volumes(
 
     let constraint = site.node.map_or_else(
         || format!("node.hostname=={}", site.name),
-        |node| pin_constraint(node, outlook),
+        |node| pin_constraint(node, simulated),
     );
     options.push(ServiceChange::Constraint(constraint));
     // With start-first, the paused task would still hold the host ports that the new one needs.

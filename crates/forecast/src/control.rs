@@ -38,20 +38,22 @@ impl Votes {
     }
 }
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
     let mut losses = Vec::new();
-    for site in outlook.restarted_sites() {
-        losses.extend(quorum_lost_during_restart(site, outlook));
-        losses.extend(lock_after_restart(site, outlook));
+    for site in simulated.restarted_sites() {
+        losses.extend(quorum_lost_during_restart(site, simulated));
+        losses.extend(lock_after_restart(site, simulated));
     }
 
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         match impact {
-            Impact::Demote(node) => losses.extend(quorum_lost_by_demoting(node, outlook)),
-            Impact::Promote(node) => losses.extend(promoted_node_not_ready(node, outlook)),
-            Impact::Leave => losses.extend(membership::lost_by_leaving(site, outlook)),
-            Impact::RemoveNode(node) => losses.extend(membership::lost_with_entry(node, outlook)),
-            Impact::Move => forecast.notes.extend(membership::pins_to_rewrite(outlook)),
+            Impact::Demote(node) => losses.extend(quorum_lost_by_demoting(node, simulated)),
+            Impact::Promote(node) => losses.extend(promoted_node_not_ready(node, simulated)),
+            Impact::Leave => losses.extend(membership::lost_by_leaving(site, simulated)),
+            Impact::RemoveNode(node) => losses.extend(membership::lost_with_entry(node, simulated)),
+            Impact::Move => forecast
+                .notes
+                .extend(membership::pins_to_rewrite(simulated)),
             _ => {}
         }
     }
@@ -59,14 +61,14 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
     for loss in losses {
         forecast.add(loss);
     }
-    pending_settings::add_losses(outlook, forecast);
+    pending_settings::add_losses(simulated, forecast);
 }
 
-fn quorum_lost_during_restart(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn quorum_lost_during_restart(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let name = &site.name;
-    let nodes = match outlook.ctx.snapshot.nodes.get() {
+    let nodes = match simulated.ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
-        Err(gap) => return unknown_quorum(site, &gap, outlook),
+        Err(gap) => return unknown_quorum(site, &gap, simulated),
     };
 
     let votes = Votes::among(&nodes.value);
@@ -89,7 +91,7 @@ fn quorum_lost_during_restart(site: &Site<'_>, outlook: &SimulatedState<'_>) -> 
 }
 
 /// Without the node list, a manager that remembers other managers may be needed for their quorum.
-fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn unknown_quorum(site: &Site<'_>, gap: &Gap, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let got_no_answer = matches!(
         gap.why,
         GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
@@ -97,7 +99,7 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &SimulatedState<'_>) -> O
     let remembered = site.host?.remembered_managers.listed();
     let is_only_manager = remembered.is_ok_and(|managers| managers.len() <= 1);
     // A plan that forces a new cluster or replaces the state does not need the old quorum.
-    let abandons_other_managers = outlook
+    let abandons_other_managers = simulated
         .has_impact(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
     let may_be_needed_for_quorum = site.is_manager() && got_no_answer && !is_only_manager;
     if !may_be_needed_for_quorum || abandons_other_managers {
@@ -110,14 +112,14 @@ fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &SimulatedState<'_>) -> O
     Some(Loss::unknown(LossKind::QuorumGap, name, summary))
 }
 
-fn quorum_lost_by_demoting(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<Loss> {
-    let demoted = outlook
+fn quorum_lost_by_demoting(id: &NodeId, simulated: &SimulatedState<'_>) -> Option<Loss> {
+    let demoted = simulated
         .ctx
         .node(id)
         .ok()?
         .filter(|node| node.manager.is_some())?;
-    let votes = Votes::among(outlook.nodes.iter().filter(|node| node.id != *id));
-    let promotes_replacement = outlook.has_impact(|impact| matches!(impact, Impact::Promote(_)));
+    let votes = Votes::among(simulated.nodes.iter().filter(|node| node.id != *id));
+    let promotes_replacement = simulated.has_impact(|impact| matches!(impact, Impact::Promote(_)));
     if votes.reachable >= votes.needed() || promotes_replacement {
         return None;
     }
@@ -129,8 +131,8 @@ fn quorum_lost_by_demoting(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<
     Some(Loss::new(LossKind::Quorum, &demoted.name, summary))
 }
 
-fn promoted_node_not_ready(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<Loss> {
-    let node = outlook.node_after(id)?;
+fn promoted_node_not_ready(id: &NodeId, simulated: &SimulatedState<'_>) -> Option<Loss> {
+    let node = simulated.node_after(id)?;
     if node.state == NodeState::Ready {
         return None;
     }
@@ -143,19 +145,19 @@ fn promoted_node_not_ready(id: &NodeId, outlook: &SimulatedState<'_>) -> Option<
     ))
 }
 
-fn lock_after_restart(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
-    let has_autolock = outlook
+fn lock_after_restart(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
+    let has_autolock = simulated
         .ctx
         .snapshot
         .cluster
         .peek()
         .is_some_and(|cluster| cluster.autolock);
     let starts_locked =
-        (has_autolock && site.is_manager()) || outlook.has_impact_on(site, &Impact::Lock);
+        (has_autolock && site.is_manager()) || simulated.has_impact_on(site, &Impact::Lock);
     let info = site.host.and_then(|host| host.info.peek());
     let is_locked_already = info.is_some_and(|info| info.swarm.state == LocalState::Locked);
-    let plan_unlocks_or_leaves =
-        outlook.has_impact_on(site, &Impact::Unlock) || outlook.has_impact_on(site, &Impact::Leave);
+    let plan_unlocks_or_leaves = simulated.has_impact_on(site, &Impact::Unlock)
+        || simulated.has_impact_on(site, &Impact::Leave);
     if !starts_locked || is_locked_already || plan_unlocks_or_leaves {
         return None;
     }

@@ -15,37 +15,37 @@ use swarm_model::ServiceChange;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::LocalData;
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    for (site, impact) in outlook.plan {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    for (site, impact) in simulated.plan {
         if may_disconnect(impact, site) {
-            forecast.add_all(given_up(site, outlook));
+            forecast.add_all(given_up(site, simulated));
         }
     }
 
-    for site in outlook.sites_with(|impact| matches!(impact, Impact::AwaitTask(_))) {
-        forecast.add_all(kept_out(site, outlook));
+    for site in simulated.sites_with(|impact| matches!(impact, Impact::AwaitTask(_))) {
+        forecast.add_all(kept_out(site, simulated));
     }
 
-    for site in outlook.sites_with(|_| true) {
+    for site in simulated.sites_with(|_| true) {
         let ports = manager_ports(site);
         let reconnects = |impact: &Impact| match impact {
             Impact::EditFirewall(edit) => ports.iter().any(|port| edit.may_open(*port)),
             _ => matches!(impact, Impact::AddAddress { .. }),
         };
-        if !outlook.impacts_on(site).any(reconnects) {
+        if !simulated.impacts_on(site).any(reconnects) {
             continue;
         }
-        if outlook.ctx.snapshot.tasks.peek().is_none() {
+        if simulated.ctx.snapshot.tasks.peek().is_none() {
             let tasks = task_containers(site).unwrap_or_default().iter();
             forecast.add_all(tasks.filter_map(|task| possibly_replaced(task, site)));
             continue;
         }
-        for service in outlook.ctx.known_services() {
-            let tasks = outlook.ctx.tasks_of(service);
-            forecast.add_all(tasks.filter_map(|task| replaced(task, service, site, outlook)));
+        for service in simulated.ctx.known_services() {
+            let tasks = simulated.ctx.tasks_of(service);
+            forecast.add_all(tasks.filter_map(|task| replaced(task, service, site, simulated)));
         }
-        let nodes = outlook.ctx.snapshot.nodes.items().iter();
-        forecast.add_all(nodes.filter_map(|node| forgotten(node, site, outlook)));
+        let nodes = simulated.ctx.snapshot.nodes.items().iter();
+        forecast.add_all(nodes.filter_map(|node| forgotten(node, site, simulated)));
     }
 }
 
@@ -88,17 +88,19 @@ fn may_run(task: &Task) -> bool {
 }
 
 /// A manager that comes back behind a closed port gives up the other nodes.
-fn kept_out(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn kept_out(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let rules = site.host.and_then(|host| host.firewall.peek());
     let may_be_closed = |port: &u16| rules.is_none_or(|rules| may_drop(rules, Some(*port)));
     if !manager_ports(site).iter().any(may_be_closed) {
         return None;
     }
 
-    let services = outlook.impacts_on(site).filter_map(|impact| match impact {
-        Impact::AwaitTask(service) => Some(service.as_str()),
-        _ => None,
-    });
+    let services = simulated
+        .impacts_on(site)
+        .filter_map(|impact| match impact {
+            Impact::AwaitTask(service) => Some(service.as_str()),
+            _ => None,
+        });
     let summary = format!(
         "if the firewall of {} keeps the other nodes out, swarm replaces their tasks of {} soon after this",
         site.name,
@@ -108,8 +110,8 @@ fn kept_out(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
 }
 
 /// The tasks that swarm replaces if `site` loses its connections to the other nodes.
-fn given_up(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
-    let (ctx, name) = (outlook.ctx, &site.name);
+fn given_up(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
+    let (ctx, name) = (simulated.ctx, &site.name);
     let mut services = BTreeSet::new();
     if ctx.snapshot.tasks.peek().is_some() {
         let managers = ctx
@@ -187,10 +189,10 @@ fn left_by_container(task: &TaskContainer) -> Option<String> {
 /// A node that is down may run tasks that no service lists: those of a removed service, and any after swarm has dropped them.
 ///
 /// Source: swarmkit `manager/dispatcher/dispatcher.go`, `defaultNodeDownPeriod`.
-fn forgotten(node: &Node, changed: &Site<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn forgotten(node: &Node, changed: &Site<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
     const DROPPED_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
-    let (ctx, name) = (outlook.ctx, &node.name);
+    let (ctx, name) = (simulated.ctx, &node.name);
     if node.state != NodeState::Down || !(changed.is_manager() || changed.name == *name) {
         return None;
     }
@@ -224,9 +226,9 @@ fn replaced(
     task: &Task,
     service: &Service,
     changed: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
-    let node = outlook.node_of(task)?;
+    let node = simulated.node_of(task)?;
     let is_given_up = may_run(task) && node.state == NodeState::Down;
     if !is_given_up || !(changed.is_manager() || changed.name == node.name) {
         return None;
@@ -237,9 +239,9 @@ fn replaced(
         "swarm has replaced the task of {name} on {}, which may still serve, and stops it as soon as that node is back",
         node.name
     );
-    let stays_on_node = service.replicas.is_none() || outlook.eligible_nodes(service).is_empty();
+    let stays_on_node = service.replicas.is_none() || simulated.eligible_nodes(service).is_empty();
     if !stays_on_node && let Some(data) = LocalData::kept_by(service) {
-        let pin = ServiceChange::Constraint(pin_constraint(node, outlook));
+        let pin = ServiceChange::Constraint(pin_constraint(node, simulated));
         let command = (service.replicas == Some(1)).then(|| update_command([pin], name).line());
         let summary = format!("{event}. The new task does not have {data} from there");
         return Some(
@@ -247,7 +249,7 @@ fn replaced(
         );
     }
 
-    let site = Site::of_node(node, outlook.ctx);
+    let site = Site::of_node(node, simulated.ctx);
     let held = match task_containers(&site) {
         Some(containers) => {
             let mut containers = containers.iter();

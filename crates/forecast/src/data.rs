@@ -25,7 +25,7 @@ use swarm_model::tasks::local_data::{
 use swarm_model::tasks::state::Phase;
 
 pub(crate) fn add_losses(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     fates: &[Rescheduling<'_>],
     forecast: &mut Forecast,
 ) {
@@ -34,27 +34,27 @@ pub(crate) fn add_losses(
             forecast.add_all(anonymous_volumes::lost_with_task(
                 task,
                 fate.service,
-                outlook,
+                simulated,
             ));
         }
     }
 
-    add_container_losses(outlook, forecast);
+    add_container_losses(simulated, forecast);
 
-    for service in outlook.affected_services() {
+    for service in simulated.affected_services() {
         let fate = fates.iter().find(|fate| fate.service.id == service.id);
         if let Some(fate) = fate {
             forecast
                 .notes
-                .extend(note_on_data_since_outage(service, fate, outlook));
+                .extend(note_on_data_since_outage(service, fate, simulated));
         }
-        forecast.add_all(anonymous_volumes::lost_with_ended_task(service, outlook));
-        if gets_new_task(service, fate, outlook) {
-            forecast.add_all(data_left_behind(service, outlook));
+        forecast.add_all(anonymous_volumes::lost_with_ended_task(service, simulated));
+        if gets_new_task(service, fate, simulated) {
+            forecast.add_all(data_left_behind(service, simulated));
         }
     }
 
-    for (_, impact) in outlook.plan {
+    for (_, impact) in simulated.plan {
         if let Impact::ForceCluster(stranded) = impact {
             forecast.add_all(stranded.iter().map(data_on_lost_manager));
         }
@@ -62,14 +62,14 @@ pub(crate) fn add_losses(
 }
 
 /// The managers may have given up a task that still runs, so the node's own list of containers counts too.
-fn add_container_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    let knows_placement = outlook.ctx.snapshot.services.peek().is_some()
-        && outlook.ctx.snapshot.nodes.peek().is_some();
+fn add_container_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    let knows_placement = simulated.ctx.snapshot.services.peek().is_some()
+        && simulated.ctx.snapshot.nodes.peek().is_some();
     // Without the managers' lists, as on a worker, it is unknown whether a service is pinned to this node.
-    for site in outlook.emptied_sites() {
+    for site in simulated.emptied_sites() {
         for container in task_containers(site).unwrap_or_default() {
             forecast.add_all(anonymous_volumes::lost_with_container(
-                container, site, outlook,
+                container, site, simulated,
             ));
             if !knows_placement {
                 forecast.add_all(data_with_unknown_placement(container, site));
@@ -98,10 +98,10 @@ pub(crate) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]
 fn gets_new_task(
     service: &Service,
     fate: Option<&Rescheduling<'_>>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> bool {
     // A global service has no replica count and its tasks never move. A service that is scaled to 0 gets no task.
-    let Some(wanted) = outlook
+    let Some(wanted) = simulated
         .service_after(service)
         .replicas
         .filter(|wanted| *wanted > 0)
@@ -114,33 +114,33 @@ fn gets_new_task(
     }
     // A job runs again only if the plan replaces its tasks.
     if service.job {
-        return outlook.replaces_tasks_of(&service.name);
+        return simulated.replaces_tasks_of(&service.name);
     }
 
     // No task stops, but a missing one may start on a node that becomes eligible, or after an update.
-    let gains_node = outlook
+    let gains_node = simulated
         .eligible_nodes(service)
         .iter()
-        .any(|node| !was_eligible(node, service, outlook));
-    let lacks_task = (outlook.ctx.state_of(service).running.len() as u64) < wanted;
-    let is_updated = outlook.updated.contains_key(service.name.as_str());
+        .any(|node| !was_eligible(node, service, simulated));
+    let lacks_task = (simulated.ctx.state_of(service).running.len() as u64) < wanted;
+    let is_updated = simulated.updated.contains_key(service.name.as_str());
     // Moving the only manager to a new address brings its workers back, so any service may get a task there.
-    let brings_workers_back = outlook.has_impact(|impact| *impact == Impact::Move);
+    let brings_workers_back = simulated.has_impact(|impact| *impact == Impact::Move);
     (lacks_task && (gains_node || is_updated)) || brings_workers_back
 }
 
-fn was_eligible(node: &Node, service: &Service, outlook: &SimulatedState<'_>) -> bool {
-    let before = outlook.ctx.node(&node.id).ok().flatten();
+fn was_eligible(node: &Node, service: &Service, simulated: &SimulatedState<'_>) -> bool {
+    let before = simulated.ctx.node(&node.id).ok().flatten();
     before.is_some_and(|before| has_to_run(service, before))
 }
 
 /// Finds the first way in which a new task of the service may start without its local data.
-fn data_left_behind(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn data_left_behind(service: &Service, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let used_data = LocalData::used_by(service)?;
 
-    dropped_mount(service, outlook)
-        .or_else(|| copies_on_two_nodes(service, outlook))
-        .or_else(|| start_away_from_data(service, used_data, outlook))
+    dropped_mount(service, simulated)
+        .or_else(|| copies_on_two_nodes(service, simulated))
+        .or_else(|| start_away_from_data(service, used_data, simulated))
 }
 
 fn is_among(node: &Node, nodes: &[&Node]) -> bool {
@@ -151,15 +151,15 @@ fn is_among(node: &Node, nodes: &[&Node]) -> bool {
 fn start_away_from_data(
     service: &Service,
     used_data: LocalData<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &service.name;
-    let after = outlook.service_after(service);
+    let after = simulated.service_after(service);
 
-    let eligible = outlook.eligible_nodes(service);
-    let holders = holders_for_plan(service, outlook);
+    let eligible = simulated.eligible_nodes(service);
+    let holders = holders_for_plan(service, simulated);
     if holders.is_empty() {
-        return data_on_unknown_node(service, outlook);
+        return data_on_unknown_node(service, simulated);
     }
 
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
@@ -172,7 +172,7 @@ fn start_away_from_data(
     };
 
     // While a node's tasks are stopped, its replica can start next to another replica, and use the volume of that one.
-    let may_share_node = after.placement.max_replicas != 1 && !outlook.emptied_sites().is_empty();
+    let may_share_node = after.placement.max_replicas != 1 && !simulated.emptied_sites().is_empty();
     // With a source such as `data-{{.Task.Slot}}`, each replica has its own volume, which exists only on its own node.
     let has_volume_per_slot = data.source().contains(".Task.Slot");
     let may_swap_slots = eligible.len() > 1 && (may_share_node || has_volume_per_slot);
@@ -197,16 +197,16 @@ fn start_away_from_data(
     if !pin_helps {
         return Some(loss);
     }
-    Some(with_pin(loss, holders[0], reason, outlook))
+    Some(with_pin(loss, holders[0], reason, simulated))
 }
 
 /// No task shows where the data is. That does no harm only if the service has been confined to the node that it gets next.
-fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn data_on_unknown_node(service: &Service, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let name = &service.name;
     let data = LocalData::kept_by(service)?;
-    let ctx = outlook.ctx;
+    let ctx = simulated.ctx;
 
-    let eligible = outlook.eligible_nodes(service);
+    let eligible = simulated.eligible_nodes(service);
     let possible_holders: Vec<&Node> = ctx
         .snapshot
         .nodes
@@ -229,7 +229,7 @@ fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Opti
             "{name} may start without {data}, because no task shows which node has that data{hint}"
         );
         let doubt = Loss::unknown(LossKind::LocalData, name, summary);
-        return Some(pin_by_volumes(doubt, service, &possible_holders, outlook));
+        return Some(pin_by_volumes(doubt, service, &possible_holders, simulated));
     }
 
     // The data may be older than the service, and only a removed constraint suggests that the task moves away from it.
@@ -237,7 +237,7 @@ fn data_on_unknown_node(service: &Service, outlook: &SimulatedState<'_>) -> Opti
         "without the constraint, {name} may start on a node where {} is empty",
         data.source()
     );
-    loses_constraint(service, outlook.service_after(service))
+    loses_constraint(service, simulated.service_after(service))
         .then(|| Loss::new(LossKind::LocalData, name, summary))
 }
 
@@ -246,17 +246,17 @@ pub(crate) fn with_pin(
     loss: Loss,
     node: &Node,
     reason: String,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Loss {
-    if let Some(service) = outlook.present_service(&loss.object)
+    if let Some(service) = simulated.present_service(&loss.object)
         && LocalData::kept_by(service).is_some()
-        && !is_among(node, &holders_for_plan(service, outlook))
+        && !is_among(node, &holders_for_plan(service, simulated))
     {
         return loss;
     }
 
     let service = loss.object.clone();
-    let constraint = pin_constraint(node, outlook);
+    let constraint = pin_constraint(node, simulated);
     let command = update_command([ServiceChange::Constraint(constraint.clone())], &service).line();
     let pin = Pin {
         service,
@@ -282,31 +282,31 @@ fn loses_constraint(before: &Service, after: &Service) -> bool {
 }
 
 /// Whether the plan removes a constraint, and leaves the scheduler a choice of nodes.
-fn is_unpinned(service: &Service, outlook: &SimulatedState<'_>) -> bool {
-    loses_constraint(service, outlook.service_after(service))
-        && outlook.eligible_nodes(service).len() > 1
+fn is_unpinned(service: &Service, simulated: &SimulatedState<'_>) -> bool {
+    loses_constraint(service, simulated.service_after(service))
+        && simulated.eligible_nodes(service).len() > 1
 }
 
 /// Whether the service has a running task and is not just recovering from a crash.
-pub(crate) fn runs_steadily(service: &Service, outlook: &SimulatedState<'_>) -> bool {
-    let state = outlook.ctx.state_of(service);
+pub(crate) fn runs_steadily(service: &Service, simulated: &SimulatedState<'_>) -> bool {
+    let state = simulated.ctx.state_of(service);
     !state.running.is_empty() && state.phase != Phase::AfterCrash
 }
 
 /// A rollback can take away a volume that the service has been writing to.
-fn dropped_mount(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn dropped_mount(service: &Service, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
-    let is_kept = outlook
+    let is_kept = simulated
         .service_after(service)
         .mounts
         .iter()
         .any(|mount| LocalData::behind(mount) == Some(data));
     // Only a running task of the present version can have written to the mount.
-    let has_used_mount = outlook.ctx.tasks_of(service).any(|task| {
+    let has_used_mount = simulated.ctx.tasks_of(service).any(|task| {
         task.state == TaskState::Running && task.unplaced_template == service.unplaced_template
     });
 
-    if is_kept || !has_used_mount || !runs_steadily(service, outlook) {
+    if is_kept || !has_used_mount || !runs_steadily(service, simulated) {
         return None;
     }
 
@@ -315,11 +315,11 @@ fn dropped_mount(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss
 }
 
 /// If the removed constraint had moved the service, only the user knows which copy of its data is the right one.
-fn copies_on_two_nodes(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn copies_on_two_nodes(service: &Service, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
-    let copies = nodes_with_copies(service, outlook.ctx);
+    let copies = nodes_with_copies(service, simulated.ctx);
     let nodes: Vec<_> = copies.iter().map(|node| &node.name).collect();
-    if !is_unpinned(service, outlook) || nodes.len() <= 1 || !runs_steadily(service, outlook) {
+    if !is_unpinned(service, simulated) || nodes.len() <= 1 || !runs_steadily(service, simulated) {
         return None;
     }
 
@@ -333,25 +333,25 @@ fn copies_on_two_nodes(service: &Service, outlook: &SimulatedState<'_>) -> Optio
 
 /// The nodes with the service's data. Moving the manager brings back the workers that the outage cut off,
 /// so for such a plan these are the nodes that held the data before the outage.
-fn holders_for_plan<'a>(service: &'a Service, outlook: &SimulatedState<'a>) -> Vec<&'a Node> {
-    if outlook.has_impact(|impact| *impact == Impact::Move) {
-        let earlier = holders_before_outage(service, outlook.ctx);
+fn holders_for_plan<'a>(service: &'a Service, simulated: &SimulatedState<'a>) -> Vec<&'a Node> {
+    if simulated.has_impact(|impact| *impact == Impact::Move) {
+        let earlier = holders_before_outage(service, simulated.ctx);
         if !earlier.is_empty() {
             return earlier;
         }
     }
-    data_holders(service, outlook.ctx)
+    data_holders(service, simulated.ctx)
 }
 
 /// If the service returns to its original node, the data that it wrote elsewhere during the outage stays behind.
 fn note_on_data_since_outage(
     service: &Service,
     fate: &Rescheduling<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<String> {
     let data = LocalData::kept_by(service)?;
-    let stand_in = *data_holders(service, outlook.ctx).first()?;
-    let original = *holders_for_plan(service, outlook).first()?;
+    let stand_in = *data_holders(service, simulated.ctx).first()?;
+    let original = *holders_for_plan(service, simulated).first()?;
     let returns_to_original =
         original.id != stand_in.id && fate.moved.iter().all(|node| node.id == original.id);
     returns_to_original.then(|| {
@@ -363,7 +363,7 @@ fn note_on_data_since_outage(
 }
 
 /// A hostname outlasts a rejoin, but only the ID tells two nodes of one name apart.
-pub(crate) fn pin_constraint(holder: &Node, outlook: &SimulatedState<'_>) -> String {
+pub(crate) fn pin_constraint(holder: &Node, simulated: &SimulatedState<'_>) -> String {
     let is_namesake = |node: &Node| {
         node.id != holder.id
             && node.state != NodeState::Down
@@ -372,7 +372,7 @@ pub(crate) fn pin_constraint(holder: &Node, outlook: &SimulatedState<'_>) -> Str
                 .as_str()
                 .eq_ignore_ascii_case(holder.name.as_str())
     };
-    if outlook.nodes.iter().any(is_namesake) {
+    if simulated.nodes.iter().any(is_namesake) {
         format!("node.id=={}", holder.id)
     } else {
         format!("node.hostname=={}", holder.name)

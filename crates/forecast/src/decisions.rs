@@ -6,12 +6,12 @@ use swarm_facts::inventory::{NO_AUTO_FIX_LABEL, forbids_auto_fix};
 use swarm_facts::swarm::Node;
 
 pub(crate) fn add_losses(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     fates: &[Rescheduling<'_>],
     forecast: &mut Forecast,
 ) {
-    let nodes_before = outlook.ctx.snapshot.nodes.items();
-    for (before, after) in nodes_before.iter().zip(outlook.nodes.iter()) {
+    let nodes_before = simulated.ctx.snapshot.nodes.items();
+    for (before, after) in nodes_before.iter().zip(simulated.nodes.iter()) {
         let ends_drain_or_pause = before.availability != Availability::Active
             && after.availability == Availability::Active;
         if ends_drain_or_pause {
@@ -23,13 +23,13 @@ pub(crate) fn add_losses(
         }
     }
 
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         forecast.add_all(decision_undone_by(impact, site));
     }
 
-    for name in protected_nodes(outlook)
+    for name in protected_nodes(simulated)
         .into_iter()
-        .chain(protected_workloads(outlook, fates))
+        .chain(protected_workloads(simulated, fates))
     {
         let summary =
             format!("{name} has the label {NO_AUTO_FIX_LABEL}, which forbids unattended fixes");
@@ -75,9 +75,9 @@ fn decision_undone_by(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
 }
 
 /// The names of the nodes that the plan changes, although their label forbids unattended fixes.
-fn protected_nodes<'a>(outlook: &SimulatedState<'a>) -> Vec<&'a str> {
+fn protected_nodes<'a>(simulated: &SimulatedState<'a>) -> Vec<&'a str> {
     let mut names = Vec::new();
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         match impact {
             // These do not change the manager that carries them out.
             Impact::UpdateService(_) | Impact::Repeat { .. } => {}
@@ -86,7 +86,7 @@ fn protected_nodes<'a>(outlook: &SimulatedState<'a>) -> Vec<&'a str> {
             | Impact::Demote(node)
             | Impact::Promote(node)
             | Impact::RemoveNode(node) => {
-                if let Ok(Some(node)) = outlook.ctx.node(node)
+                if let Ok(Some(node)) = simulated.ctx.node(node)
                     && is_protected(node)
                 {
                     names.push(node.name.as_str());
@@ -130,20 +130,20 @@ fn has_protected_engine(site: &Site<'_>) -> bool {
 
 /// The names of the labelled services and containers that the plan updates or stops.
 fn protected_workloads<'a>(
-    outlook: &SimulatedState<'a>,
+    simulated: &SimulatedState<'a>,
     fates: &[Rescheduling<'a>],
 ) -> Vec<&'a str> {
     let mut names = Vec::new();
-    let updated = outlook
+    let updated = simulated
         .updates()
-        .filter_map(|update| outlook.present_service(&update.service));
+        .filter_map(|update| simulated.present_service(&update.service));
     for service in updated.chain(fates.iter().map(|fate| fate.service)) {
         if forbids_auto_fix(&service.labels) || forbids_auto_fix(&service.container_labels) {
             names.push(service.name.as_str());
         }
     }
 
-    for inventory in outlook
+    for inventory in simulated
         .emptied_sites()
         .iter()
         .filter_map(|site| site.host?.inventory.peek())

@@ -16,32 +16,32 @@ use swarm_model::tasks::state::EXITS_IN_LOOP;
 const MAX_NAMES: usize = 12;
 
 pub(crate) fn add_losses(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     fates: &[Rescheduling<'_>],
     forecast: &mut Forecast,
 ) {
-    let emptied = outlook.emptied_sites();
+    let emptied = simulated.emptied_sites();
     for site in &emptied {
-        add_stopped_node(site, outlook, forecast);
+        add_stopped_node(site, simulated, forecast);
     }
 
     for fate in fates {
-        let Some(service) = outlook.present_service(&fate.service.name) else {
+        let Some(service) = simulated.present_service(&fate.service.name) else {
             continue;
         };
         for task in fate.stopped.iter().filter(|task| has_program(task)) {
-            add_stopped_task(task, service, &emptied, outlook, forecast);
+            add_stopped_task(task, service, &emptied, simulated, forecast);
         }
     }
 
-    for update in outlook.updates().filter(|update| update.replaces_tasks) {
-        let service = outlook.present_service(&update.service);
-        forecast.add_all(service.and_then(|service| repeated_work(service, outlook)));
+    for update in simulated.updates().filter(|update| update.replaces_tasks) {
+        let service = simulated.present_service(&update.service);
+        forecast.add_all(service.and_then(|service| repeated_work(service, simulated)));
     }
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         forecast.add_all(loss_beside_engine(impact, site));
         if *impact == Impact::ResumeTasks {
-            forecast.add_all(interrupted_jobs(site, outlook));
+            forecast.add_all(interrupted_jobs(site, simulated));
         }
     }
 }
@@ -53,8 +53,8 @@ pub fn has_program(task: &Task) -> bool {
 }
 
 /// Such a task loses by itself what it holds. After one or two crashes it may have recovered, and so has one that has outlived a later task.
-fn keeps_crashing(task: &Task, service: &Service, outlook: &SimulatedState<'_>) -> bool {
-    let ctx = outlook.ctx;
+fn keeps_crashing(task: &Task, service: &Service, simulated: &SimulatedState<'_>) -> bool {
+    let ctx = simulated.ctx;
     let crashed = || {
         ctx.tasks_of(service)
             .filter(|other| other.state == TaskState::Failed)
@@ -65,12 +65,12 @@ fn keeps_crashing(task: &Task, service: &Service, outlook: &SimulatedState<'_>) 
         && crashed().all(|other| other.created <= task.created)
 }
 
-fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+fn add_stopped_node(site: &Site<'_>, simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
     let node = &site.name;
     let inventory = site.host.and_then(|host| host.inventory.peek());
     let tasks = task_containers(site).unwrap_or_default();
     let plain = match inventory {
-        Some(inventory) if outlook.has_impact_on(site, &Impact::RestartEngine) => {
+        Some(inventory) if simulated.has_impact_on(site, &Impact::RestartEngine) => {
             &inventory.plain[..]
         }
         _ => &[],
@@ -79,7 +79,7 @@ fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mu
     let mut stopped = BTreeSet::from_iter(tasks.iter().map(|task| task.service.as_str()));
     stopped.extend(plain.iter().map(|container| container.name.as_str()));
     if inventory.is_none() {
-        stopped.extend(services_running_on(site, outlook));
+        stopped.extend(services_running_on(site, simulated));
     }
     if !stopped.is_empty() {
         let summary = format!(
@@ -111,14 +111,14 @@ fn add_stopped_node(site: &Site<'_>, outlook: &SimulatedState<'_>, forecast: &mu
     }
 }
 
-fn services_running_on<'a>(site: &Site<'_>, outlook: &SimulatedState<'a>) -> Vec<&'a str> {
+fn services_running_on<'a>(site: &Site<'_>, simulated: &SimulatedState<'a>) -> Vec<&'a str> {
     let Some(node) = site.node else {
         return Vec::new();
     };
     let runs_there =
         |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
-    let services = outlook.ctx.known_services().iter();
-    let running = services.filter(|service| outlook.ctx.tasks_of(service).any(runs_there));
+    let services = simulated.ctx.known_services().iter();
+    let running = services.filter(|service| simulated.ctx.tasks_of(service).any(runs_there));
     running.map(|service| service.name.as_str()).collect()
 }
 
@@ -134,13 +134,13 @@ fn add_stopped_task(
     task: &Task,
     service: &Service,
     emptied: &[&Site<'_>],
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
-    let Some(node) = outlook.node_of(task) else {
+    let Some(node) = simulated.node_of(task) else {
         return;
     };
-    let site = Site::of_node(node, outlook.ctx);
+    let site = Site::of_node(node, simulated.ctx);
     let name = &service.name;
     let containers = task_containers(&site);
     let container = containers
@@ -152,7 +152,7 @@ fn add_stopped_task(
             .zip(site.host)
             .is_some_and(|(own, host)| holds_memory_store(own, host));
     // The last start may have succeeded, and a store may hold data at once.
-    if !is_store && keeps_crashing(task, service, outlook) {
+    if !is_store && keeps_crashing(task, service, simulated) {
         let files = container.and_then(|container| own_files(container, &site));
         return forecast.add_all(files.filter(|loss| !loss.is_unknown));
     }
@@ -162,7 +162,7 @@ fn add_stopped_task(
         forecast.add(Loss::new(LossKind::Memory, name, summary));
     }
 
-    if may_be_one_off(service, outlook.ctx) {
+    if may_be_one_off(service, simulated.ctx) {
         let summary =
             format!("{name} may be work that is meant to run once, and a new task begins it again");
         forecast.add(Loss::new(LossKind::Rerun, name, summary));
@@ -226,13 +226,13 @@ fn changed_file(name: &str, path: Option<&String>, site: &Site<'_>) -> Option<Lo
 }
 
 /// Work that has never begun cannot be done twice.
-fn repeated_work(service: &Service, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn repeated_work(service: &Service, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let name = &service.name;
-    let has_begun = outlook
+    let has_begun = simulated
         .ctx
         .tasks_of(service)
         .any(|task| task.container.is_some());
-    let runs_once = purpose(service, outlook.ctx) == Purpose::Finish;
+    let runs_once = purpose(service, simulated.ctx) == Purpose::Finish;
     let summary = format!("{name} is meant to run once, and a new task does its work again");
     (runs_once && has_begun).then(|| Loss::new(LossKind::Rerun, name, summary))
 }
@@ -289,8 +289,8 @@ fn interrupted_work(name: &str, site: &Site<'_>) -> Loss {
     Loss::new(LossKind::Rerun, name, summary)
 }
 
-fn interrupted_jobs(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> {
-    let ctx = outlook.ctx;
+fn interrupted_jobs(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Vec<Loss> {
+    let ctx = simulated.ctx;
     let Some(node) = site.node.filter(|_| ctx.snapshot.tasks.peek().is_some()) else {
         let summary = format!(
             "if the stop of dockerd has interrupted a job on {}, that job does its work again. Only a manager can tell",

@@ -72,22 +72,22 @@ pub struct Forecast {
 impl Forecast {
     /// Forecasts a plan, each of whose impacts comes with the node that causes it. The `checks` judge the new settings.
     pub fn new(plan: &[(Site<'_>, Impact)], ctx: &CheckContext<'_>, checks: &[&BuiltIn]) -> Self {
-        let outlook = SimulatedState::new(plan, ctx);
-        let fates = fates(&outlook);
+        let simulated = SimulatedState::new(plan, ctx);
+        let fates = fates(&simulated);
 
         let mut forecast = Self::default();
-        data::add_losses(&outlook, &fates, &mut forecast);
-        holdings::add_losses(&outlook, &fates, &mut forecast);
-        cut_off::add_losses(&outlook, &mut forecast);
-        workloads::add_losses(&outlook, &fates, &mut forecast);
-        control::add_losses(&outlook, &mut forecast);
-        packets::add_losses(&outlook, &mut forecast);
-        added_address::add_losses(&outlook, &mut forecast);
-        start_settings::add_losses(&outlook, &mut forecast);
-        published_ports::add_losses(&outlook, &mut forecast);
-        new_ingress::add_losses(&outlook, &mut forecast);
-        decisions::add_losses(&outlook, &fates, &mut forecast);
-        soundness::add_losses(&outlook, checks, &mut forecast);
+        data::add_losses(&simulated, &fates, &mut forecast);
+        holdings::add_losses(&simulated, &fates, &mut forecast);
+        cut_off::add_losses(&simulated, &mut forecast);
+        workloads::add_losses(&simulated, &fates, &mut forecast);
+        control::add_losses(&simulated, &mut forecast);
+        packets::add_losses(&simulated, &mut forecast);
+        added_address::add_losses(&simulated, &mut forecast);
+        start_settings::add_losses(&simulated, &mut forecast);
+        published_ports::add_losses(&simulated, &mut forecast);
+        new_ingress::add_losses(&simulated, &mut forecast);
+        decisions::add_losses(&simulated, &fates, &mut forecast);
+        soundness::add_losses(&simulated, checks, &mut forecast);
         forecast
     }
 

@@ -14,12 +14,12 @@ pub(crate) fn pin_by_volumes(
     doubt: Loss,
     service: &Service,
     candidates: &[&Node],
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Loss {
-    let Some((node, reason)) = find(service, candidates, outlook) else {
+    let Some((node, reason)) = find(service, candidates, simulated) else {
         return doubt;
     };
-    match outlook.eligible_nodes(service)[..] {
+    match simulated.eligible_nodes(service)[..] {
         [next] if next.id == node.id => {
             let summary = format!(
                 "no task shows which node has the data of {}. {reason}",
@@ -30,7 +30,7 @@ pub(crate) fn pin_by_volumes(
         ref eligible if eligible.iter().any(|other| other.id == node.id) => {
             doubt.prevented_by(Prevention::Pin(Pin {
                 service: service.name.clone(),
-                constraint: pin_constraint(node, outlook),
+                constraint: pin_constraint(node, simulated),
                 reason: format!("{} probably keeps its data on {}", service.name, node.name),
             }))
         }
@@ -42,7 +42,7 @@ pub(crate) fn pin_by_volumes(
 fn find<'n>(
     service: &Service,
     candidates: &[&'n Node],
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<(&'n Node, String)> {
     let LocalData::Volume(name) = LocalData::kept_by(service)? else {
         return None;
@@ -55,7 +55,7 @@ fn find<'n>(
 
     let (mut with_old_copy, mut unseen) = (Vec::new(), Vec::new());
     for &node in candidates {
-        let host = Site::of_node(node, outlook.ctx).host;
+        let host = Site::of_node(node, simulated.ctx).host;
         let Some(volumes) = host.and_then(|host| host.volumes.peek()) else {
             unseen.push(node);
             continue;

@@ -9,7 +9,7 @@ use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{Repair, ServiceChange, shell_quote};
 
-pub(crate) fn lost_by_leaving(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Vec<Loss> {
+pub(crate) fn lost_by_leaving(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Vec<Loss> {
     let name = &site.name;
     // Without the node's entry from a manager, its labels and pins are unknown.
     let Some(node) = site.node else {
@@ -19,22 +19,22 @@ pub(crate) fn lost_by_leaving(site: &Site<'_>, outlook: &SimulatedState<'_>) -> 
         return vec![Loss::unknown(LossKind::Membership, name, summary)];
     };
 
-    let is_demoted = outlook.has_impact(|impact| *impact == Impact::Demote(node.id.clone()));
+    let is_demoted = simulated.has_impact(|impact| *impact == Impact::Demote(node.id.clone()));
     if node.manager.is_some() && !is_demoted {
-        return vec![lost_vote(site, outlook)];
+        return vec![lost_vote(site, simulated)];
     }
 
     // A hand-over copies the labels to the node's new entry, and rewrites the constraints on its ID.
-    if outlook.has_impact_on(site, &Impact::HandOver) {
+    if simulated.has_impact_on(site, &Impact::HandOver) {
         Vec::new()
     } else {
-        lost_with_entry(&node.id, outlook)
+        lost_with_entry(&node.id, simulated)
     }
 }
 
-fn lost_vote(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Loss {
+fn lost_vote(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Loss {
     let name = &site.name;
-    let managers = Votes::among(outlook.nodes.iter()).all;
+    let managers = Votes::among(simulated.nodes.iter()).all;
     if managers == 1 {
         let summary = format!(
             "{name} is the only manager, so the swarm would end with all its services, secrets and configs"
@@ -50,11 +50,12 @@ fn lost_vote(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Loss {
 
 /// The labels and the constraints on its ID that go with a node's old entry. If the node has rejoined, they can be moved to
 /// its new entry.
-pub(crate) fn lost_with_entry(id: &NodeId, outlook: &SimulatedState<'_>) -> Vec<Loss> {
-    let Ok(Some(old)) = outlook.ctx.node(id) else {
+pub(crate) fn lost_with_entry(id: &NodeId, simulated: &SimulatedState<'_>) -> Vec<Loss> {
+    let Ok(Some(old)) = simulated.ctx.node(id) else {
         return Vec::new();
     };
-    let new_entry = rejoined_entry(old, outlook.ctx).and_then(|node| outlook.node_after(&node.id));
+    let new_entry =
+        rejoined_entry(old, simulated.ctx).and_then(|node| simulated.node_after(&node.id));
 
     let mut losses = Vec::new();
     for (label, value) in &old.labels {
@@ -64,8 +65,8 @@ pub(crate) fn lost_with_entry(id: &NodeId, outlook: &SimulatedState<'_>) -> Vec<
         }
     }
 
-    for service in outlook.ctx.known_services() {
-        if let Some(constraint) = constraint_on_id(outlook.service_after(service), old) {
+    for service in simulated.ctx.known_services() {
+        if let Some(constraint) = constraint_on_id(simulated.service_after(service), old) {
             losses.push(stale_constraint(&service.name, constraint, old, new_entry));
         }
     }
@@ -115,11 +116,11 @@ fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Opti
 }
 
 /// Moving the manager gives each worker a new ID. Returns a note for each constraint that names an old one.
-pub(crate) fn pins_to_rewrite(outlook: &SimulatedState<'_>) -> Vec<String> {
+pub(crate) fn pins_to_rewrite(simulated: &SimulatedState<'_>) -> Vec<String> {
     let mut notes = Vec::new();
-    for worker in outlook.nodes.iter().filter(|node| node.manager.is_none()) {
-        for service in outlook.ctx.known_services() {
-            if let Some(constraint) = constraint_on_id(outlook.service_after(service), worker) {
+    for worker in simulated.nodes.iter().filter(|node| node.manager.is_none()) {
+        for service in simulated.ctx.known_services() {
+            if let Some(constraint) = constraint_on_id(simulated.service_after(service), worker) {
                 notes.push(format!(
                     "{} gets a new ID, so {constraint} of {} has to be rewritten. The fix does that if it reaches the worker over ssh.",
                     worker.name, service.name

@@ -9,9 +9,9 @@ use swarm_model::phrase::join_names;
 pub(crate) fn ambiguous_name(
     before: &Service,
     after: &Service,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
-    let ctx = outlook.ctx;
+    let ctx = simulated.ctx;
     let old_networks: Vec<String> = before
         .networks
         .iter()
@@ -27,10 +27,10 @@ pub(crate) fn ambiguous_name(
         return None;
     }
 
-    let mut names_in_use = names_on(&old_networks, before, outlook);
+    let mut names_in_use = names_on(&old_networks, before, simulated);
     // The service also resolves its own name. Each pair is a name and the service behind it.
     names_in_use.push((&before.name, &before.name));
-    for (name, newcomer) in names_on(&added_networks, before, outlook) {
+    for (name, newcomer) in names_on(&added_networks, before, simulated) {
         let Some((_, present_owner)) = names_in_use
             .iter()
             .find(|(known_name, owner)| *known_name == name && *owner != newcomer)
@@ -52,16 +52,16 @@ pub(crate) fn ambiguous_name(
 fn names_on<'a>(
     networks: &[String],
     client: &Service,
-    outlook: &SimulatedState<'a>,
+    simulated: &SimulatedState<'a>,
 ) -> Vec<(&'a str, &'a str)> {
     let mut names = Vec::new();
-    for service in outlook
+    for service in simulated
         .ctx
         .known_services()
         .iter()
         .filter(|service| service.id != client.id)
     {
-        let is_among = |network: &String| networks.contains(&network_name(network, outlook.ctx));
+        let is_among = |network: &String| networks.contains(&network_name(network, simulated.ctx));
         if service.networks.iter().any(is_among) {
             names.push((service.name.as_str(), service.name.as_str()));
         }

@@ -8,10 +8,10 @@ use swarm_model::CheckContext;
 use swarm_model::links::local_addresses::is_docker_bridge;
 use swarm_model::networks::free_subnet::free_subnet;
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    for site in outlook.sites_with(|impact| *impact == Impact::CreateIngress) {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    for site in simulated.sites_with(|impact| *impact == Impact::CreateIngress) {
         let summary_if_unknown = "the new ingress network may overlap a network of the nodes";
-        let answer = find_overlap(site, outlook.ctx);
+        let answer = find_overlap(site, simulated.ctx);
         forecast.add_or_doubt(answer, LossKind::Address, "ingress", summary_if_unknown);
     }
 }

@@ -24,40 +24,40 @@ const SYSTEM_PATHS: [&str; 9] = [
 
 /// Checks the services whose tasks stop (`fates`), and then each examined container that the plan replaces.
 pub(crate) fn add_obstacles(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     fates: &[Rescheduling<'_>],
     forecast: &mut Forecast,
 ) {
     for fate in fates {
-        forecast.add_all(unfinished_update(fate, outlook));
+        forecast.add_all(unfinished_update(fate, simulated));
         forecast.add_all(
             fate.stopped
                 .iter()
-                .find_map(|task| bind_source_on_unexamined_node(task, fate, outlook)),
+                .find_map(|task| bind_source_on_unexamined_node(task, fate, simulated)),
         );
 
         let name = &fate.service.name;
         for task in &fate.stopped {
-            let answer = network_added_by_hand(task, fate, outlook);
+            let answer = network_added_by_hand(task, fate, simulated);
             let summary_if_unknown =
                 format!("a new task of {name} may lack a network that was connected by hand");
             forecast.add_or_doubt(answer, LossKind::Decision, name, &summary_if_unknown);
         }
     }
 
-    for host in &outlook.ctx.snapshot.hosts {
+    for host in &simulated.ctx.snapshot.hosts {
         // Without an inventory, the other parts of the forecast already report the containers as unknown.
         let Some(inventory) = host.inventory.peek() else {
             continue;
         };
-        let stops_all_tasks = outlook
+        let stops_all_tasks = simulated
             .emptied_sites()
             .iter()
             .any(|site| site.name == host.name);
 
         for container in &inventory.tasks {
-            if stops_all_tasks || outlook.replaces_tasks_of(&container.service) {
-                add_container_changes(container, host, outlook, forecast);
+            if stops_all_tasks || simulated.replaces_tasks_of(&container.service) {
+                add_container_changes(container, host, simulated, forecast);
             }
         }
     }
@@ -66,10 +66,10 @@ pub(crate) fn add_obstacles(
 fn add_container_changes(
     container: &TaskContainer,
     host: &Host,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
-    let change = match describe_change_since_start(container, outlook) {
+    let change = match describe_change_since_start(container, simulated) {
         Some(change) => Ok(Some(change)),
         None => describe_replaced_file(container, host),
     };
@@ -84,23 +84,23 @@ fn add_container_changes(
 
 /// During a paused or failing update, swarm replaces a stopped task of the old version with one of the new version,
 /// which has not worked so far.
-fn unfinished_update(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn unfinished_update(fate: &Rescheduling<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let name = &fate.service.name;
-    let present = outlook.present_service(name)?;
+    let present = simulated.present_service(name)?;
     let is_failed_new_version = |task: &Task| {
         task.unplaced_template == present.unplaced_template
             && matches!(task.state, TaskState::Failed | TaskState::Rejected)
     };
     let is_unfinished = match present.update_state() {
         UpdateState::Paused | UpdateState::RollbackPaused => true,
-        UpdateState::Updating => outlook.ctx.tasks_of(present).any(is_failed_new_version),
+        UpdateState::Updating => simulated.ctx.tasks_of(present).any(is_failed_new_version),
         _ => false,
     };
     let stops_old_version = fate.stopped.iter().any(|task| {
         task.state == TaskState::Running && task.unplaced_template != present.unplaced_template
     });
     // A plan that replaces the tasks anyway supersedes the unfinished update.
-    if !is_unfinished || !stops_old_version || outlook.replaces_tasks_of(name) {
+    if !is_unfinished || !stops_old_version || simulated.replaces_tasks_of(name) {
         return None;
     }
 
@@ -115,15 +115,15 @@ fn unfinished_update(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> O
 fn bind_source_on_unexamined_node(
     task: &Task,
     fate: &Rescheduling<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<Loss> {
     let name = &fate.service.name;
-    let node = outlook.node_of(task)?;
-    let is_examined = Site::of_node(node, outlook.ctx).host.is_some();
+    let node = simulated.node_of(task)?;
+    let is_examined = Site::of_node(node, simulated.ctx).host.is_some();
     // On an examined node the container itself is checked. A service that does not run steadily has no working start to lose.
     if is_examined
         || task.state != TaskState::Running
-        || !runs_steadily(outlook.present_service(name)?, outlook)
+        || !runs_steadily(simulated.present_service(name)?, simulated)
     {
         return None;
     }
@@ -148,10 +148,10 @@ pub(crate) fn is_system_path(path: &str) -> bool {
 fn network_added_by_hand(
     task: &Task,
     fate: &Rescheduling<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Result<Option<Loss>, MissingFacts> {
     let name = &fate.service.name;
-    let (Some(present), Some(node_id)) = (outlook.present_service(name), &task.node) else {
+    let (Some(present), Some(node_id)) = (simulated.present_service(name), &task.node) else {
         return Ok(None);
     };
     // A task of an earlier version has the networks of that version, which would be mistaken for ones added by hand.
@@ -160,8 +160,8 @@ fn network_added_by_hand(
     }
 
     // Only the containers of examined nodes count. The manual states this limit.
-    let node = outlook.ctx.node(node_id)?;
-    let Some(host) = node.and_then(|node| Site::of_node(node, outlook.ctx).host) else {
+    let node = simulated.ctx.node(node_id)?;
+    let Some(host) = node.and_then(|node| Site::of_node(node, simulated.ctx).host) else {
         return Ok(None);
     };
     let mut containers = host.containers.get()?.iter();
@@ -235,10 +235,10 @@ fn describe_replaced_file(
 /// A mount or an image that the plan itself replaces does not count.
 fn describe_change_since_start(
     container: &TaskContainer,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Option<String> {
-    let before = outlook.present_service(&container.service);
-    let after = before.map(|service| outlook.service_after(service));
+    let before = simulated.present_service(&container.service);
+    let after = before.map(|service| simulated.service_after(service));
 
     let mut missing = container.missing_sources.iter();
     // If the service is unknown, as on a worker, it is assumed to keep its mounts.

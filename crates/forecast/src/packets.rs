@@ -41,13 +41,13 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
     0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1,
 ));
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    let mut starting = outlook.restarted_sites();
-    let started = outlook.sites_with(|impact| *impact == Impact::StartEngine);
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    let mut starting = simulated.restarted_sites();
+    let started = simulated.sites_with(|impact| *impact == Impact::StartEngine);
     starting.extend(started.into_iter().filter(|site| site.is_engine_down()));
     for site in starting {
         // A boot loads the rules from their files, which `preflight --reboot` compares separately.
-        if outlook.has_impact_on(site, &Impact::Boot) {
+        if simulated.has_impact_on(site, &Impact::Boot) {
             continue;
         }
         let name = &site.name;
@@ -61,7 +61,7 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         );
     }
 
-    for site in outlook.sites_with(|impact| *impact == Impact::EnableForwarding) {
+    for site in simulated.sites_with(|impact| *impact == Impact::EnableForwarding) {
         let name = &site.name;
         let summary_if_unknown =
             format!("{name} may forward packets of other hosts between its networks");
@@ -73,7 +73,7 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         );
     }
 
-    for site in outlook.sites_with(|impact| *impact == Impact::DisableForwarding) {
+    for site in simulated.sites_with(|impact| *impact == Impact::DisableForwarding) {
         let name = &site.name;
         let interfaces = site.host.and_then(|host| host.interfaces.peek());
         let is_network =
@@ -86,12 +86,12 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         }
     }
 
-    for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
+    for site in simulated.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
         let name = &site.name;
         let summary_if_unknown =
             format!("the new firewall rules of {name} may let more pass than the swarm needs");
         forecast.add_or_doubt(
-            find_openings(site, outlook),
+            find_openings(site, simulated),
             LossKind::Opening,
             name,
             &summary_if_unknown,
@@ -133,9 +133,12 @@ fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, MissingFacts>
 }
 
 /// What the edited firewall lets pass beside the swarm's own traffic.
-fn find_openings(site: &Site<'_>, outlook: &SimulatedState<'_>) -> Result<Vec<Loss>, MissingFacts> {
+fn find_openings(
+    site: &Site<'_>,
+    simulated: &SimulatedState<'_>,
+) -> Result<Vec<Loss>, MissingFacts> {
     let host = site.facts()?;
-    let comparison = Comparison::new(host, site, outlook)?;
+    let comparison = Comparison::new(host, site, simulated)?;
 
     let mut openings = Vec::new();
     for interface in host
@@ -192,16 +195,16 @@ struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    fn new(host: &'a Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> Result<Self, Gap> {
+    fn new(host: &'a Host, site: &Site<'_>, simulated: &SimulatedState<'_>) -> Result<Self, Gap> {
         let before = host.firewall.get()?;
         let mut after = before.value.clone();
         let mut ports = BTreeSet::new();
         let mut original_ports = BTreeSet::new();
         let mut node_addrs: BTreeSet<IpAddr> =
-            outlook.nodes.iter().flat_map(Node::addresses).collect();
+            simulated.nodes.iter().flat_map(Node::addresses).collect();
         node_addrs.extend(host.probes.listed()?.iter().map(|probe| probe.peer.addr));
 
-        for impact in outlook.impacts_on(site) {
+        for impact in simulated.impacts_on(site) {
             let Impact::EditFirewall(edit) = impact else {
                 continue;
             };
@@ -226,7 +229,7 @@ impl<'a> Comparison<'a> {
             after,
             ports,
             original_ports,
-            swarm_ports: swarm_ports(host, outlook)?,
+            swarm_ports: swarm_ports(host, simulated)?,
             node_addrs,
         })
     }
@@ -522,7 +525,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-fn swarm_ports(host: &Host, outlook: &SimulatedState<'_>) -> Result<BTreeSet<u16>, Gap> {
+fn swarm_ports(host: &Host, simulated: &SimulatedState<'_>) -> Result<BTreeSet<u16>, Gap> {
     let mut ports = BTreeSet::from([
         MANAGER_PORT,
         GOSSIP_PORT,
@@ -532,7 +535,7 @@ fn swarm_ports(host: &Host, outlook: &SimulatedState<'_>) -> Result<BTreeSet<u16
     for manager in host.remembered_managers.listed()? {
         ports.insert(manager.addr.port());
     }
-    if let Some(cluster) = outlook.ctx.snapshot.cluster.peek() {
+    if let Some(cluster) = simulated.ctx.snapshot.cluster.peek() {
         ports.insert(cluster.data_path_port);
     }
     Ok(ports)

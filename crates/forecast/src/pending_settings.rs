@@ -48,21 +48,21 @@ const RELOADED_OPTIONS: [&str; 9] = [
 /// dockerd treats these as insecure registries by itself.
 const LOOPBACK_SUBNETS: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
-    for site in outlook.restarted_sites() {
+    for site in simulated.restarted_sites() {
         let name = &site.name;
         let summary_if_unknown =
             format!("the settings with which dockerd on {name} would start could not be read");
         forecast.add_or_doubt(
-            activated_by_restart(site, outlook),
+            activated_by_restart(site, simulated),
             kind,
             name,
             &summary_if_unknown,
         );
     }
 
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         let answer = match impact {
             Impact::ReloadEngine => activated_by_reload(site),
             Impact::WriteDaemonJson(text) => activated_by_rename(text, site).map(Vec::from_iter),
@@ -80,7 +80,7 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
 /// certain loss. An option that `docker info` does not show, or an edited systemd unit, is a possible one.
 fn activated_by_restart(
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Result<Vec<Loss>, MissingFacts> {
     let name = &site.name;
     let host = site.facts()?;
@@ -111,7 +111,7 @@ fn activated_by_restart(
         return Ok(losses);
     }
 
-    let registries = refused_registries(host, outlook.ctx.known_services()).unwrap_or_default();
+    let registries = refused_registries(host, simulated.ctx.known_services()).unwrap_or_default();
     if !registries.is_empty() {
         losses.push(unknown(format!(
             "daemon.json on {name} was edited after dockerd started, so a restart may end its pulls from {}",
@@ -125,7 +125,7 @@ fn activated_by_restart(
     }
 
     let mut unverified = Vec::new();
-    for (key, value) in options_untouched_by_plan(written, process, site, outlook) {
+    for (key, value) in options_untouched_by_plan(written, process, site, simulated) {
         match is_active_or_harmless(&key, &value, host.info.peek()) {
             Some(true) => {}
             Some(false) => {
@@ -273,7 +273,7 @@ fn options_untouched_by_plan(
     written: Map<String, Value>,
     process: &Process,
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Map<String, Value> {
     let mut options = written.clone();
     // An option that was removed from the file returns to its default, unless a flag sets it.
@@ -283,7 +283,7 @@ fn options_untouched_by_plan(
         }
     }
 
-    for impact in outlook.impacts_on(site) {
+    for impact in simulated.impacts_on(site) {
         if let Impact::WriteDaemonJson(text) = impact {
             let planned: Value = serde_json::from_str(text).unwrap_or_default();
             options.retain(|key, _| planned.get(key) == written.get(key));

@@ -16,11 +16,11 @@ use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::phrase::join_names;
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
-    let mut sites = outlook
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
+    let mut sites = simulated
         .sites_with(|impact| matches!(impact, Impact::EnableForwarding | Impact::RestoreNat));
     sites.extend(
-        outlook
+        simulated
             .restarted_sites()
             .into_iter()
             .filter(|site| lacks_nat(site)),
@@ -30,15 +30,15 @@ pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) 
         let name = &site.name;
         let summary_if_unknown =
             format!("{name} may open published ports that its firewall denies");
-        let answer = reopened_ports(site, outlook.ctx);
+        let answer = reopened_ports(site, simulated.ctx);
         forecast.add_or_doubt(answer, LossKind::Opening, name, &summary_if_unknown);
     }
 
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         let names = match impact {
             Impact::PublishAgain(name) => vec![name],
             Impact::ResumeTasks if site.is_engine_down() => {
-                let services = outlook.ctx.known_services().iter();
+                let services = simulated.ctx.known_services().iter();
                 let publishing = services.filter(|service| !service.ports.is_empty());
                 publishing.map(|service| &service.name).collect()
             }

@@ -57,27 +57,27 @@ pub struct Rescheduling<'a> {
 type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service of which the plan stops a task.
-pub fn fates<'a>(outlook: &'a SimulatedState<'a>) -> Vec<Rescheduling<'a>> {
-    let mut unplaced: Vec<_> = outlook
+pub fn fates<'a>(simulated: &'a SimulatedState<'a>) -> Vec<Rescheduling<'a>> {
+    let mut unplaced: Vec<_> = simulated
         .affected_services()
-        .filter_map(|service| stop_tasks(service, outlook))
+        .filter_map(|service| stop_tasks(service, simulated))
         .collect();
     if unplaced.is_empty() {
         return Vec::new();
     }
 
     // The tasks of a global service, which has no replica count, never move, so they keep their share of the node.
-    let mut candidates = candidate_nodes(outlook, |task, service| {
-        service.replicas.is_none() || outlook.stop_reason(task, service).is_none()
+    let mut candidates = candidate_nodes(simulated, |task, service| {
+        service.replicas.is_none() || simulated.stop_reason(task, service).is_none()
     });
-    let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
+    let images = Images::from_tasks(simulated.ctx.snapshot.tasks.items());
     for (fate, replacements) in &mut unplaced {
         place_tasks(fate, *replacements, &mut candidates, &images);
         // A paused node does not take its own tasks back, which is then the reason to give for each stranded task.
         if fate
             .stopped
             .iter()
-            .all(|task| is_on_paused_node(task, outlook))
+            .all(|task| is_on_paused_node(task, simulated))
         {
             fate.stranded.fill(Obstacle::Paused);
         }
@@ -88,9 +88,9 @@ pub fn fates<'a>(outlook: &'a SimulatedState<'a>) -> Vec<Rescheduling<'a>> {
 /// Sorts the tasks of a service into those that stay and those that stop. Also returns how many need a new node.
 fn stop_tasks<'a>(
     present: &'a Service,
-    outlook: &'a SimulatedState<'a>,
+    simulated: &'a SimulatedState<'a>,
 ) -> Option<(Rescheduling<'a>, usize)> {
-    let service = outlook.service_after(present);
+    let service = simulated.service_after(present);
     let mut fate = Rescheduling {
         service,
         stopped: Vec::new(),
@@ -101,13 +101,13 @@ fn stop_tasks<'a>(
     };
     let mut replacements = 0;
 
-    for slot in wanted_slots(present, outlook.ctx) {
+    for slot in wanted_slots(present, simulated.ctx) {
         // A slot without a live task has nothing to stop.
         let Some(task) = slot.running().or_else(|| slot.current()) else {
             continue;
         };
         // A drain lets the task of a job run to its end.
-        let reason = outlook
+        let reason = simulated
             .stop_reason(task, present)
             .filter(|reason| !service.job || *reason != StopReason::Eviction);
         let Some(reason) = reason else {
@@ -119,7 +119,7 @@ fn stop_tasks<'a>(
         let obstacle = restart_obstacle(present, &slot, task, reason);
         // A global service has no replica count.
         let Some(wanted_replicas) = service.replicas else {
-            match node_of_global_task(task, service, reason, outlook) {
+            match node_of_global_task(task, service, reason, simulated) {
                 Ok(node) => match obstacle {
                     Some(obstacle) => fate.stranded.push(obstacle),
                     None => fate.moved.push(node),
@@ -151,19 +151,19 @@ fn node_of_global_task<'a>(
     task: &Task,
     service: &Service,
     reason: StopReason,
-    outlook: &'a SimulatedState<'a>,
+    simulated: &'a SimulatedState<'a>,
 ) -> Result<&'a Node, Obstacle> {
-    match task.node.as_ref().and_then(|id| outlook.node_after(id)) {
+    match task.node.as_ref().and_then(|id| simulated.node_after(id)) {
         Some(node) if has_to_run(service, node) => Ok(node),
-        _ if reason != StopReason::Eviction && is_on_paused_node(task, outlook) => {
+        _ if reason != StopReason::Eviction && is_on_paused_node(task, simulated) => {
             Err(Obstacle::Paused)
         }
         _ => Err(Obstacle::Global),
     }
 }
 
-fn is_on_paused_node(task: &Task, outlook: &SimulatedState<'_>) -> bool {
-    let node = task.node.as_ref().and_then(|id| outlook.node_after(id));
+fn is_on_paused_node(task: &Task, simulated: &SimulatedState<'_>) -> bool {
+    let node = task.node.as_ref().and_then(|id| simulated.node_after(id));
     node.is_some_and(|node| node.availability == swarm_facts::Availability::Pause)
 }
 
@@ -183,33 +183,36 @@ fn restart_obstacle(
 }
 
 /// Whether an update starts its first new task before the old one stops, and no node has room for both.
-pub(crate) fn blocks_its_own_update(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> bool {
+pub(crate) fn blocks_its_own_update(
+    fate: &Rescheduling<'_>,
+    simulated: &SimulatedState<'_>,
+) -> bool {
     let service = fate.service;
     if !service.update_config.start_first
-        || !outlook.replaces_tasks_of(&service.name)
+        || !simulated.replaces_tasks_of(&service.name)
         || fate.moved.is_empty()
     {
         return false;
     }
 
     // The old tasks still run when the first new one needs its place.
-    candidate_nodes(outlook, |task, _| task.state == TaskState::Running)
+    candidate_nodes(simulated, |task, _| task.state == TaskState::Running)
         .values()
         .all(|candidate| candidate.obstacle(service).is_some())
 }
 
 /// The nodes that accept tasks afterwards, with the tasks that stay on them.
 fn candidate_nodes<'a>(
-    outlook: &'a SimulatedState<'a>,
+    simulated: &'a SimulatedState<'a>,
     stays: impl Fn(&Task, &Service) -> bool,
 ) -> Candidates<'a> {
-    let accepting = outlook.nodes.iter().filter(|node| accepts_tasks(node));
+    let accepting = simulated.nodes.iter().filter(|node| accepts_tasks(node));
     let mut candidates: Candidates<'a> = accepting
         .map(|node| (&node.id, Candidate::new(node)))
         .collect();
 
-    for service in outlook.ctx.known_services() {
-        for slot in wanted_slots(service, outlook.ctx) {
+    for service in simulated.ctx.known_services() {
+        for slot in wanted_slots(service, simulated.ctx) {
             let Some(task) = slot.running().or_else(|| slot.current()) else {
                 continue;
             };
@@ -417,8 +420,8 @@ mod tests {
             to: "drain".into(),
         };
         let plan = [(Site::named(&"node1".into(), &ctx), drain)];
-        let outlook = SimulatedState::new(&plan, &ctx);
-        let fate = &fates(&outlook)[0];
+        let simulated = SimulatedState::new(&plan, &ctx);
+        let fate = &fates(&simulated)[0];
         let new_node = fate.moved.first().map(|node| node.name.to_string());
         new_node.ok_or_else(|| fate.stranded[0])
     }

@@ -34,16 +34,16 @@ pub(crate) enum StopReason {
 
 impl<'a> SimulatedState<'a> {
     pub fn new(plan: &'a [(Site<'a>, Impact)], ctx: &'a CheckContext<'a>) -> Self {
-        let mut outlook = Self {
+        let mut simulated = Self {
             ctx,
             plan,
             nodes: Cow::Borrowed(ctx.snapshot.nodes.items()),
             updated: BTreeMap::new(),
         };
         for (site, impact) in plan {
-            outlook.apply(site, impact);
+            simulated.apply(site, impact);
         }
-        outlook
+        simulated
     }
 
     fn apply(&mut self, site: &Site<'_>, impact: &'a Impact) {

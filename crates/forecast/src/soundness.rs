@@ -32,22 +32,22 @@ const SETTINGS: [FactGroup; 6] = [
 ];
 
 pub(crate) fn add_losses(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
-    for site in outlook
+    for site in simulated
         .sites_with(|impact| matches!(impact, Impact::RestartEngine | Impact::WriteDaemonJson(_)))
     {
         if let Some(host) = site.host {
-            add_start_errors(host, site, outlook, checks, forecast);
+            add_start_errors(host, site, simulated, checks, forecast);
         }
     }
 
-    for (name, after) in &outlook.updated {
-        if let Some(before) = outlook.present_service(name) {
-            add_service_errors(before, after, outlook, checks, forecast);
-            if let Some(loss) = super::names::ambiguous_name(before, after, outlook) {
+    for (name, after) in &simulated.updated {
+        if let Some(before) = simulated.present_service(name) {
+            add_service_errors(before, after, simulated, checks, forecast);
+            if let Some(loss) = super::names::ambiguous_name(before, after, simulated) {
                 forecast.add(loss);
             }
         }
@@ -58,23 +58,23 @@ pub(crate) fn add_losses(
 fn add_start_errors(
     host: &Host,
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
     let name = &site.name;
-    let boots = outlook.has_impact_on(site, &Impact::Boot);
+    let boots = simulated.has_impact_on(site, &Impact::Boot);
     let stops_running_engine =
-        boots || (outlook.has_impact_on(site, &Impact::RestartEngine) && !site.is_engine_down());
-    let is_membership_repaired = outlook.impacts_on(site).any(repairs_membership);
+        boots || (simulated.has_impact_on(site, &Impact::RestartEngine) && !site.is_engine_down());
+    let is_membership_repaired = simulated.impacts_on(site).any(repairs_membership);
     // If the plan stops a running engine, even an existing error becomes its loss.
     let existing_findings = if stops_running_engine {
         Vec::new()
     } else {
-        start_findings(host.clone(), outlook, checks)
+        start_findings(host.clone(), simulated, checks)
     };
 
-    for finding in start_findings(at_next_start(host, site, outlook), outlook, checks) {
+    for finding in start_findings(at_next_start(host, site, simulated), simulated, checks) {
         // A unit that is not enabled is only a warning until the host boots.
         let is_serious = finding.severity >= Severity::Error || boots;
         let is_new = existing_findings
@@ -86,7 +86,7 @@ fn add_start_errors(
 
         let (kind, lead) = if !stops_running_engine {
             (LossKind::NewError, format!("{name} would have a new error"))
-        } else if breaks_any(&finding.role, &NEEDED_TO_START) {
+        } else if breaks_any(&finding.links, &NEEDED_TO_START) {
             (
                 LossKind::EngineStaysDown,
                 format!("dockerd would not start again on {name}"),
@@ -122,13 +122,13 @@ fn repairs_membership(impact: &Impact) -> bool {
 }
 
 /// The host as its next dockerd will find it: with the plan's daemon.json, and without the state of the running engine.
-fn at_next_start(host: &Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> Host {
+fn at_next_start(host: &Host, site: &Site<'_>, simulated: &SimulatedState<'_>) -> Host {
     let mut next = host.clone();
     if let Fact::Seen(info) = &mut next.info {
         // Whether the next dockerd has live restore depends only on its settings, not on what the running one reports.
         info.value.live_restore = false;
     }
-    for impact in outlook.impacts_on(site) {
+    for impact in simulated.impacts_on(site) {
         if let Impact::WriteDaemonJson(text) = impact {
             let file = DaemonJson::with_text(host.daemon_json_path(), text.clone(), host.taken);
             next.daemon_json = next.daemon_json.map(|_| Some(file));
@@ -150,19 +150,19 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &SimulatedState<'_>) -> 
 }
 
 /// Runs the checks of everything that dockerd reads when it starts.
-fn start_findings(host: Host, outlook: &SimulatedState<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
+fn start_findings(host: Host, simulated: &SimulatedState<'_>, checks: &[&BuiltIn]) -> Vec<Finding> {
     let subject = Subject::Node(host.name.clone());
     let snapshot = Snapshot {
         hosts: vec![host],
-        ..swarm_settings(outlook)
+        ..swarm_settings(simulated)
     };
     let is_read_at_start = |role: &CausalLinks| {
         breaks_any(role, &NEEDED_TO_START) || breaks_any(role, &NEEDED_TO_REJOIN)
     };
 
-    let mut found = run_checks(checks, &snapshot, |meta| is_read_at_start(&meta.role));
+    let mut found = run_checks(checks, &snapshot, |meta| is_read_at_start(&meta.links));
     // A single finding can have another role than its check, so the role is tested again.
-    found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.role));
+    found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.links));
     found
 }
 
@@ -173,7 +173,7 @@ fn breaks_any(role: &CausalLinks, conditions: &[Condition]) -> bool {
 fn add_service_errors(
     before: &Service,
     after: &Service,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     checks: &[&BuiltIn],
     forecast: &mut Forecast,
 ) {
@@ -183,7 +183,8 @@ fn add_service_errors(
             .iter()
             .any(|node| satisfies_constraints(&service.placement.constraints, node))
     };
-    if has_node(before, outlook.ctx.snapshot.nodes.items()) && !has_node(after, &outlook.nodes) {
+    if has_node(before, simulated.ctx.snapshot.nodes.items()) && !has_node(after, &simulated.nodes)
+    {
         let summary = format!(
             "{name} could not run, because no node satisfies {}",
             join_names(&after.placement.constraints)
@@ -191,8 +192,8 @@ fn add_service_errors(
         forecast.add(Loss::new(LossKind::NewError, name, summary));
     }
 
-    for error in setting_errors(after, outlook, checks) {
-        if setting_errors(before, outlook, checks)
+    for error in setting_errors(after, simulated, checks) {
+        if setting_errors(before, simulated, checks)
             .iter()
             .all(|old| old.check != error.check)
         {
@@ -209,10 +210,10 @@ fn add_service_errors(
 /// Runs the checks that read only settings, on a swarm that has only this service.
 fn setting_errors(
     service: &Service,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     checks: &[&BuiltIn],
 ) -> Vec<Finding> {
-    let Ok(listed) = outlook.ctx.snapshot.services.get() else {
+    let Ok(listed) = simulated.ctx.snapshot.services.get() else {
         return Vec::new();
     };
     let services = Fact::Seen(Sourced {
@@ -221,7 +222,7 @@ fn setting_errors(
     });
     let snapshot = Snapshot {
         services,
-        ..swarm_settings(outlook)
+        ..swarm_settings(simulated)
     };
 
     let mut found = run_checks(checks, &snapshot, |meta| {
@@ -231,8 +232,8 @@ fn setting_errors(
     found
 }
 
-fn swarm_settings(outlook: &SimulatedState<'_>) -> Snapshot {
-    let present = outlook.ctx.snapshot;
+fn swarm_settings(simulated: &SimulatedState<'_>) -> Snapshot {
+    let present = simulated.ctx.snapshot;
     Snapshot {
         cluster: present.cluster.clone(),
         nodes: present.nodes.clone(),

@@ -30,22 +30,22 @@ const NEUTRAL_OPTIONS: [&str; 13] = [
     "userland-proxy-path",
 ];
 
-pub(crate) fn add_losses(outlook: &SimulatedState<'_>, forecast: &mut Forecast) {
+pub(crate) fn add_losses(simulated: &SimulatedState<'_>, forecast: &mut Forecast) {
     let may_unblock_start = |impact: &Impact| {
         matches!(
             impact,
             Impact::WriteDaemonJson(_) | Impact::RemoveLiveRestoreFlag
         )
     };
-    for site in outlook.sites_with(may_unblock_start) {
+    for site in simulated.sites_with(may_unblock_start) {
         let name = &site.name;
         let summary_if_unknown =
             format!("dockerd on {name} may get settings that it has not used so far");
-        let answer = unblocked_settings(site, outlook);
+        let answer = unblocked_settings(site, simulated);
         forecast.add_or_doubt(answer, LossKind::PendingSetting, name, &summary_if_unknown);
     }
 
-    for (site, impact) in outlook.plan {
+    for (site, impact) in simulated.plan {
         if let Impact::UseStateFrom(written) = impact {
             forecast.add_all(outdated_state(*written, site));
         }
@@ -75,12 +75,12 @@ fn outdated_state(written: Timestamp, site: &Site<'_>) -> Option<Loss> {
 
 fn unblocked_settings(
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
 ) -> Result<Vec<Loss>, MissingFacts> {
     let host = site.facts()?;
     let mut options = written_options(host)?;
     let mut flags = Vec::new();
-    for impact in outlook.impacts_on(site) {
+    for impact in simulated.impacts_on(site) {
         match impact {
             Impact::WriteDaemonJson(text) => {
                 options = serde_json::from_str::<Map<_, _>>(text).unwrap_or_default();
@@ -97,7 +97,7 @@ fn unblocked_settings(
         .value
         .as_ref()
         .is_some_and(|file| file.parsed.is_err());
-    let is_refused = is_malformed || outlook.has_impact_on(site, &Impact::CorrectOption);
+    let is_refused = is_malformed || simulated.has_impact_on(site, &Impact::CorrectOption);
     if !site.is_engine_down() && !is_refused {
         return Ok(Vec::new());
     }

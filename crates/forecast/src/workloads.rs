@@ -12,31 +12,31 @@ use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
 
 pub(crate) fn add_losses(
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     fates: &[Rescheduling<'_>],
     forecast: &mut Forecast,
 ) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
-        forecast.notes.extend(note_on_clean_exit(fate, outlook));
+        forecast.notes.extend(note_on_clean_exit(fate, simulated));
         // If the service is pinned for its data, its port stays in place too.
         if !forecast.suggests_pin_for(&fate.service.name)
-            && let Some(loss) = moved_host_port(fate, outlook)
+            && let Some(loss) = moved_host_port(fate, simulated)
         {
             forecast.add(loss);
         }
-        if outlook.replaces_tasks_of(&fate.service.name) {
+        if simulated.replaces_tasks_of(&fate.service.name) {
             forecast.add_all(overlapping_tasks(fate.service));
         }
-        if super::schedule::blocks_its_own_update(fate, outlook) {
+        if super::schedule::blocks_its_own_update(fate, simulated) {
             forecast.add(hanging_update(&fate.service.name));
         }
     }
 
-    super::next_task::add_obstacles(outlook, fates, forecast);
+    super::next_task::add_obstacles(simulated, fates, forecast);
 
-    for site in outlook.restarted_sites() {
-        let answer = plain_containers_lost(site, outlook, &mut forecast.notes);
+    for site in simulated.restarted_sites() {
+        let answer = plain_containers_lost(site, simulated, &mut forecast.notes);
         let name = &site.name;
         let summary_if_unknown = format!(
             "the containers on {name} could not be listed, so some may stay down or lose data"
@@ -44,24 +44,24 @@ pub(crate) fn add_losses(
         forecast.add_or_doubt(answer, LossKind::Container, name, &summary_if_unknown);
     }
 
-    for (site, impact) in outlook.plan {
-        add_direct_losses(impact, site, outlook, forecast);
+    for (site, impact) in simulated.plan {
+        add_direct_losses(impact, site, simulated, forecast);
     }
 }
 
 fn add_direct_losses(
     impact: &Impact,
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     forecast: &mut Forecast,
 ) {
-    if let Some(summary) = why_unknown(impact, outlook) {
+    if let Some(summary) = why_unknown(impact, simulated) {
         forecast.add(Loss::unknown(LossKind::Task, &site.name, summary));
     }
 
     // With a manager's list of tasks, the simulated scheduler gives a definite answer instead.
     if let Impact::LimitedRestart(service) = impact
-        && outlook.ctx.snapshot.tasks.peek().is_none()
+        && simulated.ctx.snapshot.tasks.peek().is_none()
     {
         let summary =
             format!("the restart policy of {service} may keep swarm from replacing its task");
@@ -70,7 +70,7 @@ fn add_direct_losses(
         );
     }
 
-    forecast.add_all(other_image(impact, outlook));
+    forecast.add_all(other_image(impact, simulated));
     if let Impact::StopContainer(name) = impact {
         forecast.add(Loss::new(
             LossKind::Task,
@@ -81,7 +81,7 @@ fn add_direct_losses(
 }
 
 /// A new task pulls its tag again. That is no loss if the plan gives the service another image anyway.
-fn other_image(impact: &Impact, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn other_image(impact: &Impact, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let loss = match impact {
         Impact::PullOtherImage(service) => {
             let summary = format!(
@@ -98,18 +98,20 @@ fn other_image(impact: &Impact, outlook: &SimulatedState<'_>) -> Option<Loss> {
         _ => return None,
     };
 
-    let present = outlook.present_service(&loss.object);
+    let present = simulated.present_service(&loss.object);
     let keeps_tag =
-        present.is_none_or(|present| outlook.service_after(present).image == present.image);
+        present.is_none_or(|present| simulated.service_after(present).image == present.image);
     keeps_tag.then_some(loss)
 }
 
 /// Why the effect of an impact on the tasks cannot be worked out.
-fn why_unknown(impact: &Impact, outlook: &SimulatedState<'_>) -> Option<String> {
-    let snapshot = outlook.ctx.snapshot;
+fn why_unknown(impact: &Impact, simulated: &SimulatedState<'_>) -> Option<String> {
+    let snapshot = simulated.ctx.snapshot;
     let needs_manager_lists = match impact {
         Impact::Unknown(why) => return Some(why.clone()),
-        Impact::UpdateService(update) if !outlook.updated.contains_key(update.service.as_str()) => {
+        Impact::UpdateService(update)
+            if !simulated.updated.contains_key(update.service.as_str()) =>
+        {
             return Some(format!(
                 "the specification of {} could not be read",
                 update.service
@@ -171,7 +173,7 @@ fn hanging_update(service: &str) -> Loss {
 }
 
 /// Clients reach a port in host mode at the address of one node, and swarm may choose another for the next task.
-fn moved_host_port(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<Loss> {
+fn moved_host_port(fate: &Rescheduling<'_>, simulated: &SimulatedState<'_>) -> Option<Loss> {
     let service = fate.service;
     // Only a fixed port in host mode ties clients to one node.
     let port = service
@@ -184,7 +186,7 @@ fn moved_host_port(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Opt
     };
 
     let is_free_to_stay =
-        match outlook.stop_reason(task, outlook.present_service(&service.name)?)? {
+        match simulated.stop_reason(task, simulated.present_service(&service.name)?)? {
             StopReason::EngineRestart => true,
             // An update that starts first needs another node, so its owner expects the move.
             StopReason::Update => !service.update_config.start_first,
@@ -196,8 +198,8 @@ fn moved_host_port(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Opt
         return None;
     }
 
-    let node = outlook.node_of(task)?;
-    let eligible = outlook.eligible_nodes(service);
+    let node = simulated.node_of(task)?;
+    let eligible = simulated.eligible_nodes(service);
     let can_stay = eligible.iter().any(|other| other.id == node.id);
     // Only a choice between this node and another is a risk that a constraint can remove.
     if eligible.len() < 2 || !can_stay {
@@ -211,16 +213,16 @@ fn moved_host_port(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Opt
     );
     let summary = format!("{reason}, and a new task may start on a node with another address");
     let loss = Loss::new(LossKind::Address, name, summary);
-    Some(with_pin(loss, node, reason, outlook))
+    Some(with_pin(loss, node, reason, simulated))
 }
 
 /// A server exits with 0 when dockerd stops it, and `on-failure` then leaves it down. That happens only in some restarts.
-fn note_on_clean_exit(fate: &Rescheduling<'_>, outlook: &SimulatedState<'_>) -> Option<String> {
-    let service = outlook.present_service(&fate.service.name)?;
+fn note_on_clean_exit(fate: &Rescheduling<'_>, simulated: &SimulatedState<'_>) -> Option<String> {
+    let service = simulated.present_service(&fate.service.name)?;
     let mut reasons = fate
         .stopped
         .iter()
-        .map(|task| outlook.stop_reason(task, service));
+        .map(|task| simulated.stop_reason(task, service));
     let may_stay_down = service.restart == RestartCondition::OnFailure
         && !service.job
         && reasons.any(|reason| reason == Some(StopReason::EngineRestart));
@@ -261,7 +263,7 @@ fn add_lost_tasks(fate: &Rescheduling<'_>, forecast: &mut Forecast) {
 
 fn plain_containers_lost(
     site: &Site<'_>,
-    outlook: &SimulatedState<'_>,
+    simulated: &SimulatedState<'_>,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Loss>, MissingFacts> {
     let mut losses = Vec::new();
@@ -288,7 +290,7 @@ fn plain_containers_lost(
         } else if container.starts_with_engine {
             // dockerd starts the container again, so nothing is lost.
             continue;
-        } else if outlook.has_impact_on(site, &Impact::StartContainers) {
+        } else if simulated.has_impact_on(site, &Impact::StartContainers) {
             // The plan starts the container again, which needs only a note.
             started_again.push(name);
             continue;

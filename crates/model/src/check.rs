@@ -50,7 +50,7 @@ pub struct Meta {
     /// The facts that the check reads.
     pub needs: Cow<'static, [FactGroup]>,
     /// What its findings say about conditions.
-    pub role: CausalLinks,
+    pub links: CausalLinks,
     /// For a user's rule: the checks whose finding on the same subject makes this one a consequence.
     pub caused_by: Cow<'static, [Str]>,
     /// Whether the check runs after all others, with their findings.
@@ -191,7 +191,7 @@ macro_rules! check {
                 severity: $crate::Severity::$severity,
                 explain: std::borrow::Cow::Borrowed(concat!($($doc, "\n"),+)),
                 needs: std::borrow::Cow::Borrowed(&[$(swarm_facts::FactGroup::$need),+]),
-                role: $crate::CausalLinks {
+                links: $crate::CausalLinks {
                     shows: &[$($($crate::Condition::$shown),+)?],
                     explains: &[$($($crate::Condition::$explained),+)?],
                     may_rest_on: &[$($($crate::Condition::$rest),+)?],

@@ -94,7 +94,7 @@ pub struct Finding {
 
     // What links the finding to its cause and its consequences.
     /// The conditions that the finding shows to be broken, or explains.
-    pub role: CausalLinks,
+    pub links: CausalLinks,
     /// Further conditions that its evidence points to.
     pub rests_on: Vec<Condition>,
     /// A service that the subject depends on. An error of that service becomes the cause.
@@ -155,7 +155,7 @@ impl Finding {
     pub fn is_same_problem(&self, other: &Self) -> bool {
         self.check == other.check
             && self.subject == other.subject
-            && self.role == other.role
+            && self.links == other.links
             && self.object == other.object
             && self.known_error == other.known_error
             && self.rests_on == other.rests_on
@@ -224,7 +224,7 @@ impl Finding {
     /// Adds a condition that the evidence points to. The check must list it under `may rest on`.
     pub fn may_be_caused_by(&mut self, condition: Condition) -> &mut Self {
         debug_assert!(
-            self.role.may_rest_on.contains(&condition),
+            self.links.may_rest_on.contains(&condition),
             "{}: {condition:?}",
             self.check
         );
@@ -248,7 +248,7 @@ impl Finding {
     pub fn rests_on_those_of(&mut self, rows: impl Iterator<Item = &'static Row>) -> &mut Self {
         for row in rows {
             if let Some(condition) = row.condition.as_deref().and_then(Condition::named)
-                && self.role.may_rest_on.contains(&condition)
+                && self.links.may_rest_on.contains(&condition)
             {
                 self.rests_on.push(condition);
             }

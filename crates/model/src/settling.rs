@@ -167,7 +167,7 @@ impl Settling {
     /// The reason to wait instead of reporting this root cause, if a recent restart can explain it.
     pub fn postpones(&self, cause: &Finding, ctx: &CheckContext<'_>) -> Option<Gap> {
         // A finding `shows` the conditions that it has seen to be broken, and `explains` those for whose failure it is itself the reason.
-        let shows = cause.role.shows;
+        let shows = cause.links.shows;
         if shows == [Condition::Quorum]
             && let Some(election) = &self.election
         {
@@ -184,7 +184,7 @@ impl Settling {
             .setting_up
             .iter()
             .find(|returned| cause.subject == Subject::Node(returned.node.clone()));
-        let broken: Vec<_> = cause.role.broken().collect();
+        let broken: Vec<_> = cause.links.broken().collect();
         if let Some(returned) = unfinished_start
             && consists_of(&broken, SET_UP_BY_ENGINE)
         {
@@ -198,7 +198,7 @@ impl Settling {
         }
 
         // The restart is not the whole explanation if the finding names a reason of its own, or if a peer is still down.
-        let is_symptom = cause.role.explains.is_empty() && consists_of(shows, RECOVERS_BY_ITSELF);
+        let is_symptom = cause.links.explains.is_empty() && consists_of(shows, RECOVERS_BY_ITSELF);
         let all_answer = ctx.snapshot.hosts.iter().all(all_peers_answer);
         (is_symptom && all_answer).then(|| returned.gap())
     }

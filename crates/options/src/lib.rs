@@ -46,7 +46,7 @@ pub use notify::Notify;
 pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
 pub use preflight::{Join, Preflight, Stack};
 pub use relay::Relay;
-pub use run::{Chosen, Run};
+pub use run::{Run, RunCommand};
 pub use serve::Serve;
 pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Sites, Source};

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Arguments of `run`.
 #[derive(Clone, Debug, Args)]
 #[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "fix"])))]
-pub struct Chosen {
+pub struct RunCommand {
     /// Only these topics, checks or files; `!` excludes a check
     ///
     /// The topics are ports, firewall, 2377, 7946, 4789, live-restore, advertise, ingress, vip, hosts, nifi and quorum. `swarm-doctor list` prints the ids and categories. A file is a daemon.json, a log, a nifi.properties, a hosts file or a stack.

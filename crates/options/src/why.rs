@@ -1,6 +1,6 @@
 //! Arguments of `why`.
 
-use super::{Format, Scope, TableOutput, When};
+use super::{Format, Scope, When};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -54,9 +54,6 @@ pub struct WhyArgs {
     /// Where rules are.
     #[command(flatten)]
     pub rules: super::RuleFolders,
-    /// How the answer is written. The command line has [`WhyOutput`] in its place.
-    #[arg(skip)]
-    pub output: TableOutput,
 }
 
 /// All arguments of `why`.

@@ -95,9 +95,9 @@ fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     }
 
     writeln!(out, "## Ignored\n")?;
-    for Ignored { finding, excuse } in &diagnosis.ignored {
+    for Ignored { finding, why } in &diagnosis.ignored {
         let subject = escape(&finding.subject.to_string());
-        let reason = escape(&excuse.reason);
+        let reason = escape(&why.reason);
         writeln!(out, "- {} {subject}: {reason}", inline_code(&finding.check))?;
     }
     writeln!(out)

@@ -39,7 +39,7 @@ impl Broken {
                 )),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),
-                role: swarm_model::CausalLinks::NONE,
+                links: swarm_model::CausalLinks::NONE,
                 remaining: false,
             },
             gap: Gap {

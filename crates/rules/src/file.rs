@@ -252,7 +252,7 @@ impl Validator<'_> {
                 explain: Cow::Owned(written.explain),
                 needs: Cow::Borrowed(&[]),
                 caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
-                role: swarm_model::CausalLinks::NONE,
+                links: swarm_model::CausalLinks::NONE,
                 remaining: false,
             },
             subjects,
@@ -355,7 +355,7 @@ impl Validator<'_> {
             explain: Cow::Owned(written.explain),
             needs,
             caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
-            role: swarm_model::CausalLinks::NONE,
+            links: swarm_model::CausalLinks::NONE,
             remaining: false,
         };
         Some(ProgramCheck {

@@ -39,7 +39,7 @@ impl Scripted {
         Self(
             Meta {
                 caused_by: causes.into(),
-                role: swarm_model::CausalLinks::NONE,
+                links: swarm_model::CausalLinks::NONE,
                 ..meta.clone()
             },
             found,
@@ -131,7 +131,7 @@ fn what_is_ignored_is_shown_and_does_not_count() {
     );
     assert_eq!(diagnosis.findings.len(), 1);
     assert!(diagnosis.findings[0].consequences.is_empty());
-    assert_eq!(diagnosis.ignored[0].excuse.reason, "it moves");
+    assert_eq!(diagnosis.ignored[0].why.reason, "it moves");
     assert_eq!(diagnosis.verdicts[1].status, Status::Ignored);
     let other = judged(
         &ignoring(&["swarm/node-down@n3=it moves"]),
@@ -225,7 +225,7 @@ fn only_what_is_not_in_the_baseline_counts() {
     assert_eq!(same.ignored.len(), 2);
     assert!(
         same.ignored[0]
-            .excuse
+            .why
             .reason
             .starts_with("known since 2026-03-01T")
     );

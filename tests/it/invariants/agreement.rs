@@ -68,7 +68,7 @@ impl Asked {
             Self::Name(_, subject) => finding.subject == *subject,
             Self::Port(port) => {
                 finding.flows.contains(&Flow::tcp(*port))
-                    && finding.role.layer() >= Some(Layer::Data)
+                    && finding.links.layer() >= Some(Layer::Data)
             }
             Self::Connection(client, target) => finding
                 .connections
@@ -101,20 +101,20 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
         questions.insert(Asked::Name(service.name.clone(), service.into()));
         questions.extend(service.ports.iter().map(|port| Asked::Port(port.published)));
     }
-    for client_service in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
+    for workload in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
         questions.extend(
-            client_service
+            workload
                 .published()
                 .into_iter()
                 .map(|(port, _)| Asked::Port(port)),
         );
         questions.extend(
-            client_service
+            workload
                 .dependencies
                 .iter()
-                .map(|to| Asked::Connection(client_service.name.into(), to.to_string())),
+                .map(|to| Asked::Connection(workload.name.into(), to.to_string())),
         );
-        let hosts = client_service
+        let hosts = workload
             .routing()
             .into_iter()
             .flat_map(|table| &table.routes)
@@ -137,19 +137,15 @@ fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
 /// Lets a request to a published port end in a way that the seed picks. Returns its URL.
 fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<Asked> {
     let mut entrances = Vec::new();
-    for client_service in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
+    for workload in running_workloads(&CheckContext::new(snapshot), |_, _| ()) {
         let backend =
             |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
-        let backends = Vec::from_iter(
-            random
-                .choice(&client_service.dependencies)
-                .and_then(backend),
-        );
+        let backends = Vec::from_iter(random.choice(&workload.dependencies).and_then(backend));
         entrances.extend(
-            client_service
+            workload
                 .published()
                 .into_iter()
-                .map(|(port, _)| (client_service.name, port, backends.clone())),
+                .map(|(port, _)| (workload.name, port, backends.clone())),
         );
     }
     let (service, port, backends) = random.choice(entrances)?;

@@ -119,7 +119,7 @@ fn no_condition_needs_itself_and_each_has_a_check() {
             at += 1;
         }
         assert!(
-            built_in().any(|check| check.meta.role.broken().any(|it| it == *condition)),
+            built_in().any(|check| check.meta.links.broken().any(|it| it == *condition)),
             "{condition:?}"
         );
     }
@@ -128,7 +128,7 @@ fn no_condition_needs_itself_and_each_has_a_check() {
 #[test]
 fn few_edges_are_written_by_hand() {
     let marked: usize = built_in()
-        .map(|check| check.meta.role.may_rest_on.len())
+        .map(|check| check.meta.links.may_rest_on.len())
         .sum();
     assert!(EDGES.len() + marked <= 40, "{} and {marked}", EDGES.len());
     for (id, _, reason) in EDGES {

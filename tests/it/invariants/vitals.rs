@@ -69,14 +69,14 @@ fn a_broken_vital_fails_a_run_without_any_other_check() {
             .iter()
             .filter(|vital| vital.health == Health::Broken)
             .collect();
-        kinds.extend(broken.iter().map(|vital| vital.part.kind()));
+        kinds.extend(broken.iter().map(|vital| vital.component.kind()));
         // Checks that are asked for by name have their possible causes run behind them.
         let fails = |run: &Diagnosis| run.exit_code(FailOn::Error, true) == ExitCode::Errors;
         let Some(first) = broken.first() else {
             continue;
         };
         if !fails(&alone) || !fails(&run(&policies[1])) {
-            passed.push(format!("{name}: {}", first.part.failure()));
+            passed.push(format!("{name}: {}", first.component.failure()));
         }
     }
     assert!(
@@ -90,7 +90,7 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
     let (mut wrong, mut asked) = (Vec::new(), 0);
     for (name, seen) in sample() {
         for vital in seen.diagnosis.vitals.iter() {
-            let (first, target) = match &vital.part {
+            let (first, target) = match &vital.component {
                 Component::Service(service) => (service.clone(), None),
                 Component::Port { port, .. } if *port == swarm_model::Flow::tcp(port.port) => {
                     (format!(":{}", port.port), None)
@@ -106,16 +106,16 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
             asked += 1;
             let own = answer.hops.iter().flat_map(|hop| &hop.observations);
             let mut replicas = own.filter(|seen| {
-                seen.condition == Condition::Replicas && seen.subject == vital.part.subject()
+                seen.condition == Condition::Replicas && seen.subject == vital.component.subject()
             });
-            let is_service = matches!(vital.part, Component::Service(_));
+            let is_service = matches!(vital.component, Component::Service(_));
             if is_service
                 && replicas.any(|seen| seen.state != vital.state() && seen.state != State::Broken)
                 || vital.state() == State::Broken && answer.state() != State::Broken
             {
                 wrong.push(format!(
                     "{name}: {} is {:?}, and why says {:?}",
-                    vital.part,
+                    vital.component,
                     vital.health,
                     answer.state()
                 ));
@@ -136,7 +136,7 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
                     Condition::Working,
                 ];
                 finding.severity == swarm_model::Severity::Error
-                    && finding.subject == vital.part.subject()
+                    && finding.subject == vital.component.subject()
                     && finding.leads_to.is_empty()
                     && finding.breaks_any(&stops_answers)
             };
@@ -152,7 +152,7 @@ fn why_and_the_gates_give_a_vital_the_state_that_run_gives_it() {
             if passes && (is_awaited || vital.state() == State::Broken) {
                 wrong.push(format!(
                     "{name}: {} is {:?}, and why --wait passes",
-                    vital.part, vital.health
+                    vital.component, vital.health
                 ));
             }
         }
@@ -274,7 +274,7 @@ fn add_stale_task(bundle: &mut Bundle, random: &mut Rng) {
 fn denies(finding: &Finding, vital: &Vital) -> bool {
     use Condition::{Backends, Entrance, Mesh, MeshRules};
     let is_about = |subject: &Subject| finding.affected_subjects().any(|place| place == subject);
-    match &vital.part {
+    match &vital.component {
         Component::Port { port, .. } if vital.is_in_mesh => {
             let mut entrances = vital
                 .hops()
@@ -474,7 +474,7 @@ fn a_nifi_whose_certificate_lacks_its_name_is_broken_at_once() {
     );
     let is_nifi = |vital: &&Vital| {
         matches!(
-            vital.part,
+            vital.component,
             Component::Member {
                 program: "NiFi",
                 ..

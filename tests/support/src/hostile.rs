@@ -114,7 +114,7 @@ pub fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![FactGroup::EngineLog].into(),
             caused_by: caused_by.into(),
-            role: swarm_model::CausalLinks::NONE,
+            links: swarm_model::CausalLinks::NONE,
             remaining: false,
         })
     };

@@ -286,7 +286,7 @@ fn show(trial: &Result<Trial>) {
 fn layers_of(check: &str) -> Vec<Layer> {
     let role = swarm_checks::built_in()
         .find(|it| it.meta.id == check)
-        .map(|it| it.meta.role)
+        .map(|it| it.meta.links)
         .unwrap_or_default();
     let layers = |condition: Condition| match (condition, condition.layer()) {
         (Condition::ForwardRules, _) => vec![Layer::Engine, Layer::Underlay],

@@ -57,7 +57,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         page.push_str(&check_page::example(&meta.id)?);
         page.push_str(&format!("\nReads: {}.\n", needs.join(", ")));
         let broken: Vec<&str> = meta
-            .role
+            .links
             .broken()
             .map(swarm_model::Condition::text)
             .collect();

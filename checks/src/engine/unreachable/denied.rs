@@ -18,7 +18,7 @@ pub(super) fn report_denied(
     let finding = out.report(host, summary, Evidence::gap(ping_failure));
     finding.severity(Severity::Warning);
     // The engine itself may work, so this finding must not explain the errors in its log.
-    finding.role = swarm_model::conditions::CausalLinks::NONE;
+    finding.links = swarm_model::conditions::CausalLinks::NONE;
 
     if let Some(engine) = engine
         && let Some(socket) = &engine.socket

@@ -48,9 +48,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
 
         // The empty callback ignores the clients that could not be examined.
-        let client_services =
-            cached_clients.get_or_insert_with(|| running_workloads(ctx, |_, _| {}));
-        let packets = expected_packets(container, netns, client_services, ctx);
+        let workloads = cached_clients.get_or_insert_with(|| running_workloads(ctx, |_, _| {}));
+        let packets = expected_packets(container, netns, workloads, ctx);
         let Some((traffic, location)) = find_first_blocked(packets, firewall) else {
             continue;
         };
@@ -103,7 +102,7 @@ struct Connection {
 fn expected_packets(
     container: &Container,
     netns: &Netns,
-    client_services: &[RunningWorkload<'_>],
+    workloads: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
     let mut connections = Vec::new();
@@ -115,7 +114,7 @@ fn expected_packets(
             port: port.target,
         });
     }
-    for client in client_services {
+    for client in workloads {
         for dependency in client.dependencies.iter() {
             connections.extend(connection_for(dependency, client, container, ctx));
         }
@@ -184,15 +183,15 @@ fn is_needed(packet: &Packet, port: u16, netns: &Netns) -> bool {
 
 /// The address on `network` of the client's container, or else of one of its tasks.
 fn client_address<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     network: &'a str,
     ctx: &CheckContext<'a>,
 ) -> Option<IpAddr> {
-    let attachments = client_service
+    let attachments = workload
         .container
         .iter()
         .flat_map(|(client, _)| &client.attachments);
-    let instances = client_service
+    let instances = workload
         .service
         .into_iter()
         .flat_map(|service| Server::of(service, &[network], ctx).instances);

@@ -15,19 +15,14 @@ const MIN_BAD_STREAK: u32 = 2;
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The other services that a workload connects to, each once.
-pub fn servers_of<'a>(
-    client_service: &RunningWorkload<'a>,
-    ctx: &CheckContext<'a>,
-) -> Vec<Server<'a>> {
+pub fn servers_of<'a>(workload: &RunningWorkload<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
-    for server in client_service
+    for server in workload
         .dependencies
         .iter()
-        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx))
+        .filter_map(|dependency| Server::behind(&dependency.host, workload, ctx))
     {
-        if server.name != client_service.name
-            && servers.iter().all(|known| known.name != server.name)
-        {
+        if server.name != workload.name && servers.iter().all(|known| known.name != server.name) {
             servers.push(server);
         }
     }
@@ -38,16 +33,16 @@ pub fn servers_of<'a>(
 pub fn follow_failure<'a, 'c>(
     first: &'c RunningWorkload<'a>,
     symptom: Symptom,
-    client_services: &'c [RunningWorkload<'a>],
+    workloads: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,
 ) -> Vec<&'c RunningWorkload<'a>> {
     let mut chain = vec![first];
     let mut last = first;
     while chain.len() < MAX_CHAIN_LENGTH {
         let candidates = servers_of(last, ctx).into_iter().filter_map(|server| {
-            client_services
+            workloads
                 .iter()
-                .find(|client_service| client_service.name == server.name)
+                .find(|workload| workload.name == server.name)
         });
         let next = candidates
             .filter(|server| chain.iter().all(|visited| visited.name != server.name))

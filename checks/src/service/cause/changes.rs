@@ -143,13 +143,13 @@ impl Cause {
 
 /// Of a service and its servers, the one with the latest update.
 fn last_updated_service<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let on_path = servers_of(client_service, ctx)
+    let on_path = servers_of(workload, ctx)
         .into_iter()
         .filter_map(|server| server.service)
-        .chain(client_service.service);
+        .chain(workload.service);
     // A deployment also touches the services that it does not change.
     let changed = on_path.filter(|service| {
         service.was_just_updated(ctx.snapshot.taken) && main_edits(service, ctx).is_some()
@@ -196,14 +196,14 @@ pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option
 
 /// Describes a recent edit of a mounted file, if it came after the last deployment.
 pub(super) fn edited_file(
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
-    let (client, node) = client_service.log_source?;
+    let (client, node) = workload.log_source?;
     let EditedFile { source, at } = client.edited_file.as_ref()?;
 
     let is_latest_change = ctx.age_of(Some(*at)) <= MAX_AGE
-        && client_service
+        && workload
             .service
             .is_none_or(|service| service.updated < Some(*at));
     is_latest_change.then(|| format!("{source} on {node} was edited at {}", format_minute(*at)))
@@ -211,14 +211,14 @@ pub(super) fn edited_file(
 
 /// Describes a recent boot of the workload's node, if it came after the last deployment.
 pub(super) fn recent_boot(
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
-    let (_, node) = client_service.log_source?;
+    let (_, node) = workload.log_source?;
     let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
     let booted = host.engine.peek()?.booted?;
 
     let is_latest_change =
-        ctx.age_of(Some(booted)) <= MAX_AGE && client_service.service?.updated < Some(booted);
+        ctx.age_of(Some(booted)) <= MAX_AGE && workload.service?.updated < Some(booted);
     is_latest_change.then(|| format!("{node} booted at {}", format_minute(booted)))
 }

@@ -50,11 +50,11 @@ fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<RunningWorklo
 }
 
 fn recent_events(
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     said: &[Clause],
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
-    let name = client_service.name;
+    let name = workload.name;
     let is_change_named = said
         .iter()
         .any(|clause| matches!(clause, Clause::Change { of, .. } if of == name));
@@ -71,16 +71,16 @@ fn recent_events(
         events.push(format!("{name} has hit a limit: {}", describe_gauge(gauge)));
     }
 
-    if let Some(edits) = client_service
+    if let Some(edits) = workload
         .service
         .and_then(|service| changes::recent_update(service, ctx))
         && !is_change_named
     {
         events.push(format!("the last update of {name} {edits}"));
     }
-    events.extend(changes::edited_file(client_service, ctx).filter(|_| !is_change_named));
+    events.extend(changes::edited_file(workload, ctx).filter(|_| !is_change_named));
 
-    let Some((container, _node)) = client_service.log_source else {
+    let Some((container, _node)) = workload.log_source else {
         return events;
     };
     // Current errors come first, then those that were not repeated, newest first.
@@ -94,7 +94,7 @@ fn recent_events(
         events.push(format!(
             "{name} has logged: {}{}",
             container.whole_message(error),
-            explain_line(error, client_service, ctx).unwrap_or_default()
+            explain_line(error, workload, ctx).unwrap_or_default()
         ));
     }
     events
@@ -103,16 +103,13 @@ fn recent_events(
 /// The catalogue's explanation of a line, as sentences to append to it.
 fn explain_line(
     line: &String,
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
     // An ambiguous line has several possible causes, so it gets no explanation.
-    let known = known_cause(std::slice::from_ref(line), client_service, ctx)
+    let known = known_cause(std::slice::from_ref(line), workload, ctx)
         .filter(|known| !known.error.row.ambiguous)?;
-    let advice = remedy_for(&known, client_service, ctx)
-        .steps
-        .first()?
-        .text();
+    let advice = remedy_for(&known, workload, ctx).steps.first()?.text();
     Some(format!(
         ". This means that {}. To fix it, {advice}",
         known.error.cause()

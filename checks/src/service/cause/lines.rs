@@ -8,30 +8,24 @@ use swarm_model::{CheckContext, Remedy};
 /// What to do about a known error of a service or a plain container that keeps running.
 pub(in crate::service) fn remedy_for(
     cause: &Explained<'_>,
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let title = format!("Fix the error that {} logs", client_service.name);
-    if client_service.is_plain() {
-        return cause.container_remedy(title, client_service.name, client_service.node());
+    let title = format!("Fix the error that {} logs", workload.name);
+    if workload.is_plain() {
+        return cause.container_remedy(title, workload.name, workload.node());
     }
-    cause.remedy(
-        title,
-        client_service.name,
-        client_service.service,
-        client_service.node(),
-        ctx,
-    )
+    cause.remedy(title, workload.name, workload.service, workload.node(), ctx)
 }
 
 /// The known error in the lines of a running program, unless its specification rules that out.
 pub(in crate::service) fn known_cause<'l>(
     lines: &'l [String],
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Explained<'l>> {
     explain_last_lines(lines, Writer::Running, ctx.errors).filter(|cause| {
-        !client_service
+        !workload
             .service
             .is_some_and(|service| cause.is_contradicted_by(service))
     })

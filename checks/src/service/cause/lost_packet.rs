@@ -51,7 +51,7 @@ pub(in crate::service) fn find_reason(
     trace: &Trace<'_, '_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Reason> {
-    let (client, target) = (trace.client_service.name, trace.dependency);
+    let (client, target) = (trace.workload.name, trace.dependency);
     match trace.fault.as_ref()? {
         // A server that listens on no port may be held up by one of its limits.
         PathFailure::Refused(_, Some(ListenerMismatch::Silent)) => Some(Reason::AtServer {
@@ -76,7 +76,7 @@ pub(in crate::service) fn find_reason(
 /// A route of the client's node may lead away from a host outside the swarm.
 fn find_detour(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Reason> {
     let mut hosts = ctx.snapshot.hosts.iter();
-    let host = hosts.find(|host| trace.client_service.node().is(&host.name))?;
+    let host = hosts.find(|host| trace.workload.node().is(&host.name))?;
     let detour = trace
         .connects()
         .find_map(|probe| Detour::to(probe.addr, host))?;
@@ -101,7 +101,7 @@ fn find_place_of_loss(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<R
 /// Whether the lost probe went to an address of this connection, and did not start in a task of another service.
 fn is_on_connection(loss: &Loss, trace: &Trace<'_, '_>) -> bool {
     if let Namespace::Task { service, .. } = &loss.origin
-        && service != trace.client_service.name
+        && service != trace.workload.name
     {
         return false;
     }
@@ -117,10 +117,7 @@ fn find_cause_at_server(
     ctx: &CheckContext<'_>,
 ) -> Option<Cause> {
     let server = trace.server.as_ref()?.name;
-    let client = trace
-        .client_service
-        .service
-        .map(|client| client.name.as_str());
+    let client = trace.workload.service.map(|client| client.name.as_str());
     if let Some(lead) = find_overload(server, client, ctx) {
         return Some(lead);
     }

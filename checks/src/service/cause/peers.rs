@@ -163,25 +163,25 @@ fn describe_differences(
 
 /// Compares the variables for a server with those of another of its clients, which logs no error.
 pub(super) fn client_differences<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
-    client_service
+    workload
         .dependencies
         .iter()
-        .find_map(|dependency| compare_with_working_client(dependency, client_service, ctx))
+        .find_map(|dependency| compare_with_working_client(dependency, workload, ctx))
 }
 
 fn compare_with_working_client<'a>(
     dependency: &Dependency,
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
-    let service = client_service.service?;
+    let service = workload.service?;
     let Origin::Variable { variable, .. } = &dependency.origin else {
         return None;
     };
-    let server = Server::behind(&dependency.host, client_service, ctx)?.name;
+    let server = Server::behind(&dependency.host, workload, ctx)?.name;
     let peer = ctx
         .known_services()
         .iter()

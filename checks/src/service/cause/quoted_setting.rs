@@ -77,12 +77,9 @@ pub(in crate::service) fn port_setting(server: &Service, ports: &[u16]) -> Optio
 }
 
 /// Searches the service's own values and mounts. Only if neither fits, tries the configuration of its server.
-pub(super) fn find_quoted_setting(
-    error: &str,
-    client_service: &RunningWorkload<'_>,
-) -> Option<Suspect> {
-    let service = client_service.service?;
-    let with_value = find_setting_with_value(error, service, client_service);
+pub(super) fn find_quoted_setting(error: &str, workload: &RunningWorkload<'_>) -> Option<Suspect> {
+    let service = workload.service?;
+    let with_value = find_setting_with_value(error, service, workload);
     // `quoted_words` lists the last word first, and an error usually ends with its cause.
     let in_mount = quoted_words(error)
         .first()
@@ -94,7 +91,7 @@ pub(super) fn find_quoted_setting(
             ..with_value
         }),
         (Some(suspect), None) | (None, Some(suspect)) => Some(suspect),
-        (None, None) => find_in_server(client_service),
+        (None, None) => find_in_server(workload),
     }
 }
 
@@ -102,13 +99,13 @@ pub(super) fn find_quoted_setting(
 fn find_setting_with_value(
     error: &str,
     service: &Service,
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
 ) -> Option<Suspect> {
     let mut words = quoted_words(error);
     words.extend(value_like_words(error));
     // An error also names the server that answered and the file that was read, and those values are not at fault.
     words.retain(|word| {
-        client_service
+        workload
             .dependencies
             .iter()
             .all(|dependency| dependency.host != *word && dependency.to_string() != *word)
@@ -121,7 +118,7 @@ fn find_setting_with_value(
     {
         return Some(suspect);
     }
-    if let Some((client, _)) = client_service.log_source
+    if let Some((client, _)) = workload.log_source
         && let Some(line) = &client.quoted_setting
     {
         return Some(Suspect::new(
@@ -133,8 +130,8 @@ fn find_setting_with_value(
     words.iter().find_map(|word| find_in_command(word, service))
 }
 
-fn find_in_server(client_service: &RunningWorkload<'_>) -> Option<Suspect> {
-    let (client, _) = client_service.log_source?;
+fn find_in_server(workload: &RunningWorkload<'_>) -> Option<Suspect> {
+    let (client, _) = workload.log_source?;
     let ServerSetting { service: owner, at } = client.server_setting.clone()?;
     let text = format!(
         "{owner} sets {} in line {} of {}",

@@ -54,7 +54,7 @@ impl<'a> Relayed<'a> {
     /// or else the server that the error names.
     pub(in crate::service) fn find(
         error: &str,
-        client_service: &RunningWorkload<'a>,
+        workload: &RunningWorkload<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
         let known = ctx
@@ -64,7 +64,7 @@ impl<'a> Relayed<'a> {
         let kind = known.and_then(|known| known.row.kind);
         let lacks_data = kind == Some(ErrorClass::MissingData);
 
-        if let Some((server, container, echo)) = find_database_logging(error, client_service, ctx) {
+        if let Some((server, container, echo)) = find_database_logging(error, workload, ctx) {
             return Some(Self {
                 server,
                 echo: Some(echo),
@@ -74,11 +74,11 @@ impl<'a> Relayed<'a> {
         }
 
         let database = if lacks_data || kind == Some(ErrorClass::DatabaseRefusal) {
-            only_database(client_service, ctx)
+            only_database(workload, ctx)
         } else {
             None
         };
-        let server = database.or_else(|| server_named_in(error, client_service, ctx))?;
+        let server = database.or_else(|| server_named_in(error, workload, ctx))?;
         Some(Self {
             server,
             echo: None,
@@ -93,8 +93,8 @@ impl<'a> Relayed<'a> {
     }
 
     /// Whether the server was changed after the client, or the client has no known change.
-    pub(in crate::service) fn is_newer_than(&self, client_service: &RunningWorkload<'_>) -> bool {
-        client_service
+    pub(in crate::service) fn is_newer_than(&self, workload: &RunningWorkload<'_>) -> bool {
+        workload
             .service
             .is_none_or(|client| client.changed.is_empty() || client.updated < self.server.updated)
     }
@@ -181,7 +181,7 @@ impl<'a> Relayed<'a> {
 /// The server that an error names by its host or its program.
 fn server_named_in<'a>(
     error: &str,
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
     let has_word = |name: &str| {
@@ -189,7 +189,7 @@ fn server_named_in<'a>(
             .split(|char: char| !char.is_alphanumeric() && char != '_')
             .any(|word| word.eq_ignore_ascii_case(name))
     };
-    servers_of(client_service, ctx)
+    servers_of(workload, ctx)
         .into_iter()
         .filter_map(|server| server.service)
         .find(|server| has_word(base_name(&server.image)) || server.names().any(has_word))
@@ -198,12 +198,12 @@ fn server_named_in<'a>(
 /// Finds a database on one of the client's networks that logs the same error. Returns it with its container and the line.
 fn find_database_logging<'a>(
     error: &str,
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a Service, &'a Client, &'a str)> {
-    let networks = client_service.networks();
+    let networks = workload.networks();
     for server in ctx.snapshot.services.items() {
-        let shares_network = server.name != client_service.name
+        let shares_network = server.name != workload.name
             && server
                 .networks
                 .iter()
@@ -238,16 +238,16 @@ fn split_words(line: &str) -> Vec<&str> {
 }
 
 fn only_database<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let on_database_ports = client_service.dependencies.iter().filter(|dependency| {
+    let on_database_ports = workload.dependencies.iter().filter(|dependency| {
         dependency
             .port
             .is_some_and(|port| DATABASE_PORTS.contains(&port))
     });
     let mut databases = on_database_ports
-        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx)?.service);
+        .filter_map(|dependency| Server::behind(&dependency.host, workload, ctx)?.service);
     let first = databases.next()?;
     databases.all(|other| other.id == first.id).then_some(first)
 }

@@ -62,9 +62,9 @@ fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
 
     let working = vitals
         .iter()
-        .filter(|vital| vital.health == Health::Holds && involves_service(&vital.part));
+        .filter(|vital| vital.health == Health::Holds && involves_service(&vital.component));
     working
-        .map(|vital| vital.part.success())
+        .map(|vital| vital.component.success())
         .take(MAX_WORKING_PARTS)
         .collect()
 }

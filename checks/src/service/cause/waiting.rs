@@ -11,15 +11,15 @@ use swarm_model::tasks::usage::usage_of;
 
 /// The server to which a slow service has the most connections open.
 fn busiest_server<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'a Connections)> {
-    let open = usage_of(client_service.name, ctx)
+    let open = usage_of(workload.name, ctx)
         .flat_map(|(_, usage)| &usage.connections)
         .filter(|open| !open.is_inbound);
     let connections = open.max_by_key(|open| open.count)?;
     Some((
-        Server::behind(&connections.peer.to_string(), client_service, ctx)?.name,
+        Server::behind(&connections.peer.to_string(), workload, ctx)?.name,
         connections,
     ))
 }
@@ -40,12 +40,9 @@ pub(super) fn explain<'a>(failure: &Failure<'a>, ctx: &CheckContext<'a>) -> Opti
 }
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
-fn describe_timeouts<'a>(
-    client_service: &RunningWorkload<'a>,
-    ctx: &CheckContext<'a>,
-) -> Option<String> {
-    let (server, open) = busiest_server(client_service, ctx)?;
-    let failure = client_service
+fn describe_timeouts<'a>(workload: &RunningWorkload<'a>, ctx: &CheckContext<'a>) -> Option<String> {
+    let (server, open) = busiest_server(workload, ctx)?;
+    let failure = workload
         .dependencies
         .iter()
         .filter(|dependency| dependency.port == Some(open.port))
@@ -63,10 +60,10 @@ fn describe_timeouts<'a>(
 
 /// Also counts the server's sessions that wait for a lock.
 fn describe_open_connections<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
-    let (server, connections) = busiest_server(client_service, ctx)?;
+    let (server, connections) = busiest_server(workload, ctx)?;
     let sessions = usage_of(server, ctx).flat_map(|(_, usage)| &usage.processes);
     // PostgreSQL appends ` waiting` to the process title of a session that waits for a lock.
     let waiting_sessions: usize = sessions

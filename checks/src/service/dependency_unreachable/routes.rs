@@ -12,7 +12,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     };
 
     let text = format!("the route {route} in {} needs it", place_of(route));
-    finding.with(trace.client_service.evidence(text));
+    finding.with(trace.workload.evidence(text));
     explain_detached_container(finding, trace);
     explain_stale_address(finding, trace, route);
     refer_to_panel(finding, trace);
@@ -23,7 +23,7 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
 /// new address, so Traefik has to join the backend's network instead.
 fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
-        (&trace.fault, &trace.server, trace.client_service.container)
+        (&trace.fault, &trace.server, trace.workload.container)
         && server.service.is_none()
         && !trace.joins_labelled_container()
         && let Some(proxy_attachment) = proxy
@@ -36,7 +36,7 @@ fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
         let network = &proxy_attachment.name;
         finding.restate(format!(
             "{} cannot reach the container {client} because that is not on the network {network}",
-            trace.client_service.name
+            trace.workload.name
         ));
 
         let attach = step!("paths/attach-container", node, client, network);
@@ -52,7 +52,7 @@ fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &R
         // The route names the address itself, and not a host name that resolves to it.
         && trace.dependency.host.parse() == Ok(*addr)
     {
-        let proxy = trace.client_service.name;
+        let proxy = trace.workload.name;
         let network = &network.name;
         finding.restate(format!(
             "{proxy} routes {route} to {addr}, which no container on the network {network} has"
@@ -63,7 +63,7 @@ fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &R
         );
         let remedy = remedy!(
             "paths/correct-route",
-            trace.client_service.node(),
+            trace.workload.node(),
             route,
             advice,
             place = place_of(route)
@@ -82,7 +82,7 @@ fn refer_to_panel(finding: &mut Finding, trace: &Trace<'_, '_>) {
         )
     );
     if is_fixed_by_editing_route
-        && let Some(platform) = Platform::with_proxy(trace.client_service.name)
+        && let Some(platform) = Platform::with_proxy(trace.workload.name)
         && let Some(remedy) = &mut finding.remedy
     {
         remedy.steps.push(step!(

@@ -143,7 +143,7 @@ fn report_backend<'a>(
     if let Some(limit) = blocking_limit(case, name, answer) {
         // The limit is the cause of the failed request, so this finding explains a condition and shows none.
         let finding = case.report(Subject::workload(name), summary, &[], out);
-        finding.role = CausalLinks {
+        finding.links = CausalLinks {
             explains: &[Request],
             ..CausalLinks::NONE
         };
@@ -230,7 +230,7 @@ fn report_disagreement<'a>(
     out: &mut Findings<'_>,
 ) {
     let backend_workload = Server::behind(&working.host, proxy, case.ctx)
-        .and_then(|server| case.client_service(server.name));
+        .and_then(|server| case.workload(server.name));
     // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
     if case.visit.sent.request.front.reply == Reply::Status(500)
         && let Some(backend) = backend_workload
@@ -271,15 +271,13 @@ pub(super) fn report_delay(case: &UrlCheck<'_, '_>, out: &mut Findings<'_>) {
         .iter()
         .copied()
         .chain([proxy])
-        .find(|client_service| {
-            cause::explain_requests(client_service, Symptom::Delay, case.ctx).is_reason
-        });
+        .find(|workload| cause::explain_requests(workload, Symptom::Delay, case.ctx).is_reason);
     let only_backend_or_proxy = match backends[..] {
         [only] => only,
         _ => proxy,
     };
     let first = workload_with_reason.unwrap_or(only_backend_or_proxy);
-    let last = cause::follow_failure(first, Symptom::Delay, case.client_services, case.ctx)
+    let last = cause::follow_failure(first, Symptom::Delay, case.workloads, case.ctx)
         .pop()
         .unwrap_or(first);
 
@@ -344,7 +342,7 @@ pub(super) fn report_behind_login(case: &UrlCheck<'_, '_>, out: &mut Findings<'_
 
 pub(super) fn backend_workloads<'a, 'c>(case: &UrlCheck<'a, 'c>) -> Vec<&'c RunningWorkload<'a>> {
     let workload = |backend: &Backend| {
-        case.client_service(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name)
+        case.workload(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name)
     };
     case.visit
         .sent
@@ -362,9 +360,9 @@ fn blame_last_failing_dependency(
     failure: String,
     out: &mut Findings<'_>,
 ) {
-    let chain = case.client_service(name).map(|first| {
-        cause::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
-    });
+    let chain = case
+        .workload(name)
+        .map(|first| cause::follow_failure(first, symptom_of(case), case.workloads, case.ctx));
     // The chain begins with the workload itself, so only a longer chain has a failing dependency.
     match chain.as_deref() {
         Some([_, .., last]) => {
@@ -389,8 +387,8 @@ fn blame_workload<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let ctx = case.ctx;
-    let client_service = case.client_service(name);
-    let involved = match client_service {
+    let workload = case.workload(name);
+    let involved = match workload {
         Some(workload) => workload_and_its_servers(case, workload),
         None => Vec::new(),
     };
@@ -423,7 +421,7 @@ fn blame_workload<'f>(
         }
     }
 
-    if let Some(workload) = client_service.or(case.proxy()) {
+    if let Some(workload) = workload.or(case.proxy()) {
         complete_with_lead(finding, lead_at_workload(case, workload));
     }
     finding
@@ -461,15 +459,15 @@ fn broken_conditions(case: &UrlCheck<'_, '_>, fault: Fault) -> &'static [Conditi
     }
 }
 
-fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &RunningWorkload<'a>) -> Cause {
+fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, workload: &RunningWorkload<'a>) -> Cause {
     let ctx = case.ctx;
     let request = case.visit.sent.request;
-    let mut lead = cause::explain_requests(client_service, symptom_of(case), ctx);
+    let mut lead = cause::explain_requests(workload, symptom_of(case), ctx);
 
     // If the proxy itself fails for no known reason and has a new config, roll that config back.
     let has_published_port = |service: &Service| Some(service.name.as_str()) == case.visit.workload;
     let forwards_to_backends = !request.backends.is_empty();
-    if let Some(proxy) = client_service.service
+    if let Some(proxy) = workload.service
         && has_published_port(proxy)
         && forwards_to_backends
         && proxy.was_just_updated(ctx.snapshot.taken)
@@ -483,9 +481,7 @@ fn lead_at_workload<'a>(case: &UrlCheck<'a, '_>, client_service: &RunningWorkloa
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.
 fn blocking_limit(case: &UrlCheck<'_, '_>, name: &str, answer: &Exchange) -> Option<Cause> {
-    let container = case
-        .client_service(name)
-        .and_then(|client_service| client_service.container);
+    let container = case.workload(name).and_then(|workload| workload.container);
     let mismatch = container.and_then(|(task, _)| {
         find_listener_mismatch(&task.listeners, &[answer.addr.ip()], answer.addr.port())
     });

@@ -234,7 +234,7 @@ fn find_intended_proxy<'a, 'c>(
     case: &UrlCheck<'a, 'c>,
     port: u16,
 ) -> Option<&'c RunningWorkload<'a>> {
-    let workloads = case.client_services;
+    let workloads = case.workloads;
     let with_route = workloads
         .iter()
         .find(|workload| has_route_for_site(case, workload));

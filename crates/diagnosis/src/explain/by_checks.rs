@@ -175,7 +175,7 @@ pub(super) fn explain_message(entry: &Entry, errors: KnownErrors) -> Vec<Explain
         };
         answers.push(ExplainedError {
             // A check that names no cause only reports a symptom.
-            is_vague: check.role.explains.is_empty(),
+            is_vague: check.links.explains.is_empty(),
             ..answer_with_summary(&finding, summary, entry)
         });
     }

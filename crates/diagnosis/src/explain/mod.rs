@@ -171,7 +171,7 @@ impl ExplainedError {
     }
 
     fn claims_engine_is_down(&self) -> bool {
-        self.role().shows.contains(&Condition::Engine)
+        self.links().shows.contains(&Condition::Engine)
     }
 
     fn is_from_registry(&self) -> bool {
@@ -179,8 +179,8 @@ impl ExplainedError {
             .is_some_and(|row| row.place() == Some(ErrorSource::Pull))
     }
 
-    fn role(&self) -> CausalLinks {
-        self.check.map_or(CausalLinks::NONE, |check| check.role)
+    fn links(&self) -> CausalLinks {
+        self.check.map_or(CausalLinks::NONE, |check| check.links)
     }
 
     /// The answer for a message that a check judges only together with other facts.
@@ -463,7 +463,7 @@ impl Explained {
             .collect();
         // The vague error of a task is kept, because it may be from another service than the specific one.
         let is_task_error = |answer: &ExplainedError| {
-            answer.row.is_some() && answer.role().layer() >= Some(Layer::Task)
+            answer.row.is_some() && answer.links().layer() >= Some(Layer::Task)
         };
         self.answers.retain(|answer| {
             !answer.is_vague || is_task_error(answer) || !specific.contains(&answer.id())

@@ -82,7 +82,7 @@ fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
         is_vague: answer.is_vague,
         is_not_fatal: answer.program_level != Some(Level::Fatal),
         severity: Reverse(severity),
-        layer: answer.role().layer().unwrap_or(Layer::Task),
+        layer: answer.links().layer().unwrap_or(Layer::Task),
         generality: generality(answer),
         line: answer.line,
     }
@@ -143,6 +143,6 @@ fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {
     cause.severity > Severity::Info
         && is_certain_enough
         && is_specific_enough
-        && effect.role().can_follow_from(cause.role())
-        && !cause.role().can_follow_from(effect.role())
+        && effect.links().can_follow_from(cause.links())
+        && !cause.links().can_follow_from(effect.links())
 }

@@ -51,7 +51,7 @@ fn check_of(row: &Row) -> Option<&'static Meta> {
 pub(super) fn is_gossip_check(check: &Meta) -> bool {
     use Condition::{GossipHealth, GossipJoin, GossipKeys, GossipPort};
     check
-        .role
+        .links
         .broken()
         .any(|condition| [GossipPort, GossipJoin, GossipHealth, GossipKeys].contains(&condition))
 }

@@ -123,7 +123,7 @@ fn judge_engine_log(
 ) -> Diagnosis {
     let checks = swarm_checks::built_in()
         .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog))
-        .filter(|check| is_from_dockerd || !check.meta.role.shows.contains(&Condition::Engine))
+        .filter(|check| is_from_dockerd || !check.meta.links.shows.contains(&Condition::Engine))
         .map(|check| check as &dyn Check);
     let mut bundle = bundle_with::<EngineLog>(origin, log.lines.into_bytes(), log.end);
     bundle.manifest.host = log.host.as_str().into();

@@ -14,13 +14,13 @@ impl Diagnosis {
         }
         let found = Vec::from_iter(out.found.into_iter().map(|finding| policy.weigh(finding)));
         // No check is called complete here, because that only matters for the notes, which are dropped.
-        let (excuses, _notes) = policy.ignore_reason(&found, self.header.taken, |_| false);
+        let (reasons, _notes) = policy.ignore_reason(&found, self.header.taken, |_| false);
 
         // Each finding is inserted at the front of its severity, so going backwards keeps their order.
-        for (mut finding, excuse) in found.into_iter().zip(excuses).rev() {
+        for (mut finding, why) in found.into_iter().zip(reasons).rev() {
             finding.write_summary();
-            match excuse {
-                Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
+            match why {
+                Some(why) => self.ignored.push(Ignored { finding, why }),
                 None => {
                     let position = self
                         .findings

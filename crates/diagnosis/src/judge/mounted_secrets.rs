@@ -59,7 +59,7 @@ impl MountedSecrets {
             };
             by_service.insert(service.name.clone(), mounted);
         }
-        let calls = vitals.iter().filter_map(|vital| match &vital.part {
+        let calls = vitals.iter().filter_map(|vital| match &vital.component {
             Component::Route(to) | Component::Dependency(to)
                 if by_service.contains_key(&to.server) =>
             {

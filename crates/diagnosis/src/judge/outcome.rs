@@ -74,7 +74,7 @@ impl Diagnosis {
             self.header.vantage,
             Vantage::Node | Vantage::Ssh | Vantage::Container
         );
-        let is_unproven = |vital: &Vital| match vital.part {
+        let is_unproven = |vital: &Vital| match vital.component {
             Component::Dependency(_) | Component::Route(_) | Component::Site(_)
                 if !vital.is_unused =>
             {

@@ -70,7 +70,7 @@ pub struct Ignored {
     /// The finding.
     pub finding: Finding,
     /// Why it does not count.
-    pub excuse: IgnoreReason,
+    pub why: IgnoreReason,
 }
 
 /// The result of one check.
@@ -211,10 +211,9 @@ impl Diagnosis {
             .verdicts
             .iter()
             .any(|verdict| verdict.check == swarm_checks::service::UNEXPLAINED_FAILURE.id);
-        let workload_vitals = self
-            .vitals
-            .iter()
-            .filter(|vital| !matches!(vital.part, Component::Node(_) | Component::Link { .. }));
+        let workload_vitals = self.vitals.iter().filter(|vital| {
+            !matches!(vital.component, Component::Node(_) | Component::Link { .. })
+        });
         workload_vitals.filter(move |vital| can_report_timeout && vital.is_awaited())
     }
 
@@ -224,7 +223,7 @@ impl Diagnosis {
         let gaps: Vec<(Subject, Gap)> = self
             .awaited()
             .filter(|vital| vital.gap().is_none())
-            .map(|vital| (vital.part.subject(), vital.as_gap()))
+            .map(|vital| (vital.component.subject(), vital.as_gap()))
             .collect();
         let verdict = self
             .verdicts

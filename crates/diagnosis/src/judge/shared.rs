@@ -44,7 +44,7 @@ impl Diagnosis {
 
         // A broken vital may have the summary of the finding that explains it.
         public.vitals.replace_evidence(
-            |vital| match vital.part {
+            |vital| match vital.component {
                 Component::Node(_) | Component::Control | Component::Link { .. } => {
                     has_quotes && vital.health == Health::Broken
                 }

@@ -107,7 +107,7 @@ impl Baseline {
 
     /// Returns a reason to ignore each finding that is in the baseline and has not become worse, and a note on resolved entries.
     /// Each entry of the baseline covers only one finding. `is_complete` says whether the check with that id saw everything.
-    pub(super) fn excuse_known_findings(
+    pub(super) fn ignore_known_findings(
         &self,
         found: &[Finding],
         is_complete: impl Fn(&str) -> bool,
@@ -127,7 +127,7 @@ impl Baseline {
             }
         }
 
-        let excuse = IgnoreReason {
+        let why = IgnoreReason {
             reason: format!("known since {}", self.taken),
             until: None,
             by: format!("{BASELINE_PREFIX}{}", self.file),
@@ -135,7 +135,7 @@ impl Baseline {
         let mut reasons = Vec::new();
         for (finding, matched) in found.iter().zip(matches) {
             let is_known = matched.is_some_and(|entry| entry.severity >= finding.severity);
-            reasons.push(is_known.then(|| excuse.clone()));
+            reasons.push(is_known.then(|| why.clone()));
         }
 
         // An incomplete check may have missed the problem, so its entries do not count as resolved.

@@ -156,13 +156,13 @@ impl File {
                 until,
             } = entry.into_inner();
             let until = until.as_ref().map(parse_day).transpose()?;
-            let excuse = IgnoreReason {
+            let why = IgnoreReason {
                 reason,
                 until,
                 by: location_of(offset),
             };
             file.ignores
-                .push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (offset, why))?);
+                .push(Ignore::new(check, subject, why, catalogue).map_err(|why| (offset, why))?);
         }
 
         if let Some(checks) = raw.checks {

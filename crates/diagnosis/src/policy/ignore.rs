@@ -12,7 +12,7 @@ pub struct Ignore {
     check: String,
     /// The subject as reports show it. `None` matches any subject.
     subject: Option<String>,
-    excuse: IgnoreReason,
+    why: IgnoreReason,
     /// The notice to show if the rule names the check by an old id.
     pub(super) notice: Option<String>,
 }
@@ -22,11 +22,11 @@ impl Ignore {
     pub(super) fn new(
         check: String,
         subject: Option<String>,
-        excuse: IgnoreReason,
+        why: IgnoreReason,
         catalogue: &Catalogue,
     ) -> Result<Self, String> {
         let found = check_id::exact(&check, catalogue)?;
-        if excuse.reason.trim().is_empty() {
+        if why.reason.trim().is_empty() {
             return Err(format!(
                 "a reason is expected, such as {check}=\"until the new disks are here\""
             ));
@@ -34,7 +34,7 @@ impl Ignore {
         Ok(Self {
             check: found.id().to_owned(),
             subject,
-            excuse,
+            why,
             notice: found.notice(),
         })
     }
@@ -57,12 +57,12 @@ impl Ignore {
             None => (reason, None),
         };
 
-        let excuse = IgnoreReason {
+        let why = IgnoreReason {
             reason: reason.to_owned(),
             until,
             by: "--ignore".into(),
         };
-        Self::new(check.to_owned(), subject, excuse, catalogue)
+        Self::new(check.to_owned(), subject, why, catalogue)
     }
 
     /// Whether the rule applies to this finding.
@@ -76,11 +76,11 @@ impl Ignore {
 
     /// Whether the rule is still in force on this day.
     pub(super) fn holds(&self, today: Date) -> bool {
-        self.excuse.until.is_none_or(|until| today <= until)
+        self.why.until.is_none_or(|until| today <= until)
     }
 
-    pub(super) fn excuse(&self) -> IgnoreReason {
-        self.excuse.clone()
+    pub(super) fn why(&self) -> IgnoreReason {
+        self.why.clone()
     }
 
     /// A note for a rule that covers nothing although its subject seems to mean one of the findings.
@@ -102,13 +102,13 @@ impl Ignore {
             .subject;
         Some(format!(
             "{}: the subject {written:?} matches no finding; write one exact name, such as \"{meant}\"",
-            self.excuse.by
+            self.why.by
         ))
     }
 
     /// The note for a finding whose rule has expired.
     pub(super) fn expired(&self, finding: &Finding) -> String {
-        let IgnoreReason { reason, until, by } = &self.excuse;
+        let IgnoreReason { reason, until, by } = &self.why;
         let until = until.map(|until| until.to_string()).unwrap_or_default();
         format!(
             "{} on {} is active again: it was ignored until {until} ({by}): {reason}",

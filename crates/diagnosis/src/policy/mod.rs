@@ -285,15 +285,13 @@ impl Policy {
 
         let ignored_by_rule = |finding: &Finding| {
             let mut covering = self.ignores.iter().filter(|ignore| ignore.covers(finding));
-            covering
-                .find(|ignore| ignore.holds(today))
-                .map(Ignore::excuse)
+            covering.find(|ignore| ignore.holds(today)).map(Ignore::why)
         };
         let (in_baseline, resolved_note) = match &self.baseline {
-            Some(baseline) => baseline.excuse_known_findings(found, is_complete),
+            Some(baseline) => baseline.ignore_known_findings(found, is_complete),
             None => (vec![None; found.len()], None),
         };
-        let excuses = found
+        let reasons = found
             .iter()
             .zip(in_baseline)
             .map(|(finding, in_baseline)| ignored_by_rule(finding).or(in_baseline))
@@ -310,7 +308,7 @@ impl Policy {
                 .filter_map(|ignore| ignore.near_miss(found)),
         );
         notes.extend(resolved_note);
-        (excuses, notes)
+        (reasons, notes)
     }
 }
 

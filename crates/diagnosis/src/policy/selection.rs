@@ -328,11 +328,11 @@ fn direct_causes(check: &'static Meta, catalogue: &Catalogue) -> Vec<&'static st
     causes.extend(swarm_checks::engine::regressions_behind(id(check)));
 
     // A request or a route fails with any error of a workload on its way.
-    let judges_routes = check.role.shows.contains(&Condition::Loaded);
+    let judges_routes = check.links.shows.contains(&Condition::Loaded);
     if judges_routes {
         // The layers are ordered from the host upwards, so these are the overlay networks and all that runs on them.
         let is_of_workloads = |other: &&'static Meta| {
-            other.role.layer() >= Some(Layer::Data) && category(other) != OPT_IN_CATEGORY
+            other.links.layer() >= Some(Layer::Data) && category(other) != OPT_IN_CATEGORY
         };
         causes.extend(catalogue.metas().filter(is_of_workloads).map(id));
     }

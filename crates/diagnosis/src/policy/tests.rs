@@ -40,13 +40,9 @@ fn the_template_can_be_read_as_it_is_and_with_its_examples() {
     assert_eq!(file.severities["swarm/even-managers"], Severity::Info);
     assert_eq!(file.thresholds.disk_free_percent, Some(10));
 
-    let excuse = file.ignores[0].excuse();
-    assert_eq!(excuse.until, Some("2027-01-31".parse().unwrap()));
-    assert!(
-        excuse.by.starts_with("/etc/swarm-doctor.toml:"),
-        "{}",
-        excuse.by
-    );
+    let why = file.ignores[0].why();
+    assert_eq!(why.until, Some("2027-01-31".parse().unwrap()));
+    assert!(why.by.starts_with("/etc/swarm-doctor.toml:"), "{}", why.by);
 
     let (checks, by) = file.checks.unwrap();
     Selection::of(&checks, &by, &Catalogue::default()).unwrap();
@@ -194,9 +190,9 @@ fn only_the_facts_for_the_selected_checks_are_collected() {
 #[test]
 fn an_ignore_names_a_check_a_subject_a_reason_and_a_last_day() {
     let ignore = parse_ignore("swarm/node-down@node3=its disk comes, until 2027-01-31").unwrap();
-    let excuse = ignore.excuse();
+    let why = ignore.why();
     assert_eq!(
-        (excuse.reason.as_str(), excuse.by.as_str()),
+        (why.reason.as_str(), why.by.as_str()),
         ("its disk comes", "--ignore")
     );
     assert!(
@@ -205,7 +201,7 @@ fn an_ignore_names_a_check_a_subject_a_reason_and_a_last_day() {
 
     let plain = parse_ignore("swarm/node-down=wait until the end").unwrap();
     assert_eq!(
-        (plain.excuse().reason.as_str(), plain.excuse().until),
+        (plain.why().reason.as_str(), plain.why().until),
         ("wait until the end", None)
     );
 

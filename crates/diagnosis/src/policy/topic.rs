@@ -73,7 +73,7 @@ impl Topic {
 
     /// Whether a check looks for problems of this topic.
     pub(crate) fn has_check(&self, check: &Meta) -> bool {
-        self.covers_check(&check.id, check.role)
+        self.covers_check(&check.id, check.links)
     }
 
     pub(crate) fn has_channel(&self, channel: Channel) -> bool {
@@ -96,7 +96,7 @@ impl Topic {
         }
 
         let mut broken = vitals.iter().filter(|vital| vital.health == Health::Broken);
-        self.covers_check(&finding.check, finding.role)
+        self.covers_check(&finding.check, finding.links)
             || self.has_stopped_join(finding)
             || self.is_about_network(finding)
             || self.is_about_program(finding, ctx)
@@ -105,7 +105,7 @@ impl Topic {
 
     /// Whether this vital answers the topic's question.
     pub(crate) fn has_vital(&self, vital: &Vital) -> bool {
-        match &vital.part {
+        match &vital.component {
             Component::Link { channel, .. } => self.channels.contains(channel),
             Component::Route(_) | Component::Dependency(_) => {
                 let is_about_vip = self.has_condition(Condition::Vip)
@@ -123,7 +123,7 @@ impl Topic {
 
     /// Whether a vital keeps the topic from passing, although no check blames the topic for it.
     pub(crate) fn is_doubted_by(&self, vital: &Vital) -> bool {
-        match &vital.part {
+        match &vital.component {
             // A manager cannot probe its own port from a worker. It only sees that the heartbeats have stopped.
             Component::Node(_) => {
                 self.channels.contains(&Channel::Manager)
@@ -146,12 +146,12 @@ impl Topic {
         }
     }
 
-    fn covers_check(&self, check: &str, role: CausalLinks) -> bool {
+    fn covers_check(&self, check: &str, links: CausalLinks) -> bool {
         let category = check.split('/').next();
         self.checks
             .iter()
             .any(|listed| listed == check || Some(listed.as_str()) == category)
-            || role.broken().any(|condition| self.has_condition(condition))
+            || links.broken().any(|condition| self.has_condition(condition))
     }
 
     /// Whether the topic is about a condition of a host or its engine that a node needs to take part in the swarm.
@@ -160,7 +160,7 @@ impl Topic {
             return false;
         }
         let trouble = swarm_checks::built_in().find(|check| self.is_trouble(&check.meta.id));
-        let shown = trouble.map_or(&[][..], |check| check.meta.role.shows);
+        let shown = trouble.map_or(&[][..], |check| check.meta.links.shows);
         broken.all_needs().into_iter().any(|need| {
             need.layer() <= Layer::Engine && (self.has_condition(need) || shown.contains(&need))
         })
@@ -184,7 +184,7 @@ impl Topic {
     /// Whether a join has failed at one of the topic's ports.
     fn has_stopped_join(&self, finding: &Finding) -> bool {
         let mut flows = finding.flows.iter();
-        finding.role.shows.contains(&Condition::Join)
+        finding.links.shows.contains(&Condition::Join)
             && flows.any(|flow| self.has_condition(condition_of_flow(*flow)))
     }
 

@@ -32,7 +32,7 @@ impl<'a> SheetBuilder<'a> {
         );
 
         let mut calls = BTreeSet::new();
-        for client in &self.client_services {
+        for client in &self.workloads {
             if client.service.is_some_and(is_in_stack) {
                 let servers: BTreeSet<_> = client
                     .dependencies

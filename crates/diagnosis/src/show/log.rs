@@ -25,10 +25,10 @@ impl SheetBuilder<'_> {
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
         let mut log_sources = self
-            .client_services
+            .workloads
             .iter()
-            .filter(|client_service| client_service.name == name)
-            .filter_map(|client_service| client_service.log_source);
+            .filter(|workload| workload.name == name)
+            .filter_map(|workload| workload.log_source);
         if full_log.is_none()
             && let Some(why) = log_sources.find_map(|(client, _)| client.unread_output.as_ref())
         {
@@ -61,7 +61,7 @@ impl SheetBuilder<'_> {
             .collect();
 
         let log_source = self
-            .client_services
+            .workloads
             .iter()
             .filter(|client| client.name == name)
             .find_map(|client| client.log_source);

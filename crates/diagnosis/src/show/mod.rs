@@ -32,7 +32,7 @@ struct SheetBuilder<'a> {
     examination: &'a Examination,
     ctx: CheckContext<'a>,
     /// The services and plain containers, each with the servers that it connects to.
-    client_services: Vec<RunningWorkload<'a>>,
+    workloads: Vec<RunningWorkload<'a>>,
     /// The words of applications that the sheet leaves out.
     unmatched_words: Withheld,
 }
@@ -76,9 +76,9 @@ fn build_sheet(name: Option<&str>, builder: &SheetBuilder<'_>) -> Result<FactShe
 
     // A container outside any service is looked up like a service, and differs only in its heading.
     let is_plain_container = builder
-        .client_services
+        .workloads
         .iter()
-        .any(|client_service| client_service.name == name && client_service.is_plain())
+        .any(|workload| workload.name == name && workload.is_plain())
         || swarm_model::paths::stopped_container(&name, &builder.ctx).is_some();
     let heading = if kind == ObjectKind::Service && is_plain_container {
         Heading::Container
@@ -165,7 +165,7 @@ impl<'a> SheetBuilder<'a> {
         let ctx = CheckContext::new(&examination.snapshot);
         Self {
             examination,
-            client_services: running_workloads(&ctx, |_, _| ()),
+            workloads: running_workloads(&ctx, |_, _| ()),
             unmatched_words: Withheld::default(),
             ctx,
         }
@@ -188,7 +188,7 @@ impl<'a> SheetBuilder<'a> {
                 .filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
             names.extend(volumes.map(|mount| (ObjectKind::Volume, mount.source.as_str())));
         }
-        for client in &self.client_services {
+        for client in &self.workloads {
             names.insert((ObjectKind::Service, client.name));
         }
         for node in self.ctx.snapshot.nodes.items() {

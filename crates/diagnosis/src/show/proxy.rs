@@ -49,9 +49,9 @@ impl SheetBuilder<'_> {
     pub(super) fn plain_container(
         &self,
         name: &str,
-        client_service: Option<&RunningWorkload<'_>>,
+        workload: Option<&RunningWorkload<'_>>,
     ) -> Section {
-        let rows = if let Some(workload) = client_service
+        let rows = if let Some(workload) = workload
             && workload.is_plain()
             && let Some((container, node)) = workload.container
         {

@@ -26,10 +26,7 @@ impl<'a> SheetBuilder<'a> {
             .ctx
             .services_called(name)
             .find(|service| service.name == name);
-        let client_service = self
-            .client_services
-            .iter()
-            .find(|client_service| client_service.name == name);
+        let workload = self.workloads.iter().find(|workload| workload.name == name);
 
         let mut sections = vec![
             self.findings(|place| matches!(place, Subject::Service(subject) if subject == name)),
@@ -38,28 +35,24 @@ impl<'a> SheetBuilder<'a> {
             sections.extend(self.settings(service));
             sections.push(self.tasks(service));
         }
-        sections.push(self.plain_container(name, client_service));
-        if let Some(table) = client_service.and_then(RunningWorkload::routing) {
+        sections.push(self.plain_container(name, workload));
+        if let Some(table) = workload.and_then(RunningWorkload::routing) {
             sections.push(super::proxy::routes(table));
         }
 
-        let dependencies = client_service
+        let dependencies = workload
             .iter()
             .flat_map(|client| &client.dependencies)
             .map(dependency_row);
         sections.extend([
             Section::new(
                 "Inside its tasks",
-                self.rows_from_inside_tasks(name, client_service),
+                self.rows_from_inside_tasks(name, workload),
             )
             .untrusted(),
             Section::new("Connects to", dependencies).untrusted(),
             Section::new("Called by", self.called_by(name, service)),
-            Section::new(
-                "Requests of the last two minutes",
-                request_rows(client_service),
-            )
-            .untrusted(),
+            Section::new("Requests of the last two minutes", request_rows(workload)).untrusted(),
             Section::new("Data", self.data_rows(name, service)).untrusted(),
             Section::new("Not seen", self.not_seen(name, service)),
             self.service_log(name, log::ANY_TEXT, log::EXCERPT_LINES),
@@ -151,7 +144,7 @@ impl<'a> SheetBuilder<'a> {
     fn rows_from_inside_tasks(
         &self,
         name: &str,
-        client_service: Option<&RunningWorkload<'a>>,
+        workload: Option<&RunningWorkload<'a>>,
     ) -> Vec<Row> {
         let mut rows = Vec::new();
         let containers = self.hosts().flat_map(|host| {
@@ -165,7 +158,7 @@ impl<'a> SheetBuilder<'a> {
             .filter(|(_, container)| container.service_name == name && container.pid != 0);
         for (node, container) in running.take(MAX_CONTAINERS) {
             rows.extend(container_rows(node, container));
-            rows.extend(self.usage_rows(name, container, client_service));
+            rows.extend(self.usage_rows(name, container, workload));
         }
         rows
     }
@@ -174,7 +167,7 @@ impl<'a> SheetBuilder<'a> {
         &self,
         name: &str,
         container: &Container,
-        client_service: Option<&RunningWorkload<'a>>,
+        workload: Option<&RunningWorkload<'a>>,
     ) -> Vec<Row> {
         let Some((_, usage)) =
             usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
@@ -190,7 +183,7 @@ impl<'a> SheetBuilder<'a> {
         let mut connections = Vec::new();
         for open in &usage.connections {
             let addr = open.peer.to_string();
-            let peer = client_service
+            let peer = workload
                 .and_then(|client| Server::behind(&addr, client, &self.ctx))
                 .map_or("", |server| server.name);
             let peer = format!("{peer} {addr}");
@@ -213,10 +206,10 @@ impl<'a> SheetBuilder<'a> {
 
     fn called_by(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
         let mut calls = BTreeSet::new();
-        for client_service in self
-            .client_services
+        for workload in self
+            .workloads
             .iter()
-            .filter(|client_service| client_service.name != name)
+            .filter(|workload| workload.name != name)
         {
             // Docker's DNS also answers `tasks.NAME`. A plain container has no `service`, so any host may mean it.
             let may_name_service = |dependency: &&Dependency| {
@@ -225,21 +218,21 @@ impl<'a> SheetBuilder<'a> {
                 })
             };
             let leads_to_service = |dependency: &&Dependency| {
-                Server::behind(&dependency.host, client_service, &self.ctx)
+                Server::behind(&dependency.host, workload, &self.ctx)
                     .is_some_and(|server| server.name == name)
             };
             calls.extend(
-                client_service
+                workload
                     .dependencies
                     .iter()
                     .filter(may_name_service)
                     .filter(leads_to_service)
-                    .map(|dependency| (client_service.name, dependency.to_string())),
+                    .map(|dependency| (workload.name, dependency.to_string())),
             );
         }
         calls
             .into_iter()
-            .map(|(client_service, address)| row(client_service, format!("as {address}")))
+            .map(|(workload, address)| row(workload, format!("as {address}")))
             .collect()
     }
 
@@ -358,8 +351,8 @@ fn container_rows(node: &NodeName, container: &Container) -> Vec<Row> {
     rows
 }
 
-fn request_rows(client_service: Option<&RunningWorkload<'_>>) -> Vec<Row> {
-    let Some((client, _)) = client_service.and_then(|client| client.log_source) else {
+fn request_rows(workload: Option<&RunningWorkload<'_>>) -> Vec<Row> {
+    let Some((client, _)) = workload.and_then(|client| client.log_source) else {
         return Vec::new();
     };
 

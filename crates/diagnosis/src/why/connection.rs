@@ -8,34 +8,34 @@ use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, SignedDuration};
 use swarm_model::conditions::observe::workload;
-use swarm_model::paths::{RunningWorkload, client_service_meant};
+use swarm_model::paths::{RunningWorkload, workload_meant};
 use swarm_model::vitals::{Component, Connection, Health, Vital, Vitals};
 use swarm_model::{CheckContext, Severity};
 use swarm_model::{Condition, Finding, Subject};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
-    pub(super) fn client_service(&self, name: &str) -> Option<&'v RunningWorkload<'a>> {
-        self.client_services.iter().find(|client_service| {
-            client_service.name == name
-                || client_service
+    pub(super) fn workload(&self, name: &str) -> Option<&'v RunningWorkload<'a>> {
+        self.workloads.iter().find(|workload| {
+            workload.name == name
+                || workload
                     .container
                     .is_some_and(|(client, _)| client.name == name)
         })
     }
 
-    pub(super) fn show_local_tasks(&mut self, client_service: &RunningWorkload<'a>) {
-        let has_shown_replicas = self.show_replicas(client_service.name);
+    pub(super) fn show_local_tasks(&mut self, workload: &RunningWorkload<'a>) {
+        let has_shown_replicas = self.show_replicas(workload.name);
         if !has_shown_replicas {
             // Without the list of services, one container does not show that its service has all its tasks.
-            let part = if client_service.is_plain() {
+            let part = if workload.is_plain() {
                 ""
             } else {
                 "a container of "
             };
             self.show(
-                format!("{part}{} runs", client_service.name),
-                workload::container_runs(client_service, self.ctx),
+                format!("{part}{} runs", workload.name),
+                workload::container_runs(workload, self.ctx),
             );
         }
     }
@@ -46,8 +46,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         host: &str,
         port: Option<u16>,
     ) -> Result<(), UnknownName> {
-        let Some(client_service) = client_service_meant(client, self.client_services, self.ctx)
-        else {
+        let Some(workload) = workload_meant(client, self.workloads, self.ctx) else {
             // The client does not run, like a service that is scaled to 0. Show its own state, or fail if the name is unknown.
             self.show_named(client)?;
             self.show_unprobed(
@@ -59,8 +58,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             return Ok(());
         };
 
-        self.show_local_tasks(client_service);
-        self.show_path(client_service.name, host, port);
+        self.show_local_tasks(workload);
+        self.show_path(workload.name, host, port);
         Ok(())
     }
 
@@ -105,7 +104,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         if !self.has_broken_hop() {
             if let Some(finding) = finding {
                 self.show_finding(
-                    words::describe_vital(&vital.part),
+                    words::describe_vital(&vital.component),
                     Condition::Reach,
                     client,
                     finding,
@@ -154,7 +153,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 .find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
             match (finding, resolved) {
                 (Some(finding), _) => self.show_finding(
-                    words::describe_vital(&vital.part),
+                    words::describe_vital(&vital.component),
                     Condition::Reach,
                     client,
                     finding,
@@ -183,7 +182,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             if (is_cut || vital.state() == State::Broken)
                 && let Some(finding) = self.attach_path_findings(vital, connection)
             {
-                let statement = words::describe_vital(&vital.part);
+                let statement = words::describe_vital(&vital.component);
                 self.show_finding(statement, Condition::Reach, &connection.client, finding);
             }
         }
@@ -214,7 +213,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             let is_proxy_fault =
                 finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded);
             // A fault of a proxy that names no single connection affects all its routes to the server.
-            let breaks_route = matches!(vital.part, Component::Route(_))
+            let breaks_route = matches!(vital.component, Component::Route(_))
                 && is_proxy_fault
                 && finding.connections.is_empty()
                 && finding.cuts_off(&server);
@@ -243,7 +242,7 @@ pub(super) fn server_out_of_service<'a>(
     /// A task that has run for so long keeps a server in service, even if the other replicas crash.
     const STEADY_AGE: SignedDuration = SignedDuration::from_secs(60);
 
-    let Component::Dependency(dependency) = &connection.part else {
+    let Component::Dependency(dependency) = &connection.component else {
         return None;
     };
     let health = vitals.of_service(&dependency.server)?.health;
@@ -272,7 +271,7 @@ fn error_on_link<'d>(
     let link = diagnosis.vitals.broken_link_of(connection, ctx)?;
     diagnosis.all_findings().find(|finding| {
         finding.severity == Severity::Error
-            && finding.breaks_any(link.part.conditions())
+            && finding.breaks_any(link.component.conditions())
             && link.is_explained_by(finding)
     })
 }

@@ -261,7 +261,7 @@ impl Deployment {
         let deployed = self.deployed(&ctx);
         let names = BTreeSet::from_iter(deployed.iter().map(|service| &service.name));
         let dependencies = diagnosis.vitals.iter().filter(
-            |vital| matches!(&vital.part, Component::Dependency(to) if names.contains(&to.client)),
+            |vital| matches!(&vital.component, Component::Dependency(to) if names.contains(&to.client)),
         );
 
         let mut caveats = Vec::new();
@@ -296,7 +296,7 @@ fn findings_about(deployed: &[&Service], diagnosis: &Diagnosis) -> Vec<Finding> 
     let own = BTreeSet::from_iter(deployed.iter().map(|service| service.name.as_str()));
     let mut needed = own.clone();
     for vital in diagnosis.vitals.iter() {
-        if let Component::Dependency(to) = &vital.part
+        if let Component::Dependency(to) = &vital.component
             && own.contains(to.client.as_str())
         {
             needed.insert(&to.server);

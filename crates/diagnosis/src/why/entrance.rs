@@ -22,7 +22,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
     pub(super) fn show_port_and_workload(&mut self, number: u16) {
         let workload = self.show_port(number);
         self.show_way_in(number, workload, None);
-        if let Some(name) = workload.filter(|name| self.client_service(name).is_some()) {
+        if let Some(name) = workload.filter(|name| self.workload(name).is_some()) {
             self.show_dependencies(name);
             self.show_other_errors(name);
         }
@@ -109,7 +109,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// Adds the findings about a port to the answer. An error that no hop shows gets a hop of its own.
     fn show_port_findings(&mut self, vital: &Vital) {
-        let Component::Port { port, .. } = vital.part else {
+        let Component::Port { port, .. } = vital.component else {
             return;
         };
         // A failed probe of a port that shows no sign of use does not count as a failure.
@@ -117,7 +117,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
             || vital.health == Health::Broken;
         let finding = self.attach_findings(|finding| {
             let is_about_workload =
-                finding.subject == vital.part.subject() && finding.shows(Condition::Published);
+                finding.subject == vital.component.subject() && finding.shows(Condition::Published);
             // A finding that names no ports is about all of them.
             let covers_port = finding.flows.is_empty() || finding.flows.contains(&port);
             (is_about_workload && covers_port) || (has_failed && vital.is_explained_by(finding))
@@ -129,8 +129,8 @@ impl<'v> AnswerBuilder<'_, 'v> {
             Some(error) => {
                 let seen =
                     self.model
-                        .reported_by(error, Condition::Published, vital.part.subject());
-                self.show(words::describe_vital(&vital.part), seen);
+                        .reported_by(error, Condition::Published, vital.component.subject());
+                self.show(words::describe_vital(&vital.component), seen);
             }
             None if vital.health == Health::Starting && !has_failed => self.show_vital(vital),
             None => {}
@@ -139,7 +139,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
 
     /// Shows why the mesh of a node does not reach the tasks on others.
     fn show_broken_overlay(&mut self, node: &NodeName) {
-        let is_overlay_from_node = |link: &Vital| match &link.part {
+        let is_overlay_from_node = |link: &Vital| match &link.component {
             Component::Link { from, channel, .. } => from == node && *channel == Channel::Overlay,
             _ => false,
         };
@@ -166,7 +166,8 @@ impl<'v> AnswerBuilder<'_, 'v> {
             join_names(&nodes)
         };
 
-        let Some(mut hop) = Hop::summing_up(words::describe_hop(&vital.part, &probes[0]), probes)
+        let Some(mut hop) =
+            Hop::summing_up(words::describe_hop(&vital.component, &probes[0]), probes)
         else {
             return;
         };

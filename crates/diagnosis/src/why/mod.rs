@@ -67,7 +67,7 @@ struct UnknownName {
 struct AnswerBuilder<'a, 'v> {
     ctx: &'v CheckContext<'a>,
     /// The services and plain containers, each with the servers that it connects to.
-    client_services: &'v [RunningWorkload<'a>],
+    workloads: &'v [RunningWorkload<'a>],
     model: ConditionModel<'v>,
     diagnosis: &'v Diagnosis,
     vitals: &'v Vitals,
@@ -82,8 +82,8 @@ fn answer<'a>(
     diagnosis: &Diagnosis,
 ) -> Result<WhyAnswer, UnknownName> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let client_services = running_workloads(ctx, |_, _| ());
-    let mut builder = AnswerBuilder::new(ctx, &client_services, diagnosis, &found);
+    let workloads = running_workloads(ctx, |_, _| ());
+    let mut builder = AnswerBuilder::new(ctx, &workloads, diagnosis, &found);
 
     match (question, visit) {
         (Question::Name(name), _) => builder.show_named(name)?,
@@ -113,13 +113,13 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// `found` has the findings of the run that may become part of an answer.
     fn new(
         ctx: &'v CheckContext<'a>,
-        client_services: &'v [RunningWorkload<'a>],
+        workloads: &'v [RunningWorkload<'a>],
         diagnosis: &'v Diagnosis,
         found: &'v [Finding],
     ) -> Self {
         Self {
             ctx,
-            client_services,
+            workloads,
             model: ConditionModel {
                 ctx,
                 observed: &diagnosis.observed,
@@ -150,12 +150,12 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         self.answer
             .elsewhere
             .extend(vital.elsewhere.iter().cloned());
-        self.show(words::describe_vital(&vital.part), vital.observation());
+        self.show(words::describe_vital(&vital.component), vital.observation());
     }
 
     /// Shows one hop of a vital. For a load balancer, a finding says more than the IPVS table, so it takes the table's place.
     fn show_hop(&mut self, vital: &Vital, hop: Observation) {
-        let statement = words::describe_hop(&vital.part, &hop);
+        let statement = words::describe_hop(&vital.component, &hop);
         let seen = if hop.condition == Condition::Backends
             && let Some(network) = &hop.object
             && let Some(finding) =
@@ -214,7 +214,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// Names the workload to look at next, for an answer in which nothing is broken.
     fn set_suspect(&mut self, name: &str) {
-        if self.client_service(name).is_some() {
+        if self.workload(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
             self.answer.leads = swarm_checks::service::cause::find_leads(name, None, self.ctx);
         }
@@ -266,8 +266,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .find(|service| service.name == name)
         {
             self.show_service(service);
-        } else if let Some(client_service) = self.client_service(name) {
-            self.show_container(client_service);
+        } else if let Some(workload) = self.workload(name) {
+            self.show_container(workload);
         } else if let Some(stopped) = workload::container_stopped(name, ctx) {
             self.show(format!("{name} runs"), stopped);
             self.show_other_errors(name);
@@ -347,11 +347,9 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .iter()
             .flat_map(|service| service.stack().into_iter().chain([service.name.as_str()]));
         let of_nodes = snapshot.nodes.items().iter().map(|node| node.name.as_str());
-        let names = of_services.chain(of_nodes).chain(
-            self.client_services
-                .iter()
-                .map(|client_service| client_service.name),
-        );
+        let names = of_services
+            .chain(of_nodes)
+            .chain(self.workloads.iter().map(|workload| workload.name));
         Err(UnknownName {
             name: name.to_owned(),
             known: names.map(str::to_owned).collect(),

@@ -18,7 +18,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn show_request(&mut self, url: &Url, visit: &UrlProbes<'a>) {
         let request = visit.sent.request;
         let server = visit.server();
-        let site = self.vitals.iter().find_map(|vital| match &vital.part {
+        let site = self.vitals.iter().find_map(|vital| match &vital.component {
             Component::Site(site) if site.digest == request.digest => Some((vital, site)),
             _ => None,
         });
@@ -89,7 +89,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             .failed_hops()
             .any(|hop| hop.condition == Condition::Certificate);
         for hop in site.hops() {
-            let mut statement = words::describe_hop(&site.part, &hop);
+            let mut statement = words::describe_hop(&site.component, &hop);
             if hop.condition == Condition::Request {
                 if let Reply::Status(status @ 400..) = reply {
                     statement.fails = format!("the request fails with {status}");
@@ -129,7 +129,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 } else {
                     seen.in_doubt()
                 };
-                self.show(words::describe_vital(&vital.part), seen);
+                self.show(words::describe_vital(&vital.component), seen);
             }
         }
 
@@ -167,7 +167,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             Some(finding) => Some(self.model.reported_by(
                 finding,
                 Condition::Reach,
-                vital.part.subject(),
+                vital.component.subject(),
             )),
             None if is_served => None,
             None => Some(vital.observation()),
@@ -210,7 +210,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Our one request may have been lucky, so check the access log for others that failed.
     fn show_intermittent_failures(&mut self, url: &Url, server: &str) {
-        let Some(proxy) = self.client_service(server) else {
+        let Some(proxy) = self.workload(server) else {
             return;
         };
         let Some(seen) = workload::intermittent_failures(proxy, url, self.ctx) else {

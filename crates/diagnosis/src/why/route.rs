@@ -12,7 +12,7 @@ impl AnswerBuilder<'_, '_> {
         let workload = self.show_port(url.port);
         self.show_way_in(url.port, workload, None);
         // Routes are known only of a workload that was examined. Otherwise the answer ends with the port.
-        let Some(proxy) = workload.and_then(|name| self.client_service(name)) else {
+        let Some(proxy) = workload.and_then(|name| self.workload(name)) else {
             return;
         };
 

@@ -82,7 +82,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     /// Shows the hops of the least healthy member of a clustered application.
     fn show_cluster_member(&mut self, name: &str) {
         let members = self.vitals.iter().filter(
-            |vital| matches!(&vital.part, Component::Member { service, .. } if service == name),
+            |vital| matches!(&vital.component, Component::Member { service, .. } if service == name),
         );
         // `Health` is ordered from the best to the worst.
         if let Some(member) = members.max_by_key(|vital| vital.health) {

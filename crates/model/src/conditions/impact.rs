@@ -46,7 +46,7 @@ impl<'m> Impacts<'m> {
             return Impact::Site;
         }
 
-        match (&finding.subject, finding.role.layer()) {
+        match (&finding.subject, finding.links.layer()) {
             (Subject::Service(name), _) => {
                 let services = self.services.get_or_init(|| impact_by_service(self.ctx));
                 services

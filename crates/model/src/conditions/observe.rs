@@ -117,7 +117,7 @@ impl Observer {
             let basis = Basis::Gap {
                 needs_root: matches!(gap.why, GapReason::Denied { .. }),
             };
-            for condition in check.meta.role.broken() {
+            for condition in check.meta.links.broken() {
                 let reading = Ok((State::Unknown, format!("{} is incomplete", check.meta.id)));
                 observations.push(Observation {
                     basis,

@@ -222,12 +222,12 @@ impl ConditionModel<'_> {
         let severity = cause.severity();
         let has_no_consequence = cause.consequences.is_empty();
         // Advice breaks no condition and so has no layer. `None` sorts first, so advice is included.
-        let is_at_most_engine_layer = cause.finding.role.layer() <= Some(Layer::Engine);
+        let is_at_most_engine_layer = cause.finding.links.layer() <= Some(Layer::Engine);
 
-        // A built-in check that raises errors always has grounds, and a user's rule has neither grounds nor a role.
+        // A built-in check that raises errors always has grounds, and a user's rule has neither grounds nor links.
         let is_error_of_user_rule = severity == Severity::Error
             && cause.finding.grounds.is_none()
-            && cause.finding.role == super::CausalLinks::NONE;
+            && cause.finding.links == super::CausalLinks::NONE;
 
         Priority {
             severity: Reverse(severity),
@@ -249,13 +249,13 @@ impl ConditionModel<'_> {
 
     /// If the real cause may be something that could not be examined, tells the user how to find out.
     fn hint_at_hidden_cause(self, root: &Finding) -> Option<String> {
-        let is_explained = !root.role.explains.is_empty() || root.known_error.is_some();
+        let is_explained = !root.links.explains.is_empty() || root.known_error.is_some();
         if is_explained || root.severity < Severity::Error {
             return None;
         }
 
         let needs: Vec<Condition> = root
-            .role
+            .links
             .shows
             .iter()
             .flat_map(|shown| shown.needs())

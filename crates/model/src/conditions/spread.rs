@@ -107,7 +107,7 @@ impl<'a> Spread<'a> {
     fn causes_by_condition(&self, effect: &Finding) -> Vec<usize> {
         let works = |need| self.working.contains(&(&effect.subject, need));
         let distances =
-            needs_by_distance(&effect.check, effect.role.shows, &effect.rests_on, &works);
+            needs_by_distance(&effect.check, effect.links.shows, &effect.rests_on, &works);
 
         let mut candidates = Vec::new();
         for (condition, distance) in distances {
@@ -138,13 +138,13 @@ impl<'a> Spread<'a> {
         distance: usize,
     ) -> bool {
         // Two findings that only show the same condition do not explain each other.
-        let is_reason = distance > 0 || cause.role.explains.contains(&condition);
+        let is_reason = distance > 0 || cause.links.explains.contains(&condition);
         // If `effect` is the reason for what `cause` shows, the two are the wrong way round.
         let is_reversed = cause
-            .role
+            .links
             .shows
             .iter()
-            .any(|shown| effect.role.explains.contains(shown));
+            .any(|shown| effect.links.explains.contains(shown));
 
         is_reason
             && !is_reversed
@@ -396,8 +396,8 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
     let nothing_works = |_: Condition| false;
     let distances = needs_by_distance(
         &check.id,
-        check.role.shows,
-        check.role.may_rest_on,
+        check.links.shows,
+        check.links.may_rest_on,
         &nothing_works,
     );
 
@@ -405,13 +405,13 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
     for other in all.filter(|other| other.id != check.id) {
         // A check that only shows the same condition (distance 0) is no cause. One that explains that condition is.
         let shows_need = other
-            .role
+            .links
             .shows
             .iter()
             .filter_map(|shown| distances.get(shown))
             .any(|distance| *distance > 0);
         let explains_need = other
-            .role
+            .links
             .explains
             .iter()
             .any(|explained| distances.contains_key(explained));
@@ -436,7 +436,7 @@ pub fn condition_of_flow(flow: Flow) -> Condition {
 impl Finding {
     /// The conditions that this finding reports as broken.
     pub fn broken(&self) -> impl Iterator<Item = Condition> {
-        self.role
+        self.links
             .broken()
             .filter(|condition| self.breaks(*condition))
     }
@@ -458,7 +458,7 @@ impl Finding {
 
     /// Whether the finding is an error of this service, or the reason for one.
     fn stops(&self, service: &Subject) -> bool {
-        let is_reason = !self.role.explains.is_empty()
+        let is_reason = !self.links.explains.is_empty()
             && self.affected_subjects().any(|place| place == service);
         // Failing requests are what a stopped service leads to, so they do not count as what stops it.
         let is_symptom = self.shows(Condition::Serving) || self.shows(Condition::Request);
@@ -471,7 +471,7 @@ impl Finding {
     }
 
     pub fn shows(&self, condition: Condition) -> bool {
-        self.role.shows.contains(&condition)
+        self.links.shows.contains(&condition)
     }
 
     /// Whether the finding keeps requests from a workload. A fault of one route does not affect the proxy's other routes.
@@ -495,7 +495,7 @@ impl Finding {
     pub fn ends(&self) -> Option<(&NodeName, &[NodeName])> {
         match &self.subject {
             // A finding that only gives a reason, such as a firewall rule, belongs to its node, so its peers are ignored.
-            Subject::Node(node) if self.role.shows.is_empty() => Some((node, &[])),
+            Subject::Node(node) if self.links.shows.is_empty() => Some((node, &[])),
             Subject::Node(node) => Some((node, &self.peers)),
             Subject::Link { from, to } => Some((from, std::slice::from_ref(to))),
             _ => None,

@@ -52,7 +52,7 @@ impl<'a> Findings<'a> {
             on_nodes: Vec::new(),
             peers: Vec::new(),
             flows: Vec::new(),
-            role: self.meta.role,
+            links: self.meta.links,
             rests_on: Vec::new(),
             needs: None,
             logged_service: None,

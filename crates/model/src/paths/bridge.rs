@@ -16,7 +16,7 @@ fn client_host<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a 
     ctx.snapshot
         .hosts
         .iter()
-        .find(|host| trace.client_service.node().is(&host.name))
+        .find(|host| trace.workload.node().is(&host.name))
 }
 
 /// Finds the bridge that shadows the server. Returns `None` if the address is routed elsewhere, or belongs to a container.

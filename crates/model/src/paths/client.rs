@@ -2,7 +2,7 @@
 //!
 //! A *plain* container belongs to no service, and a *workload* is either a service or such a container. How much is known about one
 //! depends on where it runs: a container on an examined node is seen from inside, one on another node only through its log, and
-//! otherwise there is just the service's specification. [`client_services`] lists the best view of each.
+//! otherwise there is just the service's specification. [`workloads`] lists the best view of each.
 
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
@@ -405,7 +405,7 @@ fn add_asked_connection<'a>(workloads: &mut [RunningWorkload<'a>], ctx: &CheckCo
     let Some(asked) = &ctx.interest.connection else {
         return;
     };
-    let Some(client) = client_service_meant(&asked.client, workloads, ctx) else {
+    let Some(client) = workload_meant(&asked.client, workloads, ctx) else {
         return;
     };
 
@@ -471,7 +471,7 @@ fn addresses_behind(host: &str, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
 }
 
 /// The service or container with a name that the user typed, possibly without its stack.
-pub fn client_service_meant<'a, 'c>(
+pub fn workload_meant<'a, 'c>(
     typed: &str,
     workloads: &'c [RunningWorkload<'a>],
     ctx: &CheckContext<'a>,

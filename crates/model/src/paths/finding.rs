@@ -23,7 +23,7 @@ pub fn report_path_failure<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let client = trace.client_service;
+    let client = trace.workload;
     let finding = out.report(
         choose_subject(trace, fault),
         summarize_path_failure(trace, fault, ctx),
@@ -49,7 +49,7 @@ pub fn report_path_failure<'f>(
 /// The finding is usually about the client. It is about the server if the server binds the wrong address, or if the client is a plain
 /// container. A plain container without a known server is reported under its node, unless it is a proxy.
 fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
-    let client = trace.client_service;
+    let client = trace.workload;
     let server_binds_wrong_address = matches!(
         fault,
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_)))
@@ -71,7 +71,7 @@ fn hints_at_settings(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Clau
         hints.push(Clause::Aside(format!("see {setting}")));
     }
     if let Origin::Variable { variable, .. } = &trace.dependency.origin
-        && let Some(service) = trace.client_service.service
+        && let Some(service) = trace.workload.service
         && service.duplicate_variables.contains(variable)
     {
         hints.push(Clause::Also(format!(
@@ -83,7 +83,7 @@ fn hints_at_settings(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Clau
 
 /// Quotes the client's own error, and the results of the lookup and the probes from inside it.
 fn client_evidence(trace: &Trace<'_, '_>) -> Vec<Evidence> {
-    let client = trace.client_service;
+    let client = trace.workload;
     let dependency = trace.dependency;
 
     let mut lines = Vec::new();
@@ -130,7 +130,7 @@ fn listener_evidence(trace: &Trace<'_, '_>, task: &Instance<'_>) -> Option<Evide
         .filter(|server| !server.announced.is_empty())?;
     let sockets = listening::describe_sockets(server.announced);
     // For a service, `announced` comes from its log. For a plain container, it holds the real sockets.
-    Some(trace.client_service.evidence(match server.service {
+    Some(trace.workload.evidence(match server.service {
         Some(_) => format!("the output of {name} says that it listens on {sockets}"),
         None => format!("listening in {name}: {sockets}"),
     }))
@@ -247,10 +247,7 @@ fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Str
     let port = to
         .port
         .map_or_else(|| "its port".to_owned(), |port| format!("port {port}"));
-    let mut hops = vec![
-        trace.client_service.name.to_owned(),
-        format!("name {}", to.host),
-    ];
+    let mut hops = vec![trace.workload.name.to_owned(), format!("name {}", to.host)];
     if let Some(server) = &trace.server {
         hops.push(format!("tasks of {}", server.name));
     }
@@ -277,7 +274,7 @@ fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<Str
 
 /// Says where the client names the dependency.
 fn describe_origin(trace: &Trace<'_, '_>) -> String {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let dependency = trace.dependency;
     match &dependency.origin {
         Origin::Variable { variable, .. } => format!("{client}: {variable} names {dependency}"),
@@ -298,7 +295,7 @@ pub fn summarize_path_failure(
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> String {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let server = trace.server_name();
     let to = trace.dependency;
     let host = &to.host;
@@ -396,7 +393,7 @@ pub fn summarize_path_failure(
             } else {
                 &network.name
             },
-            trace.client_service.node(),
+            trace.workload.node(),
             network.subnets.join(", ")
         ),
         PathFailure::Shadowed(network, addr) => format!(

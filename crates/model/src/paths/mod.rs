@@ -17,7 +17,7 @@ mod stray;
 mod target;
 mod trace;
 
-pub use client::{RunningWorkload, client_service_meant, running_workloads, stopped_container};
+pub use client::{RunningWorkload, running_workloads, stopped_container, workload_meant};
 pub use edit::edit_address_steps;
 pub use finding::{report_path_failure, summarize_path_failure};
 pub use readdress::readdress;

@@ -29,7 +29,7 @@ impl<'a> NodePort<'a> {
     /// Explains a failed connection, if it goes to the client's own node.
     pub(super) fn find(trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> Option<Self> {
         let connect = trace.connects().next()?;
-        let (_, node) = trace.client_service.container?;
+        let (_, node) = trace.workload.container?;
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         let is_node_address = host
             .interfaces

@@ -33,7 +33,7 @@ pub fn readdress(
     port: Option<u16>,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let new = NewAddress { host, port };
 
     let steps = match &trace.dependency.origin {
@@ -41,7 +41,7 @@ pub fn readdress(
             variable,
             port_variable,
         } => {
-            let changes = trace.client_service.service.and_then(|service| {
+            let changes = trace.workload.service.and_then(|service| {
                 change_variables(
                     service,
                     trace.dependency,
@@ -114,7 +114,7 @@ fn change_variables(
 }
 
 fn change_arguments(trace: &Trace<'_, '_>, new: NewAddress<'_>) -> Option<ServiceChange> {
-    let service = trace.client_service.service?;
+    let service = trace.workload.service?;
     let line = replace_address(&shell_line(&service.args), trace.dependency, new)?;
     ServiceValue::Arguments.change(service, &line)
 }
@@ -127,7 +127,7 @@ fn edit_file(
     new: NewAddress<'_>,
     ctx: &CheckContext<'_>,
 ) -> Vec<Step> {
-    let client = trace.client_service;
+    let client = trace.workload;
     let old = trace.dependency;
     if let Some(line) = port_line
         && new.host == old.host
@@ -161,7 +161,7 @@ fn change_port_label(trace: &Trace<'_, '_>, port: Option<u16>) -> Option<Step> {
 }
 
 fn change_by_hand(trace: &Trace<'_, '_>, new: NewAddress<'_>) -> Step {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let old = trace.dependency;
     step!(
         "paths/write-in-configuration",

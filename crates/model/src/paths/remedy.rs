@@ -28,7 +28,7 @@ pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
 
 /// Whether all of the client's networks are internal, so that it cannot reach anything outside.
 pub fn is_internal(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> bool {
-    let client_networks = trace.client_service.networks();
+    let client_networks = trace.workload.networks();
     !client_networks.is_empty()
         && client_networks.iter().all(|id| {
             known_networks(ctx).any(|network| network.id.as_str() == *id && network.internal)
@@ -68,14 +68,14 @@ pub(super) fn copied_network<'a>(
     }
 
     let stack = service.stack()?;
-    let client_networks = trace.client_service.networks();
+    let client_networks = trace.workload.networks();
     let client_overlays = known_networks(ctx).filter(|network| {
         network.driver == "overlay" && client_networks.contains(&network.id.as_str())
     });
     for overlay in client_overlays {
         // For the network `edge_public` and the stack `shop`, the copy is `shop_edge_public`. If the client is a proxy,
         // `shop_public` counts too.
-        let short_name = key_in_stack_file(overlay).filter(|_| trace.client_service.is_proxy());
+        let short_name = key_in_stack_file(overlay).filter(|_| trace.workload.is_proxy());
         for key in short_name.into_iter().chain([overlay.name.as_str()]) {
             let copy = format!("{stack}_{key}");
             if service
@@ -135,7 +135,7 @@ pub(super) fn remedy_for(
 }
 
 fn choose_remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Remedy {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let server = trace.server_name();
     let service = trace.server_service();
     let to = trace.dependency;
@@ -274,7 +274,7 @@ fn define_host_gateway(client: &str, host: &str) -> Remedy {
 }
 
 fn resolve_again(trace: &Trace<'_, '_>, server: &Service) -> Remedy {
-    let is_nginx = trace.client_service.dependencies.iter().any(|dependency| {
+    let is_nginx = trace.workload.dependencies.iter().any(|dependency| {
         matches!(
             dependency.origin,
             Origin::File {
@@ -297,9 +297,9 @@ fn resolve_again(trace: &Trace<'_, '_>, server: &Service) -> Remedy {
 }
 
 fn restart_client(trace: &Trace<'_, '_>, text: String) -> Remedy {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     remedy!("paths/restart-client", Target::AnyManager, client)
-        .then([restart_workload(trace.client_service, text)])
+        .then([restart_workload(trace.workload, text)])
 }
 
 fn move_overlay(network: &Network, shadowed: IpAddr, ctx: &CheckContext<'_>) -> Remedy {
@@ -328,7 +328,7 @@ fn move_overlay(network: &Network, shadowed: IpAddr, ctx: &CheckContext<'_>) -> 
 
 /// Suggests testing the connection from the client's node. `outcome` is `None` if the name did not resolve.
 fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let to = trace.dependency;
     let command = match outcome {
         // A host that only the log names is not put into a command.
@@ -336,13 +336,7 @@ fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
         Some(_) => Some(try_port(&to.host, to.port.unwrap_or_default())),
         None => Some(format!("getent hosts {}", shell_quote(&to.host))),
     };
-    remedy!(
-        "paths/try-from-node",
-        trace.client_service.node(),
-        client,
-        to
-    )
-    .with_commands(command)
+    remedy!("paths/try-from-node", trace.workload.node(), client, to).with_commands(command)
 }
 
 /// Puts the client and the server on a common network.
@@ -350,7 +344,7 @@ fn try_from_node(trace: &Trace<'_, '_>, outcome: Option<&Outcome>) -> Remedy {
 /// If the server's stack has copied the client's network by mistake, the server joins the original. Otherwise the client joins
 /// a network of the server or, failing that, both join a new one.
 fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let server = trace.server_name();
     // The table calls the service that joins a network `client`, although here that is the server.
     if let Some((_, network)) = copied_network(trace, ctx) {
@@ -368,7 +362,7 @@ fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     if let Some(network) = network_to_join(trace, ctx)
         && can_join(trace, &network, ctx)
     {
-        let remedy = if trace.client_service.is_plain() {
+        let remedy = if trace.workload.is_plain() {
             remedy!(
                 "paths/attach-running-client",
                 Target::AnyManager,
@@ -398,15 +392,15 @@ fn share_network(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
 /// A service can join any overlay, and a plain Traefik the network of its backend container. Any other plain container needs an
 /// attachable network.
 fn can_join(trace: &Trace<'_, '_>, name: &str, ctx: &CheckContext<'_>) -> bool {
-    !trace.client_service.is_plain()
+    !trace.workload.is_plain()
         || trace.joins_labelled_container()
         || known_networks(ctx).any(|network| network.name == name && network.attachable)
 }
 
 fn attach_client(trace: &Trace<'_, '_>, network: &str) -> Step {
-    let client = trace.client_service.name;
-    match trace.client_service.container {
-        Some((_, node)) if trace.client_service.is_plain() => {
+    let client = trace.workload.name;
+    match trace.workload.container {
+        Some((_, node)) if trace.workload.is_plain() => {
             step!("paths/attach-container", node, client, network)
         }
         _ => Step::update(
@@ -460,7 +454,7 @@ fn add_alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) ->
         return None;
     }
 
-    let client_networks = trace.client_service.networks();
+    let client_networks = trace.workload.networks();
     let id = server
         .networks
         .iter()

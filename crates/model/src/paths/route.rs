@@ -75,7 +75,7 @@ impl<'a> Trace<'a, '_> {
     /// The routes in use that need this connection.
     pub fn routes(&self) -> impl Iterator<Item = &Route> {
         let routes = self
-            .client_service
+            .workload
             .routing()
             .into_iter()
             .flat_map(|table| table.leading_to(self.dependency));
@@ -94,10 +94,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The client, with the host and port that it names.
     pub fn ends(&self) -> (String, String) {
-        (
-            self.client_service.name.to_owned(),
-            self.dependency.to_string(),
-        )
+        (self.workload.name.to_owned(), self.dependency.to_string())
     }
 
     /// Whether a proxy makes the connection for its visitors.
@@ -109,7 +106,7 @@ impl<'a> Trace<'a, '_> {
                 ..
             } => false,
             Origin::File { proxy: Some(_), .. } | Origin::Label | Origin::LoadedRoute => true,
-            Origin::Output | Origin::Socket => self.client_service.is_proxy(),
+            Origin::Output | Origin::Socket => self.workload.is_proxy(),
             _ => self.routes().next().is_some(),
         }
     }
@@ -121,7 +118,7 @@ impl<'a> Trace<'a, '_> {
             .server
             .as_ref()
             .is_some_and(|server| server.service.is_none());
-        self.dependency.origin == Origin::Label && self.client_service.is_plain() && is_container
+        self.dependency.origin == Origin::Label && self.workload.is_plain() && is_container
     }
 
     /// Finds a fault of a route that no probe shows, from what the managers know.
@@ -149,7 +146,7 @@ impl<'a> Trace<'a, '_> {
     /// Decides, for a proxy that was not examined from inside, that a host cannot resolve. The caller has found no service with that
     /// name, so this rules out everything else that the name could stand for.
     fn is_undefined_name(&self, ctx: &CheckContext<'a>) -> bool {
-        let proxy = self.client_service;
+        let proxy = self.workload;
         // An entry in the hosts file, or a plain container on an attachable network, may have any name.
         let sees_only_services = proxy
             .service
@@ -169,7 +166,7 @@ impl<'a> Trace<'a, '_> {
     fn find_address_cached_by_nginx(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let server = self.server.as_ref()?;
         let service = server.service?;
-        let loaded_at = self.client_service.routing()?.loaded_at?;
+        let loaded_at = self.workload.routing()?.loaded_at?;
         let host = &self.dependency.host;
 
         // Any other name of a service resolves to its VIP, which stays when tasks are replaced.

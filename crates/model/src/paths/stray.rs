@@ -46,7 +46,7 @@ impl<'a> Trace<'a, '_> {
 
         let addr: IpAddr = self.dependency.host.parse().ok()?;
         let route = self.routes().find(|route| route.owner.is_some())?;
-        let server = Server::behind(route.owner.as_deref()?, self.client_service, ctx)?;
+        let server = Server::behind(route.owner.as_deref()?, self.workload, ctx)?;
         // If a label gives the address itself, the proxy has not picked it.
         if server
             .service
@@ -65,7 +65,7 @@ impl<'a> Trace<'a, '_> {
 
         let stray = match current_network {
             // The proxy can use this network, so the address is right and the fault lies elsewhere.
-            Some(id) if self.client_service.networks().contains(&id) && !is_ingress(id, ctx) => {
+            Some(id) if self.workload.networks().contains(&id) && !is_ingress(id, ctx) => {
                 return None;
             }
             Some(id) => StrayAddress::OnOtherNetwork(id),
@@ -80,7 +80,7 @@ impl<'a> Trace<'a, '_> {
 
     /// The networks of a container on the node of the proxy.
     pub(super) fn attachments_of(&self, name: &str, ctx: &CheckContext<'a>) -> Vec<&'a Attachment> {
-        let proxy_node = self.client_service.container.map(|(_, node)| node);
+        let proxy_node = self.workload.container.map(|(_, node)| node);
         let hosts = ctx
             .snapshot
             .hosts
@@ -102,7 +102,7 @@ impl<'a> Trace<'a, '_> {
         name: &str,
         ctx: &CheckContext<'a>,
     ) -> Option<&'a str> {
-        let (_, node) = self.client_service.container?;
+        let (_, node) = self.workload.container?;
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         let attachments = self.attachments_of(name, ctx);
 
@@ -189,7 +189,7 @@ fn is_ingress(id: &str, ctx: &CheckContext<'_>) -> bool {
 
 impl StrayAddress<'_> {
     pub(super) fn summary(self, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> String {
-        let proxy = trace.client_service.name;
+        let proxy = trace.workload.name;
         let server = trace.target();
         let addr = &trace.dependency.host;
 
@@ -220,7 +220,7 @@ impl StrayAddress<'_> {
 }
 
 fn restart_proxy(trace: &Trace<'_, '_>) -> Remedy {
-    let proxy = trace.client_service;
+    let proxy = trace.workload;
     let text = format!(
         "restart it, so that it reads the addresses of {} again",
         trace.target()
@@ -243,7 +243,7 @@ fn use_common_network(picked_id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext
         return remedy;
     }
 
-    let proxy = trace.client_service;
+    let proxy = trace.workload;
     let proxy_networks = proxy.networks();
     let overlay = known_networks(ctx)
         .filter(|network| network.driver == "overlay" && !network.ingress)
@@ -269,7 +269,7 @@ fn use_common_network(picked_id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext
 
 /// Attaches the proxy to a network, if it can join that kind of network.
 fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Remedy> {
-    let proxy = trace.client_service;
+    let proxy = trace.workload;
     let client = proxy.name;
     let network = network_name(id, ctx);
     let non_ingress_network =
@@ -314,7 +314,7 @@ fn choose_network(
     } else {
         "traefik.docker.network"
     };
-    let client = trace.client_service.name;
+    let client = trace.workload.name;
     let server = &service.name;
     let network = network_name(id, ctx);
 

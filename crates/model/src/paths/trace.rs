@@ -31,7 +31,7 @@ const MIN_EARLIER_FAILURES: u32 = 2;
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
-    pub client_service: &'t RunningWorkload<'a>,
+    pub workload: &'t RunningWorkload<'a>,
     pub dependency: &'t Dependency,
     /// The service behind the host.
     pub server: Option<Server<'a>>,
@@ -108,17 +108,17 @@ impl PathFailure<'_> {
 impl<'a, 't> Trace<'a, 't> {
     /// Follows one dependency of a client.
     pub fn of(
-        client_service: &'t RunningWorkload<'a>,
+        workload: &'t RunningWorkload<'a>,
         dependency: &'t Dependency,
         ctx: &CheckContext<'a>,
     ) -> Self {
         let server = if dependency.is_loopback() {
             None
         } else {
-            Server::behind(&dependency.host, client_service, ctx)
+            Server::behind(&dependency.host, workload, ctx)
         };
         let mut trace = Self {
-            client_service,
+            workload,
             dependency,
             server,
             fault: None,
@@ -274,8 +274,8 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// The other services on the networks of the client.
     fn neighbours(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
-        let client = self.client_service.name;
-        let networks = self.client_service.networks();
+        let client = self.workload.name;
+        let networks = self.workload.networks();
         ctx.snapshot.services.items().iter().filter(move |service| {
             service.name != client
                 && service
@@ -292,7 +292,7 @@ impl<'a, 't> Trace<'a, 't> {
         };
 
         let is_recent = failure.at.is_some() && ctx.age_of(failure.at) <= MAX_LINE_AGE;
-        self.client_service.exits || (is_recent && failure.earlier >= MIN_EARLIER_FAILURES)
+        self.workload.exits || (is_recent && failure.earlier >= MIN_EARLIER_FAILURES)
     }
 
     /// A container's hosts file does not change. So if the program fails to resolve a name from that file, it asks only DNS.
@@ -309,7 +309,7 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// Detects a program that started before its server, and has neither tried again nor exited.
     fn find_abandoned_connection(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let client = self.client_service;
+        let client = self.workload;
         let (container, _) = client.container?;
         let age = seconds_since(Some(self.failure()?.at?), ctx);
 

@@ -50,11 +50,11 @@ const NODE_PATH_CONDITIONS: &[Condition] = {
 impl Vital {
     /// Whether a finding says that this vital fails, or why.
     pub fn is_explained_by(&self, finding: &Finding) -> bool {
-        let subject = self.part.subject();
+        let subject = self.component.subject();
         let is_at_or_below =
-            |limit: Layer| finding.role.layer().is_some_and(|layer| layer <= limit);
+            |limit: Layer| finding.links.layer().is_some_and(|layer| layer <= limit);
 
-        match &self.part {
+        match &self.component {
             Component::Node(_) => is_at_or_below(Layer::Control) && finding.affected_by(&subject),
             Component::Control => finding.shows(Condition::Quorum) || is_at_or_below(Layer::Engine),
             Component::Link { .. } => {
@@ -73,7 +73,7 @@ impl Vital {
             Component::Site(site) => finding.urls.contains(&site.digest),
             Component::Member { .. } => {
                 finding.affected_subjects().any(|place| *place == subject)
-                    && finding.role.layer() >= Some(Layer::Task)
+                    && finding.links.layer() >= Some(Layer::Task)
             }
         }
     }
@@ -86,14 +86,14 @@ impl Vital {
             return false;
         }
 
-        let workload = self.part.subject();
+        let workload = self.component.subject();
         let is_about_workload = finding.subject == workload
             || (finding.leads_to.contains(&workload) && finding.shows(Condition::Published));
         if is_about_workload && finding.breaks_any(TASK_CONDITIONS) {
             return true;
         }
 
-        let gives_reason = !finding.role.explains.is_empty()
+        let gives_reason = !finding.links.explains.is_empty()
             && finding.affected_subjects().any(|place| *place == workload);
         if (is_about_workload || gives_reason) && finding.breaks_any(LISTENER_CONDITIONS) {
             return true;
@@ -108,7 +108,7 @@ impl Vital {
 
     /// Whether a finding shows that the probes of this port did not get into the routing mesh.
     fn is_bypassed_by(&self, finding: &Finding) -> bool {
-        let Component::Port { port: own_port, .. } = &self.part else {
+        let Component::Port { port: own_port, .. } = &self.component else {
             return false;
         };
         self.is_in_mesh
@@ -135,7 +135,7 @@ impl Finding {
         // A finding that lists connections explains only those. One that lists none may explain all connections to the server.
         let cuts_off_server =
             self.connections.is_empty() && self.cuts_off(&Subject::workload(&connection.server));
-        let breaks_client_lookups = self.role.explains.contains(&Condition::Name)
+        let breaks_client_lookups = self.links.explains.contains(&Condition::Name)
             && self.subject == Subject::workload(&connection.client);
         self.names_connection(connection) || cuts_off_server || breaks_client_lookups
     }
@@ -192,18 +192,18 @@ impl<'f> FindingIndex<'f> {
         &'v self,
         vital: &'v Vital,
     ) -> impl Iterator<Item = (usize, &'f Finding)> + 'v {
-        let server = match &vital.part {
+        let server = match &vital.component {
             Component::Route(connection) | Component::Dependency(connection) => {
                 Some(Subject::workload(&connection.server))
             }
             _ => None,
         };
-        let subjects = server.into_iter().chain([vital.part.subject()]);
+        let subjects = server.into_iter().chain([vital.component.subject()]);
         let about_subjects = subjects
             .filter_map(|subject| self.by_subject.get(&subject))
             .flatten();
         // Only a finding about the service itself can explain the vital of a service.
-        let wide_reaching = if matches!(vital.part, Component::Service(_)) {
+        let wide_reaching = if matches!(vital.component, Component::Service(_)) {
             &[][..]
         } else {
             &self.wide_reaching
@@ -234,7 +234,7 @@ impl Vitals {
         let mut explanations = BTreeMap::new();
         for vital in broken {
             let positions = reasons.explaining(vital).map(|(position, _)| position);
-            explanations.insert(&vital.part, positions.collect());
+            explanations.insert(&vital.component, positions.collect());
         }
         explanations
     }
@@ -245,7 +245,7 @@ impl Vitals {
         for vital in &mut self.all {
             if vital.is_open
                 && vital.health == Health::NotTried
-                && ignored.doubts.contains(&vital.part)
+                && ignored.doubts.contains(&vital.component)
             {
                 vital.is_open = false;
                 gaps.push(vital.as_gap());
@@ -258,7 +258,8 @@ impl Vitals {
     pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
         let mut is_confirmed = false;
         for vital in &mut self.all {
-            if let Component::Route(connection) | Component::Dependency(connection) = &vital.part
+            if let Component::Route(connection) | Component::Dependency(connection) =
+                &vital.component
                 && vital.has_failed_hop()
                 && finding.names_connection(connection)
             {
@@ -288,7 +289,7 @@ impl Vitals {
                     .iter()
                     .any(|(_, error)| vital.is_bypassed_by(error));
             // A service is always in doubt, because a task that keeps crashing is listed as running between two exits.
-            if !is_in_doubt && !matches!(vital.part, Component::Service(_)) {
+            if !is_in_doubt && !matches!(vital.component, Component::Service(_)) {
                 continue;
             }
 

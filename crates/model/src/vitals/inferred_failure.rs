@@ -110,7 +110,7 @@ impl Vitals {
     /// The links for gossip and overlay traffic between the nodes of a client and those of its server.
     /// None of them matters if a probe has got through.
     pub fn links_under(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Vec<&Vital> {
-        let (Component::Dependency(ends) | Component::Route(ends)) = &connection.part else {
+        let (Component::Dependency(ends) | Component::Route(ends)) = &connection.component else {
             return Vec::new();
         };
         if connection.health == Health::Holds || connection.is_unused {
@@ -121,7 +121,7 @@ impl Vitals {
         let server_nodes = nodes_running(&ends.server, ctx);
         let connects = |from, to| client_nodes.contains(from) && server_nodes.contains(to);
         self.iter()
-            .filter(|link| match &link.part {
+            .filter(|link| match &link.component {
                 Component::Link { from, to, channel } => {
                     *channel != Channel::Manager && (connects(from, to) || connects(to, from))
                 }
@@ -192,7 +192,7 @@ impl Vitals {
         let mut trials = Vec::new();
         let mut has_inbound = false;
         for vital in self.iter() {
-            if let Component::Link { from, to, channel } = &vital.part
+            if let Component::Link { from, to, channel } = &vital.component
                 && *channel == wanted
             {
                 let is_outbound = from == node && is_affected_peer(to);
@@ -221,7 +221,7 @@ impl Vitals {
 
 fn is_overlay(link: &Vital) -> bool {
     matches!(
-        link.part,
+        link.component,
         Component::Link {
             channel: Channel::Overlay,
             ..

@@ -72,8 +72,8 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
                 Vital::new(part, Observer::on(host), &probes.source).with_health(health, &test.why);
             if test.state == tested::State::Refuted {
                 vital.record_hop(
-                    vital.part.condition(),
-                    vital.part.subject(),
+                    vital.component.condition(),
+                    vital.component.subject(),
                     State::Broken,
                     &test.why,
                 );

@@ -151,7 +151,7 @@ impl Member<'_> {
         let is_own = |part: &Component| matches!(part, Component::Member { name, .. } if name == self.name());
         ctx.member_vitals()
             .iter()
-            .find(|vital| is_own(&vital.part))?
+            .find(|vital| is_own(&vital.component))?
             .gap()
     }
 }

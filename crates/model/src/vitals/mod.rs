@@ -119,11 +119,11 @@ impl Vitals {
 
         // Several settings and replicas may lead to one vital, so keep only the result with the highest rank.
         all.sort_by(|left, right| {
-            left.part
-                .cmp(&right.part)
+            left.component
+                .cmp(&right.component)
                 .then_with(|| right.rank().cmp(&left.rank()))
         });
-        all.dedup_by(|later, first| later.part == first.part);
+        all.dedup_by(|later, first| later.component == first.component);
 
         Self {
             all,
@@ -146,7 +146,7 @@ impl Vitals {
 
     pub fn get(&self, part: &Component) -> Option<&Vital> {
         self.all
-            .binary_search_by(|vital| vital.part.cmp(part))
+            .binary_search_by(|vital| vital.component.cmp(part))
             .ok()
             .map(|index| &self.all[index])
     }
@@ -157,7 +157,7 @@ impl Vitals {
 
     /// The published ports, each with its workload.
     pub fn ports(&self) -> impl Iterator<Item = (&Vital, &str, Flow)> + Clone {
-        self.iter().filter_map(|vital| match &vital.part {
+        self.iter().filter_map(|vital| match &vital.component {
             Component::Port { workload, port } => Some((vital, workload.as_str(), *port)),
             _ => None,
         })
@@ -165,7 +165,7 @@ impl Vitals {
 
     /// The routes and dependencies.
     pub fn connections(&self) -> impl Iterator<Item = (&Vital, &Connection)> + Clone {
-        self.iter().filter_map(|vital| match &vital.part {
+        self.iter().filter_map(|vital| match &vital.component {
             Component::Route(connection) | Component::Dependency(connection) => {
                 Some((vital, connection))
             }
@@ -189,7 +189,7 @@ impl Vitals {
     pub fn mask_hosts(&mut self, is_affected: impl Fn(&str) -> bool) {
         const MARK: &str = "****";
         for vital in &mut self.all {
-            if let Component::Route(to) | Component::Dependency(to) = &mut vital.part
+            if let Component::Route(to) | Component::Dependency(to) = &mut vital.component
                 && is_affected(&to.host)
             {
                 if to.server == to.host {
@@ -199,7 +199,8 @@ impl Vitals {
                 vital.hops.clear();
             }
         }
-        self.all.sort_by(|left, right| left.part.cmp(&right.part));
+        self.all
+            .sort_by(|left, right| left.component.cmp(&right.component));
     }
 
     /// Takes withheld words out of all evidence.

@@ -46,7 +46,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
             vitals.push(host_vital);
         } else if let Some(entry) = vitals
             .iter_mut()
-            .find(|vital| vital.part == host_vital.part)
+            .find(|vital| vital.component == host_vital.component)
         {
             entry.hops.extend(host_vital.hops());
         }

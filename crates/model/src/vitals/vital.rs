@@ -87,7 +87,7 @@ pub enum Health {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vital {
-    pub part: Component,
+    pub component: Component,
     pub health: Health,
     /// What was seen, or why nothing was.
     pub evidence: String,
@@ -115,9 +115,9 @@ pub struct Vital {
 
 impl Vital {
     /// Creates a vital that has not been tried yet.
-    pub(super) fn new(part: Component, observer: Observer, source: &Source) -> Self {
+    pub(super) fn new(component: Component, observer: Observer, source: &Source) -> Self {
         Self {
-            part,
+            component,
             health: Health::NotTried,
             evidence: "it was not probed".to_owned(),
             vantage: observer.vantage,
@@ -190,8 +190,11 @@ impl Vital {
     /// The vital as a whole, as one observation.
     pub fn observation(&self) -> Observation {
         let reading = Ok((self.state(), self.evidence.clone()));
-        self.observer()
-            .observation(self.part.condition(), self.part.subject(), reading)
+        self.observer().observation(
+            self.component.condition(),
+            self.component.subject(),
+            reading,
+        )
     }
 
     /// The observations along the path. Unless the vital is broken, a failed hop is only unknown, as it may be starting or unused.
@@ -227,7 +230,7 @@ impl Vital {
 
     /// Whether it is a published port that does not answer on a node that was not examined.
     pub fn fails_on_unexamined_node(&self) -> bool {
-        matches!(self.part, Component::Port { .. })
+        matches!(self.component, Component::Port { .. })
             && !self.is_unused
             && !self.elsewhere.is_empty()
             && self.has_failed_hop()
@@ -240,7 +243,7 @@ impl Vital {
 
     /// Whether it is about a service, about one of its ports or members, or about a connection from it or to it.
     pub fn belongs_to(&self, service: &str) -> bool {
-        match &self.part {
+        match &self.component {
             Component::Route(to) => to.server == service,
             Component::Dependency(to) => to.client == service || to.server == service,
             other => matches!(other.subject(), Subject::Service(name) if name == service),

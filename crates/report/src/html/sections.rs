@@ -317,8 +317,8 @@ fn write_path_cell(path: &Path, out: &mut dyn Write) -> io::Result<()> {
 pub(super) fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if !diagnosis.ignored.is_empty() {
         writeln!(out, "<section>\n<h2>Ignored</h2>\n<ul class=\"plain\">")?;
-        for Ignored { finding, excuse } in &diagnosis.ignored {
-            let until = excuse
+        for Ignored { finding, why } in &diagnosis.ignored {
+            let until = why
                 .until
                 .map(|until| format!("until {until}, "))
                 .unwrap_or_default();
@@ -328,8 +328,8 @@ pub(super) fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::R
                 check_id(&finding.check),
                 escape_markup(&finding.subject.to_string()),
                 escape_markup(&finding.summary),
-                escape_markup(&excuse.reason),
-                escape_markup(&excuse.by),
+                escape_markup(&why.reason),
+                escape_markup(&why.by),
             )?;
         }
         writeln!(out, "</ul>\n</section>")?;

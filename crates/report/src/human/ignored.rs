@@ -24,7 +24,7 @@ fn write_ignored_findings(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
         )?;
     }
 
-    for Ignored { finding, excuse } in &diagnosis.ignored {
+    for Ignored { finding, why } in &diagnosis.ignored {
         let between = writer.symbol(Symbol::Between);
         let line = [
             Span::plain(format!(
@@ -39,11 +39,11 @@ fn write_ignored_findings(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
         ];
         writer.flow(Indent(2, 4), &line)?;
 
-        let until = excuse
+        let until = why
             .until
             .map(|until| format!("until {until}, "))
             .unwrap_or_default();
-        let why = format!("{} ({until}{})", excuse.reason, excuse.by);
+        let why = format!("{} ({until}{})", why.reason, why.by);
         writer.flow(Indent(4, 6), &[Span::new(Style::Faint, why)])?;
     }
     Ok(())
@@ -83,14 +83,14 @@ mod tests {
     fn ignored_findings_are_shown_with_the_reason_and_never_called_healthy() {
         let mut diagnosis = sample::warned();
         let until = Some("2027-01-31".parse().unwrap());
-        let excuse = IgnoreReason {
+        let why = IgnoreReason {
             reason: "a third comes".into(),
             until,
             by: "--ignore".into(),
         };
         diagnosis.ignored.push(Ignored {
             finding: diagnosis.findings.remove(0).finding,
-            excuse,
+            why,
         });
         diagnosis.notes.push("something was left out".into());
         let mut shown = Vec::new();

@@ -266,7 +266,7 @@ fn write_spacing(writer: &mut ReportWriter<'_>, level: DetailLevel) -> io::Resul
 /// The effect that takes a published port or a site down, if its own reason is known. It may be quicker to mend than the cause.
 fn find_effect_on_visitors<'a>(cause: &'a Cause, diagnosis: &Diagnosis) -> Option<&'a Finding> {
     let serves_visitors = |name: &str| {
-        diagnosis.vitals.iter().any(|vital| match &vital.part {
+        diagnosis.vitals.iter().any(|vital| match &vital.component {
             Component::Port { workload, .. } => workload == name,
             Component::Route(route) => route.server == name,
             _ => false,

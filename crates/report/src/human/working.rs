@@ -73,7 +73,7 @@ fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Component> {
         .asked_vitals()
         .into_iter()
         .filter(|vital| vital.health == Health::Holds)
-        .map(|vital| &vital.part)
+        .map(|vital| &vital.component)
 }
 
 /// Says how many of the matching parts work, such as "2 of 3". Returns `None` if none works.
@@ -81,7 +81,7 @@ fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Component) -> bool) -
     let total = diagnosis
         .asked_vitals()
         .into_iter()
-        .filter(|vital| is_match(&vital.part))
+        .filter(|vital| is_match(&vital.component))
         .count();
     let working = working_parts(diagnosis)
         .filter(|part| is_match(part))
@@ -187,7 +187,7 @@ fn describe_untried(diagnosis: &Diagnosis) -> Vec<String> {
     let mut peers_by_channel: BTreeMap<Channel, Vec<_>> = BTreeMap::new();
     let mut others = Vec::new();
     for vital in untried {
-        match &vital.part {
+        match &vital.component {
             Component::Link { to, channel, .. } => {
                 peers_by_channel.entry(*channel).or_default().push(to)
             }
@@ -219,7 +219,7 @@ fn has_links_between_others(diagnosis: &Diagnosis) -> bool {
     let peers: BTreeSet<_> = diagnosis
         .asked_vitals()
         .into_iter()
-        .filter_map(|vital| match &vital.part {
+        .filter_map(|vital| match &vital.component {
             Component::Link { to, .. } => Some(to),
             _ => None,
         })
@@ -234,7 +234,7 @@ fn is_manager_port_untested(diagnosis: &Diagnosis) -> bool {
     let channels: BTreeSet<Channel> = diagnosis
         .vitals
         .iter()
-        .filter_map(|vital| channel_of(&vital.part))
+        .filter_map(|vital| channel_of(&vital.component))
         .collect();
     let is_check_selected = diagnosis
         .verdicts

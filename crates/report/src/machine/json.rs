@@ -238,8 +238,8 @@ fn json_vital(vital: &vitals::Vital) -> Vital<'_> {
         Health::Broken => "broken",
     };
     Vital {
-        kind: vital.part.kind(),
-        name: vital.part.to_string(),
+        kind: vital.component.kind(),
+        name: vital.component.to_string(),
         state,
         evidence: &vital.evidence,
     }

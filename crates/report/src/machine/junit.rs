@@ -187,7 +187,7 @@ fn describe_reasons(diagnosis: &Diagnosis, verdict: &Verdict) -> String {
     let mut reasons = Vec::new();
     for ignored in &diagnosis.ignored {
         if ignored.finding.check == verdict.check {
-            reasons.push(format!("ignored: {}", ignored.excuse.reason));
+            reasons.push(format!("ignored: {}", ignored.why.reason));
         }
     }
 

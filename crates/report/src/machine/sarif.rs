@@ -72,7 +72,7 @@ fn build_results(diagnosis: &Diagnosis, rule_ids: &[&str]) -> Vec<Value> {
     for ignored in &diagnosis.ignored {
         let mut result = build_result(&ignored.finding, None, rule_ids, diagnosis);
         result["suppressions"] =
-            json!([{ "kind": "external", "justification": ignored.excuse.reason }]);
+            json!([{ "kind": "external", "justification": ignored.why.reason }]);
         results.push(result);
     }
     results

@@ -184,7 +184,7 @@ mod tests {
             explain: "".into(),
             needs: vec![].into(),
             caused_by: (&[]).into(),
-            role: swarm_model::CausalLinks::NONE,
+            links: swarm_model::CausalLinks::NONE,
             remaining: false,
         };
         let mut found = Findings::new(&meta);

@@ -98,7 +98,7 @@ fn the_wide_view_confirms_each_error_and_each_tick_of_a_narrow_one() {
                     .diagnosis
                     .vitals
                     .iter()
-                    .filter(|vital| vital.part == tick.part);
+                    .filter(|vital| vital.component == tick.component);
                 if wide.clone().any(|vital| vital.health == Health::Holds) {
                     continue;
                 }

@@ -26,7 +26,7 @@ macro_rules! sample {
                 explain: Cow::Borrowed(EXPLAINED),
                 needs: Cow::Borrowed($needs),
                 caused_by: Cow::Borrowed($causes),
-                role: swarm_model::CausalLinks::NONE,
+                links: swarm_model::CausalLinks::NONE,
                 remaining: false,
             },
             run: Run::Cluster($run),

@@ -108,9 +108,9 @@ pub(super) fn find_refusing_server<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a str> {
-    let client_service = RunningWorkload::of_service(service, ctx)?;
+    let workload = RunningWorkload::of_service(service, ctx)?;
     if !cause.error.is(ErrorClass::RefusedLogin) {
         return None;
     }
-    Some(refused_login::find_database(cause, &client_service, ctx)?.name)
+    Some(refused_login::find_database(cause, &workload, ctx)?.name)
 }

@@ -22,7 +22,7 @@ use swarm_model::{CheckContext, Target};
 /// Finds the database that refuses the login. A host name that leads to several services is ignored.
 pub(super) fn find_database<'a>(
     cause: &Explained<'_>,
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
     // Other causes produce the same message, so the error need not come from a database.
@@ -31,12 +31,12 @@ pub(super) fn find_database<'a>(
     }
 
     // Consider the hosts that the client is set up for or connects to, and not those that only appear in its output.
-    let databases = client_service
+    let databases = workload
         .dependencies
         .iter()
         .filter(|dependency| dependency.origin != Origin::Output)
-        .filter(|dependency| !leads_to_several_services(&dependency.host, client_service, ctx))
-        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx))
+        .filter(|dependency| !leads_to_several_services(&dependency.host, workload, ctx))
+        .filter_map(|dependency| Server::behind(&dependency.host, workload, ctx))
         .filter(|server| {
             server
                 .service
@@ -47,7 +47,7 @@ pub(super) fn find_database<'a>(
     let is_named = |service: &Service| service.names().any(|name| cause.line.contains(name));
     databases
         .min_by_key(|server| !server.service.is_some_and(is_named))
-        .or_else(|| database_sharing_a_secret(client_service, ctx))
+        .or_else(|| database_sharing_a_secret(workload, ctx))
 }
 
 fn leads_to_several_services(
@@ -64,15 +64,15 @@ fn leads_to_several_services(
 
 /// The address may be built into the client's image. Then the only database that shares a secret with it is the best guess.
 fn database_sharing_a_secret<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
-    let client = client_service.service?;
+    let client = workload.service?;
     let databases = ctx.known_services().iter().filter(|other| {
         other.id != client.id && is_stateful(&other.image) && shared_secret(client, other).is_some()
     });
     let database = only(databases)?;
-    Some(Server::of(database, &client_service.networks(), ctx))
+    Some(Server::of(database, &workload.networks(), ctx))
 }
 
 fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a String> {
@@ -130,17 +130,17 @@ pub(super) fn explain<'a>(
     client: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
-    let client_service = RunningWorkload::of_service(client, ctx)?;
-    let server = find_database(cause, &client_service, ctx);
+    let workload = RunningWorkload::of_service(client, ctx)?;
+    let server = find_database(cause, &workload, ctx);
     let database = server.as_ref().and_then(|server| server.service);
 
     for (secret, file) in &client.secrets {
-        let has_line_break = client_service
+        let has_line_break = workload
             .log_source
             .is_some_and(|(task, _)| task.with_line_break.contains(file));
         // If the database is known, only a secret that it has too can be the password.
         if has_line_break && database.is_none_or(|database| has_secret(database, secret)) {
-            return Some(explain_line_break(&client_service, secret, file));
+            return Some(explain_line_break(&workload, secret, file));
         }
     }
 

@@ -9,19 +9,19 @@ pub(super) fn explain<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option
     let ignore_unread_facts = |_, _| ();
     running_workloads(ctx, ignore_unread_facts)
         .iter()
-        .find_map(|client_service| suggest_alias(client_service, server, ctx))
+        .find_map(|workload| suggest_alias(workload, server, ctx))
 }
 
 fn suggest_alias<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     server: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
-    let dependency = client_service
+    let dependency = workload
         .dependencies
         .iter()
         .find(|dependency| dependency.host.contains('_') && server.is_called(&dependency.host))?;
-    let trace = Trace::of(client_service, dependency, ctx);
+    let trace = Trace::of(workload, dependency, ctx);
     // Suggest an alias without an underscore that the server has on the network between the two.
     let network = trace.server.as_ref()?.network?;
     let alias = server
@@ -29,7 +29,7 @@ fn suggest_alias<'a>(
         .find(|alias| !alias.contains('_') && server.goes_by(alias, network))?;
 
     Some(Reason {
-        clause: format!("{} calls it {}", client_service.name, trace.dependency.host),
+        clause: format!("{} calls it {}", workload.name, trace.dependency.host),
         remedy: readdress(&trace, alias, trace.dependency.port, ctx),
     })
 }

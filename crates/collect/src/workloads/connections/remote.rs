@@ -282,9 +282,9 @@ pub(super) async fn note_server_setting(
     }
 }
 
-fn depends_on(client: &Client, client_service: &Service, server: &Service) -> bool {
+fn depends_on(client: &Client, workload: &Service, server: &Service) -> bool {
     client.dependencies.iter().any(|dependency| {
-        client_service
+        workload
             .networks
             .iter()
             .any(|network| server.goes_by(&dependency.host, network))

@@ -39,7 +39,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let broken = hops
             .into_iter()
             .find(|hop| hop.state == State::Broken && !errors.is_empty());
-        let workload = self.client_service(name);
+        let workload = self.workload(name);
 
         let (hop, is_final) = if let Some(rollback) = rolled_back(service, self.ctx) {
             (Hop::new(name, rollback), true)
@@ -73,7 +73,7 @@ impl<'a> AnswerBuilder<'a, '_> {
 
     /// Whether this is a connection from the client to a database, which fails although no error confirms that it is needed.
     fn misses_database(&self, client: &str, vital: &Vital) -> bool {
-        let Component::Dependency(connection) = &vital.part else {
+        let Component::Dependency(connection) = &vital.component else {
             return false;
         };
         let ends = (connection.client.clone(), connection.target.clone());
@@ -85,8 +85,8 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 
     fn leads_to_database(&self, connection: &Connection) -> bool {
-        let server = self.client_service(&connection.server);
-        let client = self.client_service(&connection.client);
+        let server = self.workload(&connection.server);
+        let client = self.workload(&connection.client);
         let mut settings = client.iter().flat_map(|client| client.dependencies.iter());
         server.is_some_and(|server| server.service.is_some_and(|it| is_stateful(&it.image)))
             || settings.any(|named| named.host == connection.host && named.is_inner_database())
@@ -97,7 +97,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let sent = sent_requests(self.ctx);
         let mut lines = Vec::new();
         for vital in self.vitals.iter() {
-            let Component::Site(site) = &vital.part else {
+            let Component::Site(site) = &vital.component else {
                 continue;
             };
             let is_discovered = sent
@@ -152,7 +152,7 @@ fn is_error(finding: &Finding) -> bool {
 
 /// Whether a setting names a server that does not answer, and something suggests that it is in use.
 pub(super) fn is_failed_dependency(vital: &Vital) -> bool {
-    matches!(vital.part, Component::Dependency(_))
+    matches!(vital.component, Component::Dependency(_))
         && !vital.is_unused
         && vital.failed_hops().next().is_some()
 }

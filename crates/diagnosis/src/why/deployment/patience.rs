@@ -126,7 +126,7 @@ impl<'a, 'd> Patience<'a, 'd> {
         let Self { ctx, diagnosis, .. } = *self;
         let name = &service.name;
         let as_client = vitals.iter().filter(
-            |vital| matches!(&vital.part, Component::Dependency(dependency) if dependency.client == *name),
+            |vital| matches!(&vital.component, Component::Dependency(dependency) if dependency.client == *name),
         );
         if let Some(server) = as_client
             .filter_map(|vital| server_out_of_service(vital, &diagnosis.vitals, ctx))
@@ -171,8 +171,8 @@ impl<'a, 'd> Patience<'a, 'd> {
         let broken = links.iter().find(|link| link.state() == State::Broken)?;
         Some(format!(
             "{}, and the connection from {} was not probed; {advice}",
-            broken.part.failure(),
-            vital.part
+            broken.component.failure(),
+            vital.component
         ))
     }
 
@@ -243,7 +243,7 @@ impl<'a, 'd> Patience<'a, 'd> {
     /// The other services that this one names.
     fn servers(&self, service: &'a Service) -> impl Iterator<Item = &'a Service> {
         let vitals = self.diagnosis.vitals.iter();
-        let names = vitals.filter_map(|vital| match &vital.part {
+        let names = vitals.filter_map(|vital| match &vital.component {
             Component::Dependency(to) if to.client == service.name && to.server != service.name => {
                 Some(&to.server)
             }

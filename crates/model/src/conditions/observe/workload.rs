@@ -27,7 +27,7 @@ pub(super) fn observe_workload(
     ctx: &CheckContext<'_>,
 ) -> Observation {
     let node = RunningWorkload::called(name, ctx)
-        .and_then(|client_service| client_service.container)
+        .and_then(|workload| workload.container)
         .map(|(_, node)| node);
     let host = ctx
         .snapshot
@@ -49,18 +49,18 @@ pub fn unknown_condition(
 }
 
 /// Observes whether a container runs, for a workload that is not in the service list.
-pub fn container_runs(client_service: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> Observation {
-    match client_service.container {
+pub fn container_runs(workload: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> Observation {
+    match workload.container {
         Some((_, node)) => observe_workload(
             Condition::Running,
-            client_service.name,
+            workload.name,
             State::Holds,
             format!("on {node}"),
             ctx,
         ),
         None => unknown_condition(
             Condition::Running,
-            client_service.name,
+            workload.name,
             "its container is on a node that was not examined",
             ctx,
         ),

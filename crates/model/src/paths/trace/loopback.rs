@@ -9,7 +9,7 @@ use swarm_facts::service::Service;
 
 impl<'a> Trace<'a, '_> {
     pub(super) fn find_loopback_fault(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let client = self.client_service;
+        let client = self.workload;
         let port = self.dependency.port?;
         // `localhost` is right if the client has the port itself, or if it uses the host network, where that name means the node.
         if self.client_listens_on(port) || self.has_connected() || client.is_on_host(ctx) {
@@ -27,7 +27,7 @@ impl<'a> Trace<'a, '_> {
     }
 
     fn client_listens_on(&self, port: u16) -> bool {
-        let client = self.client_service;
+        let client = self.workload;
         let loopback = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
 
         let has_socket = client.container.is_some_and(|(container, _)| {

@@ -30,7 +30,7 @@ impl<'a> Trace<'a, '_> {
             return explain_failed_lookup(server, ctx);
         }
 
-        let client = self.client_service;
+        let client = self.workload;
         let is_own_hostname = client
             .service
             .is_some_and(|service| service.has_hostname(&self.dependency.host));

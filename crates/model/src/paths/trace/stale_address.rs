@@ -40,7 +40,7 @@ impl<'a> Trace<'a, '_> {
         let addr = self.failure()?.address()?;
         let is_doubtful = self.still_fails(server, ctx)?
             && known_networks(ctx).next().is_none()
-            && Server::behind(&addr.to_string(), self.client_service, ctx).is_none()
+            && Server::behind(&addr.to_string(), self.workload, ctx).is_none()
             && self.still_uses_address(addr, server.service?, ctx);
         is_doubtful.then_some(addr)
     }
@@ -82,7 +82,7 @@ impl<'a> Trace<'a, '_> {
     ) -> bool {
         let failed_at = self.failure().and_then(|failure| failure.at);
         let settings: Vec<&Dependency> = self
-            .client_service
+            .workload
             .dependencies
             .iter()
             .filter(|other| service.is_called(other.host.trim_start_matches("tasks.")))
@@ -127,7 +127,7 @@ impl<'a> Trace<'a, '_> {
 
     /// Whether the client's access log shows a later success, which is a status below 400, for each route that failed.
     fn has_recovered_since(&self, failed_at: Timestamp) -> bool {
-        let Some((container, _)) = self.client_service.log_source else {
+        let Some((container, _)) = self.workload.log_source else {
             return false;
         };
 
@@ -147,7 +147,7 @@ impl<'a> Trace<'a, '_> {
 
     /// Whether the address is in an overlay of the client, and no endpoint or VIP has it.
     pub(super) fn is_vacant(&self, addr: IpAddr, ctx: &CheckContext<'a>) -> bool {
-        let client_networks = self.client_service.networks();
+        let client_networks = self.workload.networks();
         let has_no_record = known_networks(ctx)
             .filter(|network| {
                 client_networks.contains(&network.id.as_str()) && network.subnet_of(addr).is_some()
@@ -155,7 +155,7 @@ impl<'a> Trace<'a, '_> {
             .filter_map(|network| network.records.as_ref())
             .any(|records| records.iter().all(|record| record.addr != addr));
 
-        has_no_record && Server::behind(&addr.to_string(), self.client_service, ctx).is_none()
+        has_no_record && Server::behind(&addr.to_string(), self.workload, ctx).is_none()
     }
 
     /// Finds the service that used to have the address.
@@ -185,7 +185,7 @@ impl<'a> Trace<'a, '_> {
 
     /// If no listed task had the address, assumes the service that the client's settings name with the same port.
     fn guess_owner_by_port(&self, addr: IpAddr, ctx: &CheckContext<'a>) -> Option<&'a Service> {
-        let client = self.client_service;
+        let client = self.workload;
         let others = client
             .dependencies
             .iter()

@@ -44,7 +44,7 @@ impl<'a> Trace<'a, '_> {
 
     /// Decides without a probe whether the name fails to resolve.
     fn seems_unresolved(&self, ctx: &CheckContext<'a>) -> bool {
-        let Some(service) = self.client_service.service else {
+        let Some(service) = self.workload.service else {
             return false;
         };
 
@@ -58,7 +58,7 @@ impl<'a> Trace<'a, '_> {
 
         // A manager cannot resolve names for a task on another node, but it knows the names of all services.
         // A database with a short name has to be one of those, unless `extra_hosts` defines the name.
-        let was_examined_from_inside = self.client_service.container.is_some();
+        let was_examined_from_inside = self.workload.container.is_some();
         let should_be_service = !was_examined_from_inside
             && self.dependency.is_inner_database()
             && service.hosts.is_empty();
@@ -110,10 +110,10 @@ impl<'a> Trace<'a, '_> {
             .or(self.address())
             .or_else(|| last_address_in(&self.failure()?.line))?;
 
-        let client_networks = self.client_service.networks();
+        let client_networks = self.workload.networks();
         // A port in the routing mesh attaches the task to the ingress network, which the service does not list.
         let is_in_mesh = self
-            .client_service
+            .workload
             .service
             .is_some_and(|service| service.ports.iter().any(|port| port.ingress));
         let overlay = known_networks(ctx)
@@ -175,7 +175,7 @@ impl<'a> Trace<'a, '_> {
         if !self.is_upstream_of_proxy() {
             return None;
         }
-        let stack = self.client_service.service?.stack()?;
+        let stack = self.workload.service?.stack()?;
         only(
             self.neighbours(ctx)
                 .filter(|service| service.stack() == Some(stack) && !is_stateful(&service.image)),
@@ -187,7 +187,7 @@ impl<'a> Trace<'a, '_> {
 
         matches!(self.dependency.origin, Origin::File { proxy: Some(_), .. })
             || self
-                .client_service
+                .workload
                 .service
                 .is_some_and(|service| PROXY_IMAGES.contains(&base_name(&service.image)))
             || self

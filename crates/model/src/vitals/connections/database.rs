@@ -15,19 +15,19 @@ use swarm_facts::service::Service;
 
 pub(super) fn database_severity(
     trace: &Trace<'_, '_>,
-    client_services: &[RunningWorkload<'_>],
+    workloads: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
     // `service/crash-loop` explains a client that has just exited with an error.
-    if trace.client_service.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
+    if trace.workload.exits || !matches!(trace.dependency.origin, Origin::Variable { .. }) {
         return None;
     }
-    severity_if_misdirected(trace, client_services).or_else(|| severity_if_cut_off(trace, ctx))
+    severity_if_misdirected(trace, workloads).or_else(|| severity_if_cut_off(trace, ctx))
 }
 
 /// The severity if the variable is right and the database cannot be reached, whichever hop fails.
 fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Severity> {
-    let client = trace.client_service.service?;
+    let client = trace.workload.service?;
     let server = trace.server.as_ref()?;
     // `dns/no-common-network` reports a database on another network.
     let (Some(database), Some(_)) = (server.service, server.network) else {
@@ -48,8 +48,8 @@ fn severity_if_cut_off(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<
     }
 
     // A client that reaches another server at the same port may be using that one, so the failure is only a warning.
-    let reaches_other_database = trace.client_service.dependencies.iter().any(|other| {
-        other.port == Some(port) && Trace::of(trace.client_service, other, ctx).has_connected()
+    let reaches_other_database = trace.workload.dependencies.iter().any(|other| {
+        other.port == Some(port) && Trace::of(trace.workload, other, ctx).has_connected()
     });
     // Redis may have been scaled to 0 because nothing uses it, so among stopped servers only a real database is certain.
     let is_certain = if database.replicas == Some(0) {
@@ -82,7 +82,7 @@ fn is_past_startup(trace: &Trace<'_, '_>, server: &Server<'_>, database: &Servic
 /// The severity if the last update turned the variable away from the database, or if nothing uses the database of the stack.
 fn severity_if_misdirected(
     trace: &Trace<'_, '_>,
-    client_services: &[RunningWorkload<'_>],
+    workloads: &[RunningWorkload<'_>],
 ) -> Option<Severity> {
     let Origin::Variable {
         variable,
@@ -91,9 +91,9 @@ fn severity_if_misdirected(
     else {
         return None;
     };
-    let client = trace.client_service.service?;
+    let client = trace.workload.service?;
     let (database, port) = intended_database(trace)?;
-    if names_database(&trace.client_service.dependencies, database, port) {
+    if names_database(&trace.workload.dependencies, database, port) {
         return None;
     }
 
@@ -101,7 +101,7 @@ fn severity_if_misdirected(
     let was_right_before_update = names_database(&previous_servers, database, port);
 
     let stack = client.stack();
-    let has_client_in_stack = client_services
+    let has_client_in_stack = workloads
         .iter()
         .filter(|other| other.service.and_then(Service::stack) == stack)
         .any(|other| names_database(&other.dependencies, database, port));

@@ -33,16 +33,12 @@ pub(super) fn note_hops<'a>(
         return;
     };
 
-    let (state, evidence) = assess_delivery(trace).unwrap_or_else(|| {
-        (
-            State::Unknown,
-            explain_unprobed(trace.client_service, vital, ctx),
-        )
-    });
+    let (state, evidence) = assess_delivery(trace)
+        .unwrap_or_else(|| (State::Unknown, explain_unprobed(trace.workload, vital, ctx)));
 
     // Without a known workload behind the address, there is no listener or VIP to look at.
     let Some(server) = &trace.server else {
-        let client = Subject::workload(trace.client_service.name);
+        let client = Subject::workload(trace.workload.name);
         vital.record_hop(Condition::Reach, client, state, evidence);
         return;
     };
@@ -61,7 +57,7 @@ pub(super) fn note_hops<'a>(
 
 /// Returns whether the path can be followed past the name.
 fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> bool {
-    let client = Subject::workload(trace.client_service.name);
+    let client = Subject::workload(trace.workload.name);
     let resolution = describe_resolution(trace, ctx);
     if let Some((condition, evidence)) = describe_early_fault(trace, ctx) {
         vital.record_hop(condition, client, State::Broken, evidence);
@@ -74,7 +70,7 @@ fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a
     }
 
     let Some(resolution) = resolution else {
-        let evidence = explain_unprobed(trace.client_service, vital, ctx);
+        let evidence = explain_unprobed(trace.workload, vital, ctx);
         vital.record_hop(Condition::Name, client, State::Unknown, evidence);
         return false;
     };
@@ -113,10 +109,9 @@ fn describe_early_fault(
     let fault = trace.fault.as_ref()?;
     Some(match fault {
         NoSharedNetwork => (Condition::Name, "no shared network".to_owned()),
-        NoSuchName(_) | DesktopName | OnlyInHosts(_) | NoRecord | Outside(None) => (
-            Condition::Name,
-            format!("not in {}", trace.client_service.name),
-        ),
+        NoSuchName(_) | DesktopName | OnlyInHosts(_) | NoRecord | Outside(None) => {
+            (Condition::Name, format!("not in {}", trace.workload.name))
+        }
         GaveUp(_) => (Condition::Working, "it has given up".to_owned()),
         Stray(_) => (Condition::Reach, summarize_path_failure(trace, fault, ctx)),
         Itself(_) => (Condition::Reach, "it is the container itself".to_owned()),
@@ -198,7 +193,7 @@ fn note_vip(
         return;
     }
 
-    if let Some((network, (_, node))) = server.network.zip(trace.client_service.container) {
+    if let Some((network, (_, node))) = server.network.zip(trace.workload.container) {
         let local_balancer = balancers.iter().find(|balancer| {
             balancer.inner.network.id.as_str() == network && balancer.inner.host.name == *node
         });
@@ -230,12 +225,12 @@ fn note_vip(
 
 /// Says why no probe was sent from a container of the client.
 pub(super) fn explain_unprobed<'a>(
-    client_service: &RunningWorkload<'a>,
+    workload: &RunningWorkload<'a>,
     vital: &mut Vital,
     ctx: &CheckContext<'a>,
 ) -> String {
-    match client_service.service {
-        Some(service) if client_service.container.is_none() => {
+    match workload.service {
+        Some(service) if workload.container.is_none() => {
             note_unexamined_node(&Server::of(service, &[], ctx), vital, ctx)
         }
         _ => "it was not probed".to_owned(),

@@ -29,7 +29,7 @@ pub struct WeighedConnection {
     pub vital: Vital,
     /// `None` if it does not fail, if that may be normal, or if the failure shows better elsewhere.
     pub severity: Option<Severity>,
-    /// The position of the client in [`client_services`].
+    /// The position of the client in [`workloads`].
     client_index: usize,
     dependency_index: usize,
 }
@@ -38,10 +38,10 @@ impl WeighedConnection {
     /// Traces the connection again, to get the details for a finding.
     pub fn trace<'a, 'c>(
         &self,
-        client_services: &'c [RunningWorkload<'a>],
+        workloads: &'c [RunningWorkload<'a>],
         ctx: &CheckContext<'a>,
     ) -> Option<Trace<'a, 'c>> {
-        let client = client_services.get(self.client_index)?;
+        let client = workloads.get(self.client_index)?;
         let dependency = client.dependencies.get(self.dependency_index)?;
         Some(Trace::of(client, dependency, ctx))
     }
@@ -49,7 +49,7 @@ impl WeighedConnection {
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let ignore_gap = |_, _| ();
-    let client_services = running_workloads(ctx, ignore_gap);
+    let workloads = running_workloads(ctx, ignore_gap);
     let mut failed_requests: Vec<SentRequest<'_>> = requests::sent_requests(ctx);
     failed_requests.retain(|sent| {
         matches!(
@@ -60,24 +60,24 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let balancers = Balancer::all(ctx);
 
     let mut measured = Vec::new();
-    for (client_index, client_service) in client_services.iter().enumerate() {
-        for (dependency_index, dependency) in client_service.dependencies.iter().enumerate() {
-            if !is_of_interest(client_service, dependency, ctx) {
+    for (client_index, workload) in workloads.iter().enumerate() {
+        for (dependency_index, dependency) in workload.dependencies.iter().enumerate() {
+            if !is_of_interest(workload, dependency, ctx) {
                 continue;
             }
 
-            let trace = Trace::of(client_service, dependency, ctx);
+            let trace = Trace::of(workload, dependency, ctx);
             let is_in_question =
                 trace.fault.is_some() && is_in_question(&trace, &failed_requests, ctx);
             let weight = trace
                 .fault
                 .as_ref()
-                .map(|fault| weigh(&trace, fault, is_in_question, &client_services, ctx));
+                .map(|fault| weigh(&trace, fault, is_in_question, &workloads, ctx));
             let severity = weight.and_then(Weight::severity);
             let vital = connection_vital(&trace, weight, &balancers, ctx);
 
             // First come the connections that the user asks about, and then those that a client is seen to try.
-            let order = (!is_in_question, !trace.is_tried(), client_service.name);
+            let order = (!is_in_question, !trace.is_tried(), workload.name);
             measured.push((
                 order,
                 WeighedConnection {
@@ -99,11 +99,11 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
 
 /// Whether a dependency gets a vital. Settings name many hosts outside the swarm, so those are skipped without a sign of use.
 fn is_of_interest(
-    client_service: &RunningWorkload<'_>,
+    workload: &RunningWorkload<'_>,
     dependency: &Dependency,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    if is_asked(client_service, dependency) {
+    if is_asked(workload, dependency) {
         return true;
     }
     // This entry only records the user's question, and another dependency of the client is the better match for it.
@@ -117,7 +117,7 @@ fn is_of_interest(
     is_used
         || ctx.services_called(name).next().is_some()
         || dependency.is_inner_database()
-        || client_service.routing().is_some()
+        || workload.routing().is_some()
 }
 
 fn connection_vital<'a>(
@@ -127,12 +127,12 @@ fn connection_vital<'a>(
     ctx: &CheckContext<'a>,
 ) -> Vital {
     let Trace {
-        client_service,
+        workload,
         dependency,
         ..
     } = *trace;
     let connection = Connection {
-        client: client_service.name.to_owned(),
+        client: workload.name.to_owned(),
         host: dependency.host.clone(),
         port: dependency.port,
         target: dependency.to_string(),
@@ -144,11 +144,11 @@ fn connection_vital<'a>(
         Component::Dependency(connection)
     };
 
-    let host = client_service
+    let host = workload
         .container
         .and_then(|(_, node)| ctx.snapshot.hosts.iter().find(|host| host.name == *node));
     let observer = host.map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
-    let mut vital = Vital::new(part, observer, client_service.source());
+    let mut vital = Vital::new(part, observer, workload.source());
     hops::note_hops(&mut vital, trace, balancers, ctx);
 
     match (&trace.fault, weight) {
@@ -165,7 +165,7 @@ fn leads_to_other_workload(trace: &Trace<'_, '_>) -> bool {
     trace
         .server
         .as_ref()
-        .is_some_and(|server| server.name != trace.client_service.name)
+        .is_some_and(|server| server.name != trace.workload.name)
 }
 
 fn conclude_without_fault<'a>(
@@ -191,7 +191,7 @@ fn conclude_without_fault<'a>(
     } else if trace.has_connected() {
         vital.with_health(Health::Holds, "a probe connects")
     } else {
-        let evidence = hops::explain_unprobed(trace.client_service, &mut vital, ctx);
+        let evidence = hops::explain_unprobed(trace.workload, &mut vital, ctx);
         vital.with_health(Health::NotTried, evidence)
     }
 }
@@ -222,7 +222,7 @@ fn conclude_with_fault(
         Weight::Matters(Severity::Error) => vital.with_health(Health::Broken, evidence),
         Weight::Starting { is_needed } => {
             let server = trace.target();
-            let client = trace.client_service.name;
+            let client = trace.workload.name;
             let evidence = format!(
                 "{server} has just started, and does not accept connections from {client} yet"
             );

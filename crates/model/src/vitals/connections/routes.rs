@@ -39,7 +39,7 @@ pub(super) fn route_verdict(
     if trace.dependency.origin == Origin::Label && is_left_to_label_check(trace, fault, service) {
         return RouteVerdict::LeftToLabelCheck;
     }
-    let leads_to_proxy_itself = trace.target() == trace.client_service.name;
+    let leads_to_proxy_itself = trace.target() == trace.workload.name;
     if trace.routes().next().is_none() || leads_to_proxy_itself {
         return RouteVerdict::NoRoute;
     }
@@ -102,7 +102,7 @@ fn may_still_be_starting(
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let proxy = trace.client_service;
+    let proxy = trace.workload;
     let proxy_age = proxy
         .log_source
         .map(|(container, _)| ctx.age_of(container.started));
@@ -180,13 +180,13 @@ fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
         return RouteVerdict::NoRoute;
     }
     // Scaling to 0 is routine under Dokploy or CapRover, and for a service that sleeps until a request wakes it.
-    let is_platform_proxy = Platform::with_proxy(trace.client_service.name).is_some();
+    let is_platform_proxy = Platform::with_proxy(trace.workload.name).is_some();
     if is_platform_proxy || trace.routes().any(|route| route.is_on_demand) {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);
     }
 
     let all_routes = trace
-        .client_service
+        .workload
         .routing()
         .into_iter()
         .flat_map(|table| &table.routes);
@@ -213,7 +213,7 @@ fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
 
 /// Whether the route has another backend that accepts connections.
 fn has_other_backend(route: &Route, trace: &Trace<'_, '_>) -> bool {
-    let proxy = trace.client_service;
+    let proxy = trace.workload;
     route
         .backends
         .iter()

@@ -43,7 +43,7 @@ pub(super) fn weigh(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     is_in_question: bool,
-    client_services: &[RunningWorkload<'_>],
+    workloads: &[RunningWorkload<'_>],
     ctx: &CheckContext<'_>,
 ) -> Weight {
     let verdict = route_verdict(trace, fault, ctx);
@@ -57,11 +57,11 @@ pub(super) fn weigh(
             return Weight::Starting { is_needed: true };
         }
         RouteVerdict::Starting | RouteVerdict::NoRoute => {
-            base_severity.max(database_severity(trace, client_services, ctx))
+            base_severity.max(database_severity(trace, workloads, ctx))
         }
     };
 
-    let is_own_port = trace.target() == trace.client_service.name;
+    let is_own_port = trace.target() == trace.workload.name;
     match severity {
         Some(severity) => Weight::Matters(severity),
         None if is_too_new(trace, fault) && !is_own_port => Weight::Starting {
@@ -80,13 +80,13 @@ pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
 }
 
 /// Whether this dependency is the best match for the connection that the user asks about.
-pub(super) fn is_asked(client_service: &RunningWorkload<'_>, dependency: &Dependency) -> bool {
-    let asked = client_service
+pub(super) fn is_asked(workload: &RunningWorkload<'_>, dependency: &Dependency) -> bool {
+    let asked = workload
         .dependencies
         .iter()
         .filter(|other| other.origin == Origin::Asked);
     asked
-        .filter_map(|asked| client_service.dependency(&asked.host, asked.port))
+        .filter_map(|asked| workload.dependency(&asked.host, asked.port))
         .any(|best| std::ptr::eq(best, dependency))
 }
 
@@ -97,7 +97,7 @@ pub(super) fn is_in_question(
     ctx: &CheckContext<'_>,
 ) -> bool {
     let Trace {
-        client_service,
+        workload,
         dependency,
         ..
     } = *trace;
@@ -109,7 +109,7 @@ pub(super) fn is_in_question(
     ) {
         return false;
     }
-    if is_asked(client_service, dependency) {
+    if is_asked(workload, dependency) {
         return true;
     }
 
@@ -138,7 +138,7 @@ pub(super) fn is_in_question(
 
     failed_requests
         .iter()
-        .filter(|sent| sent.request.service.as_deref() == Some(client_service.name))
+        .filter(|sent| sent.request.service.as_deref() == Some(workload.name))
         .flat_map(|sent| &sent.request.backends)
         .any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
 }
@@ -180,7 +180,7 @@ fn is_between_cluster_members(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) ->
     let Some(server) = &trace.server else {
         return false;
     };
-    if server.name == trace.client_service.name {
+    if server.name == trace.workload.name {
         return true;
     }
 
@@ -193,7 +193,7 @@ fn is_between_cluster_members(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) ->
         )
     );
     is_port_closed
-        && program_name(trace.client_service.service)
+        && program_name(trace.workload.service)
             .is_some_and(|program| program_name(server.service) == Some(program))
 }
 
@@ -206,7 +206,7 @@ fn program_name(service: Option<&Service>) -> Option<&'static str> {
 ///
 /// The order of the arms matters: if the guard of a `_ if` arm holds, none of the faults below that arm is reported.
 fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let client = trace.client_service;
+    let client = trace.workload;
     let is_attempted = is_attempted(trace, fault);
     let is_service = !client.is_plain();
     let is_from_label = trace.dependency.origin == Origin::Label;
@@ -277,7 +277,7 @@ fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext
         PathFailure::Itself(None) => false,
         // The client has certainly given up only if it listens on no port and has stopped writing output.
         PathFailure::GaveUp(_) => trace
-            .client_service
+            .workload
             .container
             .is_some_and(|(container, _)| container.silent_since.is_some()),
         // Without a probe, only the client's log shows that the server is silent or refuses, and that is too weak for an error.
@@ -293,7 +293,7 @@ fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext
 /// A host that appears only once or twice in the log of a running server may just be quoted from a visitor's request.
 fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let Trace {
-        client_service,
+        workload,
         dependency,
         ..
     } = *trace;
@@ -301,13 +301,13 @@ fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
         .failure
         .as_ref()
         .is_some_and(|failure| failure.earlier < 2);
-    let has_no_socket = client_service.container.is_some_and(|(client, _)| {
+    let has_no_socket = workload.container.is_some_and(|(client, _)| {
         let were_sockets_read = client.unread_inside.is_none();
         were_sockets_read && sockets(&client.listeners).next().is_none()
     });
     // A proxy's settings have only the name, so an outdated address in its log comes from its cache and not from a visitor.
-    let is_cached_address = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
-    let takes_requests = !client_service.exits && !has_no_socket;
+    let is_cached_address = workload.is_proxy() && matches!(fault, PathFailure::Gone(..));
+    let takes_requests = !workload.exits && !has_no_socket;
 
     dependency.origin == Origin::Output && is_rare && takes_requests && !is_cached_address
 }

@@ -88,13 +88,13 @@ pub(crate) fn json_cause(cause: &Cause) -> JsonFinding<'_> {
 }
 
 pub(super) fn json_ignored(ignored: &Ignored) -> JsonIgnored<'_> {
-    let excuse = &ignored.excuse;
-    let until = excuse.until.map(|until| until.to_string());
+    let why = &ignored.why;
+    let until = why.until.map(|until| until.to_string());
     JsonIgnored {
         finding: json_finding(&ignored.finding),
-        reason: &excuse.reason,
+        reason: &why.reason,
         until,
-        by: &excuse.by,
+        by: &why.by,
     }
 }
 

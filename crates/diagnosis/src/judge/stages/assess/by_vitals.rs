@@ -85,7 +85,7 @@ fn weigh(
 /// A selected check of tasks cannot pass while a service starts, even if the check that usually says so is not selected.
 fn leave_starting_services_undecided(shown: &mut [&mut Findings<'_>], vitals: &Vitals) {
     let is_of_tasks = |meta: &Meta| {
-        meta.role
+        meta.links
             .broken()
             .any(|condition| condition.layer() == Layer::Task)
     };
@@ -99,14 +99,14 @@ fn leave_starting_services_undecided(shown: &mut [&mut Findings<'_>], vitals: &V
         .map(|(subject, _)| subject.clone())
         .collect();
     for vital in vitals.iter().filter(|vital| {
-        matches!(vital.part, Component::Service(_)) && vital.health == Health::Starting
+        matches!(vital.component, Component::Service(_)) && vital.health == Health::Starting
     }) {
         if let Some(gap) = vital.gap()
-            && !already_undecided.contains(&vital.part.subject())
+            && !already_undecided.contains(&vital.component.subject())
         {
             shown[first_task_check]
                 .unknown
-                .push((vital.part.subject(), gap));
+                .push((vital.component.subject(), gap));
         }
     }
 }
@@ -199,13 +199,13 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
 
 /// Leaves a warning about what the check found, without its claim and without a remedy that interrupts anything.
 fn as_warning(mut finding: Finding, check: &Meta, working: &Vital) -> Finding {
-    let success = working.part.success_headline();
+    let success = working.component.success_headline();
     finding.restate(swarm_model::headline!("{}, but {}", check.title, success));
-    if working.part.subject() != finding.subject {
+    if working.component.subject() != finding.subject {
         finding.may_omit_subject();
     }
     finding.severity = finding.severity.min(Severity::Warning);
-    finding.role = CausalLinks::NONE;
+    finding.links = CausalLinks::NONE;
     finding
         .remedy
         .take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));

@@ -83,7 +83,7 @@ fn unless_docker_is_missing<'c>(
     };
     let asks_more = host.join.peek().is_some() || snapshot.stack.peek().is_some();
     let is_about_engine = |out: &Findings<'_>| {
-        out.meta.role.shows.contains(&Condition::Engine) && !out.found.is_empty()
+        out.meta.links.shows.contains(&Condition::Engine) && !out.found.is_empty()
     };
     let Ok(engine) = host.engine.get() else {
         return results;

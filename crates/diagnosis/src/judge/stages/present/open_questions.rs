@@ -151,7 +151,7 @@ pub(in crate::judge::stages) fn find_outage_elsewhere(
             return None;
         };
         let is_unexplained =
-            finding.severity == Severity::Error && finding.role.explains.is_empty();
+            finding.severity == Severity::Error && finding.links.explains.is_empty();
         let mut topics = selection.topics().iter();
         let topic = topics.find(|topic| {
             finding
@@ -240,7 +240,7 @@ fn find_failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap
     })?;
     let reason = format!(
         "{} ({}), and no check confirms a cause",
-        doubt.part.failure(),
+        doubt.component.failure(),
         doubt.evidence
     );
     Some(open_question(FactGroup::Probes, reason))
@@ -254,16 +254,15 @@ fn find_untried_link(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap
     }
 
     for topic in selection.topics() {
-        let mut links = diagnosis
-            .vitals
-            .iter()
-            .filter(|vital| matches!(vital.part, Component::Link { .. }) && topic.has_vital(vital));
+        let mut links = diagnosis.vitals.iter().filter(|vital| {
+            matches!(vital.component, Component::Link { .. }) && topic.has_vital(vital)
+        });
         if links.clone().all(|link| link.health == Health::NotTried)
             && let Some(link) = links.next()
         {
             let reason = format!(
                 "{} was not tried ({}); after a restart, that can take two minutes",
-                link.part, link.evidence
+                link.component, link.evidence
             );
             return Some(open_question(FactGroup::Probes, reason));
         }

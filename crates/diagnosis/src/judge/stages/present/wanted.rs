@@ -124,7 +124,7 @@ fn for_cause(cause: &Cause, diagnosis: &Diagnosis, ctx: &CheckContext<'_>) -> Ve
     let advises_other_nodes = steps.any(examines_all_nodes);
     let is_explained = match root.subject {
         Subject::Service(_) => root.depth > ExplanationDepth::Symptom,
-        _ => !root.role.explains.is_empty() || root.known_error.is_some(),
+        _ => !root.links.explains.is_empty() || root.known_error.is_some(),
     };
     if is_explained && !advises_other_nodes {
         return looks;

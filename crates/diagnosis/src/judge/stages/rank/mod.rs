@@ -60,9 +60,9 @@ pub(super) fn rank<'c>(Explained(assessed): Explained<'c>, case: Case<'_, '_>) -
     for (finding, reason) in findings.iter().zip(ignore_reasons) {
         match reason {
             None => counting.push(finding),
-            Some(excuse) => ignored.push(Ignored {
+            Some(why) => ignored.push(Ignored {
                 finding: finding.clone(),
-                excuse,
+                why,
             }),
         }
     }

@@ -47,7 +47,7 @@ pub(super) fn selected(
 
     // If no error was left out, a measurement may still have found something broken.
     let broken = vitals.iter().find(|vital| vital.state() == State::Broken);
-    let omitted_outage = omitted_outage.or_else(|| Some(broken?.part.failure()));
+    let omitted_outage = omitted_outage.or_else(|| Some(broken?.component.failure()));
     let note = omitted_outage
         .map(|outage| format!("outside this selection, {outage}; a plain `run` shows more"));
     (causes, note)

@@ -18,7 +18,7 @@ pub(super) fn pointing_at_nodes(
             .filter(|cause| cause.severity() > Severity::Info)
         {
             let root = &mut cause.finding;
-            let is_symptom = root.role.explains.is_empty() && !root.role.shows.is_empty();
+            let is_symptom = root.links.explains.is_empty() && !root.links.shows.is_empty();
             let is_unexplained = root.known_error.is_none()
                 && (is_symptom || root.depth < ExplanationDepth::Setting);
             if root.subject == settings.subject() && is_unexplained {
