@@ -9,9 +9,11 @@ use swarm_lab::Lab;
 pub(super) const SNAPSHOT: &str = r#"
     # The kernel tests the IPv6 address of a new container's interface for a second or two, and then adds its route.
     timeout 20 sh -c 'while ip -o address show tentative | grep -q veth; do sleep 0.2; done'
-    find / -xdev \( -path /proc -o -path /sys -o -path /run/lab -o -path '/var/log' \) -prune -o \
+    # containerd rewrites this file when it collects garbage, which a busy host puts off for many seconds.
+    gc='*/io.containerd.metadata.v1.bolt/meta.db'
+    find / -xdev \( -path /proc -o -path /sys -o -path /run/lab -o -path '/var/log' -o -path "$gc" \) -prune -o \
         -printf '%p %y %m %U:%G %s %T@\n' 2>/dev/null | sort
-    find /var/lib/docker /etc/docker /root /tmp \( -path '*/raft' -o -path '*/worker' -o -path '*/rootfs' \) -prune -o \
+    find /var/lib/docker /etc/docker /root /tmp \( -path '*/raft' -o -path '*/worker' -o -path '*/rootfs' -o -path "$gc" \) -prune -o \
         -printf '%p %y %m %U:%G %s %T@\n' 2>/dev/null | sort
     ls /run/docker/netns
     # How many packets a rule has seen is no change.
