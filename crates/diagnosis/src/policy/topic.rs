@@ -151,7 +151,9 @@ impl Topic {
         self.checks
             .iter()
             .any(|listed| listed == check || Some(listed.as_str()) == category)
-            || links.broken().any(|condition| self.has_condition(condition))
+            || links
+                .broken()
+                .any(|condition| self.has_condition(condition))
     }
 
     /// Whether the topic is about a condition of a host or its engine that a node needs to take part in the swarm.

@@ -9,7 +9,6 @@
 
 use super::dependencies::Dependencies;
 use super::{Basis, Condition, ConditionModel, State, edges};
-use crate::vitals::InferredFailure;
 use crate::{CheckContext, Finding, Flow, Meta, Severity, Str, Subject};
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -87,7 +86,7 @@ impl<'a> Spread<'a> {
 
         let mut causes = Vec::new();
         if effect.shows(Condition::Request) {
-            causes.extend(self.find_bypass(effect));
+            causes.extend(self.found.iter().position(|cause| cause.diverts(effect)));
             // A request that got into the swarm is put down to the services that should answer it first.
             causes.extend(in_needed_service);
             for backend in &effect.leads_to {
@@ -199,16 +198,6 @@ impl<'a> Spread<'a> {
                 (best, cause.needs.is_some())
             })
             .map(|(index, _)| index)
-    }
-
-    /// Finds what makes a request end outside the routing mesh, so that no task has seen it.
-    fn find_bypass(&self, effect: &Finding) -> Option<usize> {
-        let is_on_way = |outage: &InferredFailure| {
-            matches!(outage, InferredFailure::MeshBypassed { node, port }
-                if effect.on_nodes.contains(node) && effect.flows.contains(port))
-        };
-        let mut causes = self.found.iter();
-        causes.position(|cause| cause.outages.iter().any(is_on_way))
     }
 
     /// If an application fails a request, finds an error in one of the servers that it depends on.

@@ -49,6 +49,16 @@ impl InferredFailure {
     }
 }
 
+impl Finding {
+    /// Whether this finding makes a request end outside the routing mesh, so that no task has seen it.
+    pub(crate) fn diverts(&self, request: &Self) -> bool {
+        self.outages.iter().any(|outage| {
+            matches!(outage, InferredFailure::MeshBypassed { node, port }
+                if request.on_nodes.contains(node) && request.flows.contains(port))
+        })
+    }
+}
+
 impl Vitals {
     /// For each outage that a finding infers, the vitals that test it. If it names no outage, its broken conditions are used instead.
     pub fn trials_of(&self, finding: &Finding) -> Vec<Vec<(&Vital, Health)>> {
