@@ -447,3 +447,57 @@ fn a_request_that_only_dockerd_accepts_follows_from_the_missing_rule() {
     assert_eq!(cause.finding.check, "host/ingress-rules-missing");
     assert_eq!(cause.consequences[0].check, "service/request-failed");
 }
+
+#[test]
+fn a_node_with_two_cards_rejoins_on_the_one_of_the_swarm() {
+    let findings = findings("second-card-renumbered");
+    let commands = commands(&findings[0]);
+    assert!(
+        commands.contains("--advertise-addr 10.10.0.50 "),
+        "{commands}"
+    );
+}
+
+#[test]
+fn a_worker_sees_a_copied_hostname_in_its_container() {
+    let findings = findings("hostname-copied-on-worker");
+    let summary = &findings[0].summary;
+    assert!(summary.contains("its own hostname is app"), "{summary}");
+}
+
+#[test]
+fn a_peer_that_only_ignores_pings_is_reachable() {
+    let diagnosis = diagnosis_after(&bundle("healthy-without-pings"), |_| {});
+    let [peer] = &diagnosis.header.peers[..] else {
+        panic!("{:?}", diagnosis.header.peers);
+    };
+    assert!(peer.all_open, "{peer:?}");
+}
+
+#[test]
+fn a_service_that_needs_its_own_alias_is_not_told_to_use_another_name() {
+    let bundle = &Scenario::named("service/crash-loop/fires-needed").bundle;
+    let says_other_name = |has_alias: bool| {
+        let findings = findings_after(bundle, |snapshot| {
+            let swarm_facts::Fact::Seen(services) = &mut snapshot.services else {
+                panic!("no services");
+            };
+            for service in &mut services.value {
+                service.network_aliases.clear();
+                match service.name.as_str() {
+                    "api" => service.name = "backend".into(),
+                    "proxy" => service.name = "shop_api".into(),
+                    _ => {}
+                }
+                if has_alias && service.name == "shop_api" {
+                    let alias = (service.networks[0].clone(), "api".into());
+                    service.network_aliases.push(alias);
+                }
+            }
+        });
+        let mut summaries = findings.iter().map(|finding| &finding.summary);
+        summaries.any(|summary| summary.contains("the service is called shop_api"))
+    };
+    assert!(says_other_name(false));
+    assert!(!says_other_name(true));
+}

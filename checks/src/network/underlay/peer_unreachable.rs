@@ -196,10 +196,6 @@ fn explain_silence(
     to: &NodeName,
     arp_entry: Option<&Neighbour>,
 ) -> (Headline, Remedy) {
-    let no_answer = headline!(
-        "{} does not answer on its swarm ports or to any other probe",
-        to
-    );
     let in_gossip = is_in_gossip(host, reach).unwrap_or(false);
     let got_icmp_error = reach.gossip()
         == Some(&Outcome::Unreachable {
@@ -209,6 +205,14 @@ fn explain_silence(
         .outcomes()
         .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
     let is_rejected = got_icmp_error && has_unsent_probe;
+    let no_answer = if has_unsent_probe {
+        headline!("{} does not answer on its swarm ports", to)
+    } else {
+        headline!(
+            "{} does not answer on its swarm ports or to any other probe",
+            to
+        )
+    };
 
     match arp_entry.map(|arp_entry| arp_entry.state) {
         Some(NeighbourState::Failed) => (

@@ -1,7 +1,7 @@
 //! The header of a report: the examined node, its engine, and how the other nodes answered.
 
 use super::particulars;
-use crate::matrix::{Path, State, tested_rows};
+use crate::matrix::{Layer, Path, State, tested_rows};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::bundle::Manifest;
@@ -65,7 +65,7 @@ pub struct PeerAnswers {
     pub answers: Vec<(String, String)>,
     /// The paths to it, one for each layer.
     pub paths: Vec<Path>,
-    /// Every attempt was answered, and no path is broken.
+    /// No path is broken that the swarm needs.
     pub all_open: bool,
     /// How many echoes were sent to the node over the overlays, if any.
     pub echoes: Option<u32>,
@@ -226,10 +226,16 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
             let Some(first) = probes.first() else {
                 continue;
             };
-            let has_broken_path = row.paths.iter().any(|path| path.state == State::Refuted);
-            let probes_pass = probes
-                .iter()
-                .all(|probe| probe.outcome == Outcome::Open || is_inconclusive(probe));
+            // A swarm needs no pings, so they count only for a peer that answers nothing else.
+            let is_answering = probes.iter().any(|probe| probe.outcome == Outcome::Open);
+            let has_broken_path = row.paths.iter().any(|path| {
+                path.state == State::Refuted && !(is_answering && path.layer == Layer::Icmp)
+            });
+            let probes_pass = probes.iter().all(|probe| {
+                probe.outcome == Outcome::Open
+                    || is_inconclusive(probe)
+                    || (is_answering && probe.attempt == Attempt::Echo)
+            });
             peers.push(PeerAnswers {
                 name: peer_name(host, &first.peer),
                 addr: row.addr,

@@ -25,7 +25,10 @@ pub(super) fn write(
 
     let total = header.peers.len();
     let reachable = header.peers.iter().filter(|peer| peer.all_open).count();
-    let text = format!("{reachable} of {total} reachable on every tested path");
+    let mut text = format!("{reachable} of {total} reachable on every tested path");
+    if header.peers.iter().any(ignores_only_pings) {
+        text.push_str(" but icmp, which a swarm does not need");
+    }
     writer.flow(
         Indent(0, 2),
         &[Span::new(Style::Bold, "Peers: "), Span::plain(text)],
@@ -52,6 +55,11 @@ pub(super) fn write(
         writer.flow(Indent(2, 2), &[Span::new(Style::Faint, text)])?;
     }
     Ok(())
+}
+
+fn ignores_only_pings(peer: &PeerAnswers) -> bool {
+    let mut paths = peer.paths.iter();
+    peer.all_open && paths.any(|path| path.layer == Layer::Icmp && path.state == State::Refuted)
 }
 
 fn was_tested(layer: Layer, header: &Header) -> bool {

@@ -48,6 +48,10 @@ fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Opt
         Ok(addr) => others.find(|service| has_address(service, addr, tasks)),
         Err(_) => others.find(|service| has_name(service, host, client)),
     };
+    // A service that needs its own name has spelt it right.
+    if resolved.is_none() && has_name(client, host, client) {
+        return None;
+    }
     // If the host resolves to nothing, look for the service that the client probably means.
     let service = resolved.or_else(|| {
         services

@@ -30,11 +30,7 @@ impl<'a> Trace<'a, '_> {
             return explain_failed_lookup(server, ctx);
         }
 
-        let client = self.workload;
-        let is_own_hostname = client
-            .service
-            .is_some_and(|service| service.has_hostname(&self.dependency.host));
-        if is_own_hostname && server.name != client.name {
+        if self.is_own_hostname(ctx) && server.name != self.workload.name {
             return Some(PathFailure::OwnHostname);
         }
 
@@ -59,6 +55,20 @@ impl<'a> Trace<'a, '_> {
             .iter()
             .any(|(_, vip)| self.probe_failed_at(*vip));
         vip_fails.then_some(PathFailure::Vip)
+    }
+
+    /// Whether the client's service has the name of its server as its hostname. A worker sees that only in the container.
+    fn is_own_hostname(&self, ctx: &CheckContext<'a>) -> bool {
+        let name = &self.dependency.host;
+        if let Some(service) = self.workload.service {
+            return service.has_hostname(name);
+        }
+        let hosts = ctx.snapshot.hosts.iter();
+        let mut containers = hosts.flat_map(|host| host.containers.items());
+        containers.any(|container| {
+            container.service_name == self.workload.name
+                && container.hostname.eq_ignore_ascii_case(name)
+        })
     }
 
     fn probe_failed_at(&self, addr: IpAddr) -> bool {
