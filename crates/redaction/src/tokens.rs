@@ -57,7 +57,7 @@ const WEBHOOKS: &[&str] = &[
     "hooks.slack.com/services/",
     "discord.com/api/webhooks/",
     "discordapp.com/api/webhooks/",
-    "simulated.office.com/webhook/",
+    "outlook.office.com/webhook/",
     "api.telegram.org/bot",
     "webhook.office.com/webhookb2/",
     "events.pagerduty.com/integration/",

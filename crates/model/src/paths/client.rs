@@ -2,7 +2,7 @@
 //!
 //! A *plain* container belongs to no service, and a *workload* is either a service or such a container. How much is known about one
 //! depends on where it runs: a container on an examined node is seen from inside, one on another node only through its log, and
-//! otherwise there is just the service's specification. [`workloads`] lists the best view of each.
+//! otherwise there is just the service's specification. [`running_workloads`] lists the best view of each.
 
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};

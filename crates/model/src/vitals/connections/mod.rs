@@ -29,7 +29,7 @@ pub struct WeighedConnection {
     pub vital: Vital,
     /// `None` if it does not fail, if that may be normal, or if the failure shows better elsewhere.
     pub severity: Option<Severity>,
-    /// The position of the client in [`workloads`].
+    /// The position of the client in [`running_workloads`].
     client_index: usize,
     dependency_index: usize,
 }
