@@ -114,8 +114,7 @@ impl ConditionModel<'_> {
     /// to the next cause, or stand alone. Equal causes keep the order of `checks`.
     pub fn root_causes(self, is_counted: &[bool], checks: &[&Meta]) -> Vec<Cause> {
         let checks = CheckOrder::new(checks);
-        let parents = self.find_direct_causes(&checks);
-        let mut causes = self.group_by_root(&parents, is_counted);
+        let mut causes = self.group_by_root(&self.roots_by(is_counted, &checks));
 
         let impacts = Impacts::new(self.ctx);
         // A single cause needs no ranking, which saves working out the impact of every service.
@@ -144,6 +143,20 @@ impl ConditionModel<'_> {
         causes
     }
 
+    /// For each counted finding, the index of the last counted one in its chain of causes.
+    pub fn roots(self, is_counted: &[bool], checks: &[&Meta]) -> Vec<Option<usize>> {
+        self.roots_by(is_counted, &CheckOrder::new(checks))
+    }
+
+    fn roots_by(self, is_counted: &[bool], checks: &CheckOrder<'_>) -> Vec<Option<usize>> {
+        let parents = self.find_direct_causes(checks);
+        let root_of = |index: usize| {
+            let counted = lineage(index, &parents).filter(|ancestor| is_counted[*ancestor]);
+            is_counted[index].then(|| counted.last().unwrap_or(index))
+        };
+        (0..self.found.len()).map(root_of).collect()
+    }
+
     /// For each finding, the index of the finding that it follows from.
     ///
     /// The first choice is a cause that the check names in `caused_by`, the second one that the conditions lead to, and the last
@@ -166,14 +179,10 @@ impl ConditionModel<'_> {
         parents
     }
 
-    /// Puts each counted finding under the last counted one in its chain of causes.
-    fn group_by_root(self, parents: &[Option<usize>], is_counted: &[bool]) -> Vec<Cause> {
+    fn group_by_root(self, roots: &[Option<usize>]) -> Vec<Cause> {
         let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
-        for index in (0..self.found.len()).filter(|index| is_counted[*index]) {
-            let root = lineage(index, parents)
-                .filter(|ancestor| is_counted[*ancestor])
-                .last()
-                .unwrap_or(index);
+        for (index, root) in roots.iter().enumerate() {
+            let Some(root) = *root else { continue };
             let cause = by_root.entry(root).or_insert_with(|| Cause {
                 finding: self.found[root].clone(),
                 consequences: Vec::new(),

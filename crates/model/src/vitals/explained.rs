@@ -78,6 +78,11 @@ impl Vital {
         }
     }
 
+    fn is_failed_probe_of(&self, finding: &Finding) -> bool {
+        matches!(&self.component, Component::Route(connection) | Component::Dependency(connection)
+            if self.has_failed_hop() && finding.names_connection(connection))
+    }
+
     fn is_port_explained_by(&self, finding: &Finding, port: Flow) -> bool {
         if self.is_bypassed_by(finding) {
             return true;
@@ -254,20 +259,19 @@ impl Vitals {
         gaps
     }
 
-    /// Marks each connection of this finding as broken if its probe has failed. Returns whether there was any.
-    pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
-        let mut is_confirmed = false;
+    /// Whether the probe of a connection has failed that this finding is about.
+    pub fn has_failed_probe_of(&self, finding: &Finding) -> bool {
+        !finding.connections.is_empty()
+            && self.iter().any(|vital| vital.is_failed_probe_of(finding))
+    }
+
+    /// Marks each connection of this finding as broken if its probe has failed.
+    pub fn confirm_connections_of(&mut self, finding: &Finding) {
         for vital in &mut self.all {
-            if let Component::Route(connection) | Component::Dependency(connection) =
-                &vital.component
-                && vital.has_failed_hop()
-                && finding.names_connection(connection)
-            {
+            if vital.is_failed_probe_of(finding) {
                 vital.health = Health::Broken;
-                is_confirmed = true;
             }
         }
-        is_confirmed
     }
 
     /// Decides the vitals that the facts alone left open, using the findings that the user does not ignore.

@@ -1,57 +1,33 @@
-//! Reconciles the findings with the vitals, which are direct measurements of what users rely on.
-//!
-//! A broken vital must show up as an error, and no finding may claim a failure of something that was seen to work.
+//! No finding may claim a failure of something that a vital, which is a direct measurement, has seen to work.
 
-use crate::policy::Selection;
-use std::collections::BTreeSet;
 use swarm_facts::engine::Version;
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::conditions::Layer;
 use swarm_model::engine::tested::has_untested_layout;
-use swarm_model::vitals::{Component, Health, Vital, Vitals};
+use swarm_model::vitals::{Health, Vital, Vitals};
 use swarm_model::{
     CausalLinks, CheckContext, Condition, EvidenceKind, Finding, Findings, Meta, Risk, Severity,
-    Subject,
 };
 use tracing::debug;
 
-/// The results of the checks after three steps:
-///
-/// 1. findings that a measurement contradicts are weaker or gone, and those that only hold for the tested engines are undecided;
-/// 2. findings that only repeat a broken vital are gone, if another finding names its cause;
-/// 3. if the user has selected checks, they do not pass while a service is still starting.
-pub(super) fn reconciled<'c>(
-    results: Vec<Findings<'c>>,
+/// The results of the checks beside the measurements. What they contradict is weaker or gone, and what holds only for the tested
+/// engines is undecided.
+pub(super) fn weighed<'c>(
+    out: Findings<'c>,
     vitals: &Vitals,
-    selection: &Selection,
     ctx: &CheckContext<'_>,
-) -> Vec<Findings<'c>> {
-    let weigh_each = |mut out: Findings<'c>| {
-        for finding in std::mem::take(&mut out.found) {
-            let subject = finding.subject.clone();
-            let (finding, gap) = weigh(finding, out.meta, vitals, ctx);
-            out.found.extend(finding);
-            out.unknown.extend(gap.map(|gap| (subject, gap)));
-        }
-        out
-    };
-    let mut results = Vec::from_iter(results.into_iter().map(weigh_each));
-
-    // A check that only runs as a possible cause is not shown by itself, so its findings cannot replace others.
-    // But if the user has named a topic, the finding of any check may be shown.
-    let mut shown: Vec<_> = results
-        .iter_mut()
-        .filter(|out| selection.asks(out.meta) || !selection.topics().is_empty())
-        .collect();
-    prefer_explanations(&mut shown, vitals);
-
-    let is_partial_run = selection.note().is_some();
-    if is_partial_run {
-        // Keep only the checks that the user has selected directly, and not through topics alone.
-        shown.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
-        leave_starting_services_undecided(&mut shown, vitals);
+) -> Findings<'c> {
+    let (mut found, mut unknown) = (Vec::new(), out.unknown);
+    for finding in out.found {
+        let subject = finding.subject.clone();
+        let (finding, gap) = weigh(finding, out.meta, vitals, ctx);
+        found.extend(finding);
+        unknown.extend(gap.map(|gap| (subject, gap)));
     }
-    results
+    Findings {
+        found,
+        unknown,
+        ..out
+    }
 }
 
 /// What is left of a finding beside the measurements, and the reason if that leaves its check incomplete.
@@ -80,35 +56,6 @@ fn weigh(
         finding.severity = Severity::Warning;
     }
     (Some(finding), doubt)
-}
-
-/// A selected check of tasks cannot pass while a service starts, even if the check that usually says so is not selected.
-fn leave_starting_services_undecided(shown: &mut [&mut Findings<'_>], vitals: &Vitals) {
-    let is_of_tasks = |meta: &Meta| {
-        meta.links
-            .broken()
-            .any(|condition| condition.layer() == Layer::Task)
-    };
-    let Some(first_task_check) = shown.iter().position(|out| is_of_tasks(out.meta)) else {
-        return;
-    };
-
-    let already_undecided: BTreeSet<_> = shown
-        .iter()
-        .flat_map(|out| &out.unknown)
-        .map(|(subject, _)| subject.clone())
-        .collect();
-    for vital in vitals.iter().filter(|vital| {
-        matches!(vital.component, Component::Service(_)) && vital.health == Health::Starting
-    }) {
-        if let Some(gap) = vital.gap()
-            && !already_undecided.contains(&vital.component.subject())
-        {
-            shown[first_task_check]
-                .unknown
-                .push((vital.component.subject(), gap));
-        }
-    }
 }
 
 /// A vital that works although the finding infers its failure, if that holds for each failure that it claims.
@@ -211,51 +158,4 @@ fn as_warning(mut finding: Finding, check: &Meta, working: &Vital) -> Finding {
         .take_if(|remedy| matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive));
     finding.with(working.as_evidence());
     finding
-}
-
-/// Removes findings that only restate a broken vital, if another finding explains that vital.
-/// If the explanation is only a warning, it becomes an error.
-fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
-    let findings: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
-    let mut explained = BTreeSet::<&Component>::new();
-    let mut raised_to_error = BTreeSet::new();
-    for (part, positions) in vitals.explanations(&findings) {
-        let has_error = positions
-            .iter()
-            .any(|position| findings[*position].severity == Severity::Error);
-        if has_error {
-            explained.insert(part);
-            continue;
-        }
-
-        // A warning about a node may be about something else, so only a service's own warning is raised.
-        let subject = part.subject();
-        if matches!(subject, Subject::Service(_))
-            && let Some(warning) = positions
-                .iter()
-                .find(|position| findings[**position].subject == subject)
-        {
-            explained.insert(part);
-            raised_to_error.insert(*warning);
-        }
-    }
-
-    for (position, finding) in results
-        .iter_mut()
-        .flat_map(|out| &mut out.found)
-        .enumerate()
-    {
-        if raised_to_error.contains(&position) {
-            finding.severity = Severity::Error;
-        }
-    }
-
-    // An unexplained vital keeps the first finding that restates it.
-    let mut restated = BTreeSet::new();
-    for out in results {
-        out.found.retain(|finding| match &finding.restates {
-            Some(part) => !explained.contains(part) && restated.insert(part.clone()),
-            None => true,
-        });
-    }
 }

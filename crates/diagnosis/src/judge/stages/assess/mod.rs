@@ -1,6 +1,8 @@
-//! Decides which findings stand, and how severe they are.
+//! Decides which findings stand, and how severe they are. No later stage changes a severity.
 
+mod broken_vitals;
 mod by_vitals;
+mod failed_probes;
 mod too_early;
 
 use super::Case;
@@ -43,9 +45,13 @@ pub(super) fn assess<'c>(
     let vitals = Vitals::new(ctx, measured.links);
 
     let (results, times): (Vec<_>, Vec<_>) = results.into_iter().unzip();
-    let results = unless_docker_is_missing(results, ctx);
-    let results = by_vitals::reconciled(results, &vitals, &policy.selection, ctx);
-    let (results, has_postponed) = too_early::apart_from_starting(results, &observed, ctx);
+    let results = unless_docker_is_missing(results, ctx).into_iter();
+    let results = Vec::from_iter(results.map(|out| by_vitals::weighed(out, &vitals, ctx)));
+    let results = broken_vitals::reported_once(results, &vitals, &policy.selection);
+    let results = too_early::with_starting_services(results, &vitals, &policy.selection);
+    let postponed = too_early::Postponed::among(&results, &observed, ctx);
+    let results = Vec::from_iter(results.into_iter().map(|out| postponed.left_open_in(out)));
+    let results = too_early::without_broken_as_starting(results);
 
     let observer = Observer::of_swarm(ctx.snapshot);
     let (mut findings, mut checks) = (Vec::new(), Vec::new());
@@ -63,12 +69,15 @@ pub(super) fn assess<'c>(
         });
         findings.extend(out.found.into_iter().map(|finding| policy.weigh(finding)));
     }
+
+    let metas = Vec::from_iter(checks.iter().map(|run| run.meta));
+    let (findings, vitals) = failed_probes::confirmed(findings, vitals, &observed, &metas, case);
     Assessed {
         findings,
         checks,
         vitals,
         observed,
-        has_postponed,
+        has_postponed: !postponed.is_empty(),
     }
 }
 

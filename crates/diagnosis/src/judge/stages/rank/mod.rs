@@ -9,12 +9,10 @@ use super::assess::{Assessed, CheckRun};
 use super::explain::Explained;
 use super::present::open_questions::find_outage_elsewhere;
 use crate::judge::Ignored;
-use crate::policy::Policy;
 use swarm_facts::{Gap, GapReason, Vantage};
 use swarm_model::apps::app_member::unread_settings;
 use swarm_model::conditions::{Cause, ConditionModel, Observation};
 use swarm_model::vitals::Vitals;
-use swarm_model::{Finding, Severity};
 
 pub(super) struct Ranked<'c> {
     /// The root causes that answer the user's question.
@@ -75,9 +73,7 @@ pub(super) fn rank<'c>(Explained(assessed): Explained<'c>, case: Case<'_, '_>) -
         found: &findings,
     };
     let metas = Vec::from_iter(checks.iter().map(|run| run.meta));
-    let causes = model.root_causes(&is_counted, &metas).into_iter();
-    let causes =
-        Vec::from_iter(causes.map(|cause| with_confirmed_probes(cause, &mut vitals, policy)));
+    let causes = model.root_causes(&is_counted, &metas);
     let outage_elsewhere = find_outage_elsewhere(&causes, &policy.selection, ctx);
     let (causes, outside_selection) = selected::selected(causes, &policy.selection, &vitals, ctx);
     model.log_ranking(&causes);
@@ -120,24 +116,4 @@ fn accept_doubts(ignored: &[Ignored], vitals: &mut Vitals) -> Vec<GapReason> {
         .flat_map(|finding| vitals.accept_doubts(finding))
         .map(|gap| gap.why)
         .collect()
-}
-
-/// A failed connection is an error if its cause is one. By itself it is only a warning, because the service may never use the
-/// setting that names the connection. A severity that the user has configured stays.
-fn with_confirmed_probes(cause: Cause, vitals: &mut Vitals, policy: &Policy) -> Cause {
-    if cause.finding.severity != Severity::Error {
-        return cause;
-    }
-    let confirm = |mut effect: Finding| {
-        let is_doubtful = effect.severity == Severity::Warning
-            && !policy.severities.contains_key(effect.check.as_ref());
-        if is_doubtful && vitals.confirm_connections_of(&effect) {
-            effect.severity = Severity::Error;
-        }
-        effect
-    };
-    Cause {
-        consequences: cause.consequences.into_iter().map(confirm).collect(),
-        ..cause
-    }
 }
