@@ -4,23 +4,26 @@ use crate::cli;
 use std::collections::BTreeSet;
 use std::path::Path;
 use swarm_collect::StackFile;
-use swarm_diagnosis::diagnose_snapshot;
-use swarm_diagnosis::judge::{Diagnosis, ExaminedHost, Extent};
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::judge::{Diagnosis, Extent};
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::{ExtraFacts, Inquiry};
-use swarm_facts::bundle::Manifest;
 use swarm_facts::{FactGroup, GapReason, Snapshot, Vantage};
 use swarm_terminal::error::ExpectedError;
 
 /// Runs only the checks of stack files. `selected_by` tells the reader of the report why the others are skipped.
-pub(crate) fn judge_stack(
-    snapshot: &Snapshot,
-    manifest: &Manifest,
+pub(crate) async fn examine_stack(
+    inquiry: &Inquiry<'_>,
     policy: &Policy,
     selected_by: &str,
-) -> Result<Diagnosis, ExpectedError> {
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let only_stack = policy.clone().asking_only("stack", selected_by)?;
-    let mut diagnosis = diagnose_snapshot(snapshot, manifest, &only_stack);
+    let Examination {
+        snapshot,
+        mut diagnosis,
+        ..
+    } = inquiry.examine(&only_stack).await?.examination;
+    diagnosis.timeline = None;
 
     let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
     if !rules.is_empty() {
@@ -29,7 +32,7 @@ pub(crate) fn judge_stack(
             rules.join(", ")
         ));
     }
-    Ok(diagnosis)
+    Ok((snapshot, diagnosis))
 }
 
 /// Examines the files of a stack without an engine.
@@ -51,14 +54,8 @@ pub(crate) async fn examine_offline(
         save,
         ..Inquiry::default()
     };
-    let Some(ExaminedHost { snapshot, manifest }) = inquiry.record(policy).await?.members.pop()
-    else {
-        return Err(ExpectedError::usage(
-            "the files of the stack could not be read",
-        ));
-    };
     let policy = policy.clone().covering(cli::Coverage::default());
-    let mut diagnosis = judge_stack(&snapshot, &manifest, &policy, "--offline")?;
+    let (snapshot, mut diagnosis) = examine_stack(&inquiry, &policy, "--offline").await?;
     diagnosis.extent = Extent::Files(paths);
     diagnosis.header.vantage = Vantage::File;
 

@@ -1,4 +1,4 @@
-//! `matrix`, `collect` and `diff`: the commands that show or save facts without judging them.
+//! `matrix`, `collect` and `diff`: the commands that show, save or compare facts.
 
 use super::{block_on_interruptibly, print};
 use crate::cli::{Collect, Diff, Layout, Matrix, Scope};
@@ -6,7 +6,8 @@ use crate::cli::{CollectCommand, Coverage};
 use crate::report;
 use std::io;
 use std::path::Path;
-use swarm_diagnosis::diff as difference;
+use swarm_diagnosis::diff::{self as difference, Portraits};
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_examine::request::ExtraFacts;
 use swarm_examine::{Inquiry, fleet};
@@ -40,20 +41,30 @@ pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedErro
         });
     }
 
-    let asked = ExtraFacts {
-        clocks: collect.clocks,
-        ..ExtraFacts::default()
+    let scope = Scope {
+        source: collect.source.clone(),
+        fleet: collect.fleet.clone(),
+        bundle: Vec::new(),
+    };
+    let inquiry = Inquiry {
+        asked: ExtraFacts {
+            clocks: collect.clocks,
+            ..ExtraFacts::default()
+        },
+        log_lines: collect.log_lines,
+        shows_progress: true,
+        ..Inquiry::of(scope)
     };
     if collect.fleet.all_nodes {
-        block_on_interruptibly(collect_all_nodes(collect, asked))
+        block_on_interruptibly(collect_all_nodes(inquiry, &collect.file))
     } else {
-        block_on_interruptibly(collect_one_host(command, asked))
+        block_on_interruptibly(collect_one_host(inquiry, command))
     }
 }
 
 async fn collect_one_host(
+    inquiry: Inquiry<'_>,
     command: &CollectCommand,
-    asked: ExtraFacts,
 ) -> Result<ExitCode, ExpectedError> {
     let collect = &command.collect;
 
@@ -63,10 +74,7 @@ async fn collect_one_host(
     };
     let policy = installed_checks()?.covering(coverage);
 
-    let progress = Progress::start(true, "collecting");
-    let mut bundle = fleet::collect(&collect.source, &policy, asked).await?;
-    drop(progress);
-
+    let mut bundle = inquiry.bundle_of_one_host(&policy).await?;
     if let Some(lines) = collect.log_lines {
         swarm_bundle::shorten_logs(&mut bundle, lines);
     }
@@ -109,27 +117,16 @@ fn write_bundle(bundle: &Bundle, collect: &Collect) -> Result<(), ExpectedError>
 }
 
 /// Saves the bundles of all nodes as one. A node that is missing makes the exit code unknown.
-async fn collect_all_nodes(
-    collect: &Collect,
-    asked: ExtraFacts,
-) -> Result<ExitCode, ExpectedError> {
-    if is_stdout(&collect.file) {
+async fn collect_all_nodes(inquiry: Inquiry<'_>, file: &Path) -> Result<ExitCode, ExpectedError> {
+    if is_stdout(file) {
         return Err(ExpectedError::usage(
             "--all-nodes needs a file for the bundles, not standard output",
         ));
     }
 
-    let scope = Scope {
-        source: collect.source.clone(),
-        fleet: collect.fleet.clone(),
-        bundle: Vec::new(),
-    };
     let inquiry = Inquiry {
-        asked,
-        save: Some(&collect.file),
-        log_lines: collect.log_lines,
-        shows_progress: true,
-        ..Inquiry::of(scope)
+        save: Some(file),
+        ..inquiry
     };
     let record = inquiry.record(&installed_checks()?).await?;
 
@@ -147,9 +144,25 @@ fn is_stdout(path: &Path) -> bool {
     path == Path::new("-")
 }
 
+/// The facts in a bundle that `diff` compares, and what they show.
+async fn side_of(path: &Path) -> Result<(Portraits, Diagnosis), ExpectedError> {
+    let inquiry = Inquiry::of(Scope {
+        bundle: vec![path.to_owned()],
+        ..Scope::default()
+    });
+    let examined = inquiry.examine(&Policy::default()).await?;
+    Ok((Portraits::read(path)?, examined.examination.diagnosis))
+}
+
 pub(super) fn print_diff(diff: &Diff) -> Result<ExitCode, ExpectedError> {
+    block_on_interruptibly(compare_bundles(diff))
+}
+
+async fn compare_bundles(diff: &Diff) -> Result<ExitCode, ExpectedError> {
     let progress = Progress::start(diff.output.format == Layout::Table, "comparing");
-    let difference = difference::of_files(&diff.before, &diff.after)?;
+    let (before, after) = (side_of(&diff.before).await?, side_of(&diff.after).await?);
+    let difference = difference::of(&before, &after)
+        .ok_or_else(|| ExpectedError::usage("the bundle contains no node"))?;
     drop(progress);
     print(|out| match diff.output.format {
         Layout::Json => report::difference_json(&difference, out),

@@ -4,7 +4,7 @@ mod inputs;
 mod next_steps;
 
 use crate::cli::{Preflight, Scope};
-use crate::stack::{examine_offline, judge_stack, note_unread};
+use crate::stack::{examine_offline, examine_stack, note_unread};
 use crate::user_file;
 use inputs::StackInput;
 use swarm_diagnosis::Examination;
@@ -148,7 +148,6 @@ async fn examine_target(
     let Examination {
         snapshot,
         mut diagnosis,
-        manifest,
         ..
     } = inquiry.examine(policy).await?.examination;
     // What has happened so far does not bear on the next step.
@@ -162,7 +161,11 @@ async fn examine_target(
 
     // What is wrong with this host does not matter to a stack that is deployed elsewhere.
     let selected_by = "preflight, because this host is in no swarm";
-    let mut diagnosis = judge_stack(&snapshot, &manifest, policy, selected_by)?;
+    let inquiry = Inquiry {
+        save: None,
+        ..inquiry
+    };
+    let (snapshot, mut diagnosis) = examine_stack(&inquiry, policy, selected_by).await?;
     let has_incomplete_check = diagnosis.open().next().is_some();
     if has_incomplete_check {
         diagnosis

@@ -10,7 +10,6 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
 use swarm_facts::bundle::{Bundle, Manifest};
 use swarm_facts::{Snapshot, parallel};
-use swarm_model::Check;
 use swarm_terminal::error::ExpectedError;
 
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
@@ -149,7 +148,7 @@ pub fn diagnose_hosts(
     policy: &Policy,
 ) -> Option<(Snapshot, Diagnosis)> {
     if members.len() == 1 {
-        return Some(diagnose_host(members.pop()?, None, policy));
+        return Some(diagnose_host(members.pop()?, policy));
     }
 
     let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
@@ -159,20 +158,10 @@ pub fn diagnose_hosts(
     Some((snapshot, diagnosis))
 }
 
-/// Judges one node, with a further check that brings its own facts.
-pub fn diagnose_host(
-    member: ExaminedHost,
-    extra_check: Option<&dyn Check>,
-    policy: &Policy,
-) -> (Snapshot, Diagnosis) {
+fn diagnose_host(member: ExaminedHost, policy: &Policy) -> (Snapshot, Diagnosis) {
     let ExaminedHost { snapshot, manifest } = member;
-    let checks = || {
-        extra_check
-            .into_iter()
-            .chain(policy.catalogue.checks().map(|check| check as &dyn Check))
-    };
     let (mut diagnosis, timeline) = parallel::both(
-        || run_checks(checks(), &snapshot, &manifest, policy),
+        || diagnose_snapshot(&snapshot, &manifest, policy),
         || Timeline::recent(&[&snapshot]),
     );
     diagnosis.timeline = timeline;

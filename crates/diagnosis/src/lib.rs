@@ -26,8 +26,6 @@ pub mod timeline;
 pub mod what_if;
 pub mod why;
 
-pub use bundles::{
-    diagnose, diagnose_by, diagnose_host, diagnose_hosts, diagnose_snapshot, offline, read_hosts,
-};
+pub use bundles::{diagnose, diagnose_by, diagnose_hosts, diagnose_snapshot, offline, read_hosts};
 
 pub use examination::Examination;

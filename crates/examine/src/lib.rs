@@ -25,7 +25,6 @@ use swarm_facts::Snapshot;
 use swarm_options::Run;
 use swarm_terminal::error::ExpectedError;
 
-pub use fleet::collect;
 pub use inquiry::{Examined, Inquiry, Receipts};
 pub use looks::{Logins, Looks};
 pub use matrix::matrix;

@@ -8,6 +8,7 @@ use swarm_catalogue::ErrorSource;
 use swarm_diagnosis::judge::ExaminedHost;
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::NodeName;
+use swarm_facts::bundle::Bundle;
 use swarm_facts::other_nodes::Missing;
 use swarm_model::Look;
 use swarm_model::engine::regressions::REGRESSIONS;
@@ -65,14 +66,13 @@ impl Inquiry<'_> {
         // The embedded tables are parsed in the background. If no thread can be started, each is parsed on its first use.
         let _ = std::thread::Builder::new().spawn(parse_tables);
 
-        let mut source = self.source_with_looks(policy);
         if self.scope.fleet.all_nodes || !self.looks.nodes().is_empty() {
+            let mut source = self.source_with_looks(policy);
             source.request_at = find_entrance(&source).await;
             return Box::pin(fleet::gather(self, &source, policy)).await;
         }
 
-        let _progress = Progress::start(self.shows_progress, "examining the swarm");
-        let bundle = Box::pin(fleet::collect(&source, policy, self.asked.clone())).await?;
+        let bundle = self.bundle_of_one_host(policy).await?;
         if let Some(path) = self.save {
             swarm_bundle::write(&bundle, path)?;
         }
@@ -82,16 +82,26 @@ impl Inquiry<'_> {
         })
     }
 
+    /// The facts of the host that the options name, before they are parsed.
+    ///
+    /// # Errors
+    /// If the options cannot be used, or ssh brings no bundle.
+    pub async fn bundle_of_one_host(&self, policy: &Policy) -> Result<Bundle, ExpectedError> {
+        let _progress = Progress::start(self.shows_progress, "examining the swarm");
+        let source = self.source_with_looks(policy);
+        Box::pin(fleet::collect(&source, policy, self.asked.clone())).await
+    }
+
     /// The options of the user, with the looks that the policy and earlier rounds want.
     fn source_with_looks(&self, policy: &Policy) -> Source {
         let asked = &self.scope.source;
         let wants_gossip = policy.asks_about_gossip() || self.looks.has(&Look::Gossip);
         Source {
-            listed_urls: policy.urls.clone(),
+            listed_urls: [&asked.listed_urls[..], &policy.urls].concat(),
             masked_urls: [&asked.masked_urls[..], &policy.masked_urls].concat(),
             request_sites: match policy.sites {
                 Some(Sites::Brief) if self.looks.has(&Look::SlowSites) => Some(Sites::Patient),
-                sites => sites,
+                sites => sites.or(asked.request_sites),
             },
             listen: asked.listen.or(wants_gossip.then_some(CAPTURE_LIMIT)),
             ..asked.clone()

@@ -2,8 +2,7 @@
 
 mod portrait;
 
-use crate::judge::{Diagnosis, ExaminedHost};
-use crate::policy::Policy;
+use crate::judge::Diagnosis;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -63,80 +62,55 @@ pub struct Change {
     pub after: Option<String>,
 }
 
-/// Compares two bundles.
-pub fn of_files(before: &Path, after: &Path) -> Result<Difference, ExpectedError> {
-    let before = ParsedBundle::of(before)?;
-    let after = ParsedBundle::of(after)?;
-    of(before, after).ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
-}
+/// The comparable facts of each node in a bundle.
+#[derive(Default)]
+pub struct Portraits(BTreeMap<NodeName, Portrait>);
 
-/// A parsed bundle, ready to be compared.
-pub struct ParsedBundle {
-    /// The comparable facts of each node.
-    portraits: BTreeMap<NodeName, Portrait>,
-    /// The same nodes, as input for the checks.
-    members: Vec<ExaminedHost>,
-}
-
-impl ParsedBundle {
-    pub fn of(path: &Path) -> Result<Self, ExpectedError> {
-        let mut read = Self {
-            portraits: BTreeMap::new(),
-            members: Vec::new(),
-        };
-        swarm_bundle::each(path, &mut |bundle| read.add_node(bundle))?;
+impl Portraits {
+    pub fn read(path: &Path) -> Result<Self, ExpectedError> {
+        let mut read = Self::default();
+        swarm_bundle::each(path, &mut |bundle| read.add_node(&bundle))?;
         Ok(read)
     }
 
-    /// The bundle of one node.
-    pub fn one(bundle: swarm_facts::bundle::Bundle) -> Self {
-        let mut read = Self {
-            portraits: BTreeMap::new(),
-            members: Vec::new(),
-        };
-        read.add_node(bundle);
-        read
-    }
-
-    fn add_node(&mut self, bundle: swarm_facts::bundle::Bundle) {
-        let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
-        let portrait = Portrait::of(&bundle, &snapshot);
-        self.portraits.insert(portrait.host.clone(), portrait);
-        self.members.push(ExaminedHost::of(bundle));
+    fn add_node(&mut self, bundle: &swarm_facts::bundle::Bundle) {
+        let snapshot = swarm_facts::Snapshot::from_bundle(bundle);
+        let portrait = Portrait::of(bundle, &snapshot);
+        self.0.insert(portrait.host.clone(), portrait);
     }
 }
 
-/// Compares two bundles. Returns `None` if one of them has no node.
-pub fn of(before: ParsedBundle, after: ParsedBundle) -> Option<Difference> {
-    let first = describe_side(&before)?;
-    let second = describe_side(&after)?;
+/// Compares two bundles, each with its diagnosis. Returns `None` if one of them has no node.
+pub fn of(
+    (before, earlier): &(Portraits, Diagnosis),
+    (after, later): &(Portraits, Diagnosis),
+) -> Option<Difference> {
+    let first = describe_side(before)?;
+    let second = describe_side(after)?;
 
     let mut notes = Vec::new();
     if second.taken < first.taken {
         notes
             .push("the second bundle is older than the first: new and resolved are swapped".into());
     }
-    notes.extend(note_unmatched_nodes("first", &before, &after));
-    notes.extend(note_unmatched_nodes("second", &after, &before));
+    notes.extend(note_unmatched_nodes("first", before, after));
+    notes.extend(note_unmatched_nodes("second", after, before));
 
     let mut changes = Vec::new();
     let mut compared_swarm_areas = BTreeSet::new();
-    for (name, earlier) in &before.portraits {
-        if let Some(later) = after.portraits.get(name) {
+    for (name, earlier) in &before.0 {
+        if let Some(later) = after.0.get(name) {
             notes.extend(note_missing_areas(earlier, later));
             let skipped = choose_skipped_areas(earlier, later, &mut compared_swarm_areas);
             changes.extend(compare_facts(earlier, later, &skipped));
         }
     }
 
-    let (_, earlier) = crate::diagnose_hosts(before.members, &Policy::default())?;
-    let (_, later) = crate::diagnose_hosts(after.members, &Policy::default())?;
-
     // An earlier finding is resolved unless the later diagnosis has it too.
-    let mut resolved = index_findings(&earlier);
+    let mut resolved = index_findings(earlier);
     let mut new = Vec::new();
     let mut unchanged = Vec::new();
-    for (key, finding) in index_findings(&later) {
+    for (key, finding) in index_findings(later) {
         match resolved.remove(&key) {
             Some(_) => unchanged.push(finding),
             None => new.push(finding),
@@ -154,28 +128,16 @@ pub fn of(before: ParsedBundle, after: ParsedBundle) -> Option<Difference> {
     })
 }
 
-fn describe_side(bundle: &ParsedBundle) -> Option<Side> {
+fn describe_side(bundle: &Portraits) -> Option<Side> {
     Some(Side {
-        nodes: bundle.portraits.keys().cloned().collect(),
-        taken: bundle
-            .portraits
-            .values()
-            .map(|portrait| portrait.taken)
-            .min()?,
+        nodes: bundle.0.keys().cloned().collect(),
+        taken: bundle.0.values().map(|portrait| portrait.taken).min()?,
     })
 }
 
-fn note_unmatched_nodes(
-    which: &str,
-    bundle: &ParsedBundle,
-    other: &ParsedBundle,
-) -> Option<String> {
-    let only = swarm_model::phrase::joined(
-        bundle
-            .portraits
-            .keys()
-            .filter(|name| !other.portraits.contains_key(name)),
-    );
+fn note_unmatched_nodes(which: &str, bundle: &Portraits, other: &Portraits) -> Option<String> {
+    let only =
+        swarm_model::phrase::joined(bundle.0.keys().filter(|name| !other.0.contains_key(name)));
     (!only.is_empty()).then(|| format!("only the {which} bundle has {only}, which is not compared"))
 }
 

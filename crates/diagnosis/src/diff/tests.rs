@@ -1,4 +1,4 @@
-use super::{Area, Difference, ParsedBundle, of};
+use super::{Area, Difference, Portraits, of};
 use swarm_facts::bundle::Bundle;
 
 fn demo() -> Bundle {
@@ -19,7 +19,12 @@ fn demo_with_edit(artifact: &str, from: &str, to: &str) -> Bundle {
 }
 
 fn compare_demo_with(after: Bundle) -> Difference {
-    of(ParsedBundle::one(demo()), ParsedBundle::one(after)).unwrap()
+    let side = |bundle: Bundle| {
+        let mut portraits = Portraits::default();
+        portraits.add_node(&bundle);
+        (portraits, crate::diagnose(&bundle))
+    };
+    of(&side(demo()), &side(after)).unwrap()
 }
 
 #[test]

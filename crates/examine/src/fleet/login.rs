@@ -32,7 +32,7 @@ pub struct Login {
 ///
 /// # Errors
 /// If the options cannot be used, or ssh brings no bundle.
-pub async fn collect(
+pub(crate) async fn collect(
     source: &Source,
     policy: &Policy,
     asked: ExtraFacts,

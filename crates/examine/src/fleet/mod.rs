@@ -23,7 +23,8 @@ mod transport;
 
 pub use gather::Reach;
 pub(crate) use gather::gather;
-pub use login::{Login, collect};
+pub use login::Login;
+pub(crate) use login::collect;
 pub use pool::sharing_connections;
 pub use relay::{collect_as_lines, relay};
 pub use remote_stack::stored_objects_as_json;
