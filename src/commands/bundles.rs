@@ -154,11 +154,7 @@ async fn side_of(path: &Path) -> Result<(Portraits, Diagnosis), ExpectedError> {
     Ok((Portraits::read(path)?, examined.examination.diagnosis))
 }
 
-pub(super) fn print_diff(diff: &Diff) -> Result<ExitCode, ExpectedError> {
-    block_on_interruptibly(compare_bundles(diff))
-}
-
-async fn compare_bundles(diff: &Diff) -> Result<ExitCode, ExpectedError> {
+pub(super) async fn print_diff(diff: &Diff) -> Result<ExitCode, ExpectedError> {
     let progress = Progress::start(diff.output.format == Layout::Table, "comparing");
     let (before, after) = (side_of(&diff.before).await?, side_of(&diff.after).await?);
     let difference = difference::of(&before, &after)

@@ -89,7 +89,7 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
         Command::Serve(serve) => serve::execute(&serve),
         Command::Matrix(matrix) => bundles::print_matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
-        Command::Diff(diff) => block_on_interruptibly(async { bundles::print_diff(&diff) }),
+        Command::Diff(diff) => block_on_interruptibly(bundles::print_diff(&diff)),
         Command::List {
             category,
             verbose,

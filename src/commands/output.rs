@@ -34,8 +34,7 @@ fn can_fix_first_step(diagnosis: &Diagnosis) -> bool {
 
     // Only a manager can list the services.
     let is_manager = diagnosis.services.is_some();
-    let is_for_this_node =
-        step.target().is(host) || (is_manager && *step.target() == Target::AnyManager);
+    let is_for_this_node = step.on.is(host) || (is_manager && step.on == Target::AnyManager);
     let has_automatic_repair = !step.repairs().is_empty();
     let is_offered_at_terminal = is_for_this_node && has_automatic_repair;
     let is_planned_first = plan.here.first() == Some(step);
