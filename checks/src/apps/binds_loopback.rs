@@ -2,11 +2,13 @@ use std::iter;
 use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_facts::container::Netns;
 use swarm_facts::host::Listener;
+use swarm_facts::service::Service;
 use swarm_facts::{Gap, Sourced};
 use swarm_model::apps::app_member::{Member, app_members, first_per_service};
 use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
 use swarm_model::paths::running_workloads;
 use swarm_model::remedies::app_naming::use_own_hostname;
+use swarm_model::remedies::nifi::is_official_image;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Headline, Severity};
 
 check! {
@@ -22,7 +24,7 @@ check! {
     ///
     /// ## When it is wrong
     /// A proxy in the same container forwards incoming connections. Without a peer, a published port, a route or a client, NiFi gets
-    /// only a remark.
+    /// a warning, which fails `run nifi`, and only a remark if something else listens in its task.
     ///
     /// Source: `nifi.web.https.host=127.0.0.1` in `nifi.properties` from 1.14.0 on.
     "apps/binds-loopback": Error, "a clustered application listens on loopback only";
@@ -77,12 +79,34 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.with(Evidence::value(netns, shown));
         }
         if !has_callers(member, endpoint, ctx) {
-            finding.severity(Severity::Info);
+            let listeners = sockets.iter().map(|(_, listener)| *listener);
+            finding.severity(if may_have_own_proxy(member, listeners) {
+                Severity::Info
+            } else {
+                Severity::Warning
+            });
         }
         finding.with_all(probe_evidence(member));
         finding.remedy(use_own_hostname(member, &host_settings, ctx));
     }
     Ok(())
+}
+
+/// Whether another program in the task may pass connections on. Without its sockets, only the official image rules that out.
+fn may_have_own_proxy<'a>(
+    member: &Member<'_>,
+    mut listeners: impl Iterator<Item = &'a Listener>,
+) -> bool {
+    /// The official image opens this port for site-to-site transfers.
+    const SITE_TO_SITE_PORT: u16 = 10000;
+
+    if member.app.is_none() {
+        let is_plain = |spec: &Service| is_official_image(spec) && spec.command.is_empty();
+        return !member.spec.is_some_and(is_plain);
+    }
+    let own_ports = member.config.endpoints.iter().filter_map(|it| it.port);
+    let own_ports = Vec::from_iter(own_ports.chain([SITE_TO_SITE_PORT]));
+    listeners.any(|socket| !socket.addr.is_loopback() && !own_ports.contains(&socket.port))
 }
 
 /// Quotes the results of our HTTP requests to the member, except those that imitate a browser with a `Host` header of their own.

@@ -8,7 +8,7 @@ use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::KnownRemedy as _;
 use swarm_model::freshness;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Subject,
+    Change, CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Subject,
 };
 
 /// An engine cannot reach its containerd for a moment while starting it, so only recent log lines count.
@@ -130,10 +130,12 @@ fn check_missing_containerd(
         "dockerd (pid {}) cannot start containers because containerd is not running",
         dockerd.pid
     );
-    let start = Step::StartUnit {
-        node: host.into(),
-        unit: "containerd".to_owned(),
-    };
+    let start = Step::new(
+        host,
+        Change::StartUnit {
+            unit: "containerd".to_owned(),
+        },
+    );
     out.report(subject, summary, no_process)
         .with_all(log_evidence)
         .with_all(info_timeout.as_ref().map(Evidence::gap))

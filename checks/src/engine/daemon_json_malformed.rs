@@ -1,6 +1,6 @@
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::{GapReason, Host};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// `daemon.json` is not valid JSON.
@@ -73,11 +73,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// Repairs the file automatically if only one repair is possible. Otherwise asks the user to edit it.
 fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
     match swarm_facts::repair_json(&file.text.0) {
-        Some((_, repairs)) => Step::RepairJson {
-            node: host.name.clone().into(),
-            file: file.path.clone(),
-            repairs,
-        },
+        Some((_, repairs)) => Step::new(
+            host.name.clone(),
+            Change::RepairJson {
+                file: file.path.clone(),
+                repairs,
+            },
+        ),
         None => step!("engine/correct-json-by-hand", host, path = file.path, place),
     }
 }

@@ -1,9 +1,10 @@
 //! Helpers for the checks of engine options that swarm mode refuses.
 
 use swarm_facts::engine::DaemonJson;
+use swarm_facts::engine::EngineAction;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::{Evidence, Remedy, Step};
+use swarm_model::{Change, Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
 pub(super) fn quote_option(
@@ -46,19 +47,24 @@ pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -
         return step!("engine/remove-flag", host, key, shell_flag);
     }
 
-    Step::EditJson {
-        node: (&host.name).into(),
-        file: host.daemon_json_path(),
-        pointer: format!("/{key}"),
-        to: Some(json.into()),
-        rejected: false,
-    }
+    Step::new(
+        &host.name,
+        Change::EditJson {
+            file: host.daemon_json_path(),
+            pointer: format!("/{key}"),
+            to: Some(json.into()),
+            rejected: false,
+        },
+    )
 }
 
 /// Adds the change, and the step that makes dockerd use it. The remedy's text about its impact assumes that dockerd is
 /// started or restarted, so that text is replaced if a reload or nothing is enough.
 pub(super) fn with_change_and_load(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
-    if matches!(load, None | Some(Step::ReloadEngine { .. })) {
+    if load
+        .as_ref()
+        .is_none_or(|step| step.change.is_engine(EngineAction::Reload))
+    {
         // Without a text of its own, a remedy gets that of its effect.
         remedy.impact = "".into();
     }

@@ -9,7 +9,7 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::{Gap, Host};
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
 use swarm_model::{
-    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, freshness,
+    Change, CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, freshness,
 };
 
 check! {
@@ -308,7 +308,7 @@ fn turn_off(host: &Host, origin: Origin) -> Remedy {
         return remedy!("engine/find-live-restore", host);
     }
     let change = match origin {
-        Origin::Flag => Step::RemoveLiveRestoreFlag { node: host.into() },
+        Origin::Flag => Step::new(host, Change::RemoveLiveRestoreFlag),
         _ => option_change(host, false, OPTION, "false"),
     };
     with_change_and_load(

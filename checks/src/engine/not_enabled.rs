@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_model::engine_history::idle_since_boot;
 use swarm_model::phrase::format_minute;
 use swarm_model::{
-    CausalLinks, CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step,
+    CausalLinks, Change, CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step,
 };
 
 check! {
@@ -44,10 +44,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         engine,
         format!("no link to {unit} in a .wants directory of systemd"),
     );
-    let enable = Step::EnableUnit {
-        node: host.into(),
-        unit: unit.clone(),
-    };
+    let enable = Step::new(host, Change::EnableUnit { unit: unit.clone() });
 
     let idle_since = host
         .log

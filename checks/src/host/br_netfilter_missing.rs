@@ -2,7 +2,7 @@ use super::kernel_log::contains;
 use swarm_facts::Host;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::swarm::LocalState;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// Bridged packets do not pass the iptables rules: `br_netfilter` is not loaded, or `bridge-nf-call-iptables` is 0.
@@ -57,10 +57,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         // If the run did not try to read them, the log line is enough.
         host.modules.if_collected()?;
 
-        let load = Step::LoadModule {
-            node: host.name.clone().into(),
-            module: "br_netfilter".into(),
-        };
+        let load = Step::new(
+            host.name.clone(),
+            Change::LoadModule {
+                module: "br_netfilter".into(),
+            },
+        );
         let summary = "tasks on overlay networks fail on this node because br_netfilter is not loaded and dockerd cannot create docker_gwbridge";
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/load-br-netfilter", host).then([load]));

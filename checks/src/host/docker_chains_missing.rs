@@ -10,7 +10,7 @@ use swarm_model::firewall::engine_rules::{BRIDGE_TABLE, has_bridge_table, has_ch
 use swarm_model::firewall::rule_owner::RuleOwner;
 use swarm_model::networks::backend::writes_no_rules;
 use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The firewall rules of the engine are missing.
@@ -99,11 +99,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .iter()
         .all(|(table, from, to)| jumps(firewall, table, from, to));
     if is_filter_intact && let Some(changes) = missing_nat_rules(host, ctx) {
-        let write = Step::ChangeFirewall {
-            node: host.into(),
-            text: "write the rules that dockerd had for its present networks and ports".into(),
-            changes,
-        };
+        let write = Step::saying(
+            host,
+            "write the rules that dockerd had for its present networks and ports",
+            Change::Firewall { changes },
+        );
         let restart = Step::restart_engine(host).instead();
         finding.remedy(remedy!("host/write-nat-rules", host).then([write, restart]));
         return Ok(());

@@ -3,7 +3,7 @@ use swarm_facts::firewall::{Expr, Ruleset};
 use swarm_facts::swarm::LocalState;
 use swarm_model::networks::backend::writes_no_rules;
 use swarm_model::networks::gateway_bridge::GATEWAY;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The engine of a swarm node is configured not to manage firewall rules (`"iptables": false`).
@@ -60,13 +60,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
     // If the option is in daemon.json, its key is deleted there. A flag of dockerd has to be removed by hand.
     let change = match (flag, file.value.as_ref()) {
-        (None, Some(file)) => Step::EditJson {
-            node: node().into(),
-            file: file.path.clone(),
-            pointer: "/iptables".into(),
-            to: None,
-            rejected: false,
-        },
+        (None, Some(file)) => Step::new(
+            node(),
+            Change::EditJson {
+                file: file.path.clone(),
+                pointer: "/iptables".into(),
+                to: None,
+                rejected: false,
+            },
+        ),
         _ => step!("host/remove-iptables-flag", host),
     };
 

@@ -3,7 +3,7 @@ use swarm_facts::host::{Module, ModuleState, Modules};
 use swarm_facts::{Gap, GapReason, Host, Sourced};
 use swarm_model::engine::ipvs_family::unknown_family;
 use swarm_model::networks::backend::{Balancing, ensure_ipvs_is_used};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The kernel has no IPVS (module `ip_vs`).
@@ -66,7 +66,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     // dockerd looks for IPVS only once, so it must restart after the module is loaded.
     let loads_module = steps
         .iter()
-        .any(|step| matches!(step, Step::LoadModule { .. }));
+        .any(|step| matches!(step.change, Change::LoadModule { .. }));
     if loads_module {
         steps.push(Step::restart_engine(&host.name));
     }
@@ -76,13 +76,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 }
 
 fn load_before_dockerd(host: &Host) -> Remedy {
-    let node = || host.name.clone().into();
     remedy!("host/load-ipvs-module", host).then([
-        Step::LoadModule {
-            node: node(),
-            module: "ip_vs".into(),
-        },
-        Step::restart_engine(node()),
+        Step::new(
+            host,
+            Change::LoadModule {
+                module: "ip_vs".into(),
+            },
+        ),
+        Step::restart_engine(host),
     ])
 }
 

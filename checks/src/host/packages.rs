@@ -3,6 +3,7 @@
 use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
 use swarm_facts::host::OsRelease;
+use swarm_model::Change;
 use swarm_model::Step;
 use swarm_model::remedy::shell_quote;
 
@@ -121,10 +122,12 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     };
     let mut steps = vec![install.with_commands(package.command)];
     if !package.needs_reboot {
-        steps.push(Step::LoadModule {
-            node: host.name.clone().into(),
-            module: module.into(),
-        });
+        steps.push(Step::new(
+            host.name.clone(),
+            Change::LoadModule {
+                module: module.into(),
+            },
+        ));
     }
     steps
 }

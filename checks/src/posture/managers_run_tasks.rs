@@ -1,7 +1,7 @@
 use swarm_facts::TaskState;
 use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
-use swarm_model::Command;
+use swarm_model::Change;
 use swarm_model::ServiceChange;
 use swarm_model::UpdateOption;
 use swarm_model::placement::has_to_run;
@@ -98,7 +98,7 @@ fn can_move_to_worker(service: &Service, nodes: &[Node]) -> bool {
     fits_worker && has_no_stored_data
 }
 
-fn constrain_to_workers(service: &Service) -> Command {
+fn constrain_to_workers(service: &Service) -> Change {
     let to_workers = ServiceChange::Constraint("node.role==worker".into());
     update_command([UpdateOption::Detach.on(), to_workers], &service.name)
 }

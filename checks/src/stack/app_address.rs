@@ -57,6 +57,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 
     for (index, member) in members.iter().enumerate() {
         check_hostname(member, out);
+        if member.program.name == "nifi" {
+            nifi_listener::check_mounted_properties(member, out);
+        }
         for malformed in &member.config.malformed {
             report_malformed_value(member, malformed, out);
         }

@@ -1,7 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 use swarm_model::engine::copied_log::{component_error, is_copy, is_locked};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step, Target};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Step, Target};
 
 check! {
     /// The manager restarted with autolock enabled and waits for the unlock key.
@@ -51,9 +51,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
 
     let steps = [
-        Step::Unlock {
-            node: (&host.name).into(),
-        },
+        Step::new(&host.name, Change::Unlock),
         step!("swarm/print-unlock-key", Target::OtherManager),
     ];
     out.report(

@@ -6,7 +6,7 @@ use swarm_model::engine::copied_log::{component_error, is_copy};
 use swarm_model::phrase::format_minute;
 use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::rejoin::join_target;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// The certificate that identifies the node in the swarm is expired or not yet valid.
@@ -202,11 +202,13 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         .get()
         .is_ok_and(|managers| managers.len() <= 1);
     if is_manager && knows_no_other_manager {
-        return remedy!("swarm/renew-only-manager", host).then([Step::RenewCertificate {
-            node: node.into(),
-            root: data_root_of(host),
-            flags: init_flags(host),
-        }]);
+        return remedy!("swarm/renew-only-manager", host).then([Step::new(
+            node,
+            Change::RenewCertificate {
+                root: data_root_of(host),
+                flags: init_flags(host),
+            },
+        )]);
     }
 
     let shell_old = swarm_model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
@@ -223,16 +225,15 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         (remedy!("swarm/rejoin-expired-worker", host), remove)
     };
     remedy.then([
-        Step::Leave {
-            node: node.clone().into(),
-            force: true,
-        },
-        Step::Join {
-            through: join_target(&node, ctx),
-            node: node.into(),
-            advertise: None,
-            manager: false,
-        },
+        Step::new(node.clone(), Change::Leave { force: true }),
+        Step::new(
+            &node,
+            Change::Join {
+                through: join_target(&node, ctx),
+                advertise: None,
+                manager: false,
+            },
+        ),
         remove_old_entry,
     ])
 }

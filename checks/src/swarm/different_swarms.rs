@@ -5,7 +5,7 @@ use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::conditions::CausalLinks;
 use swarm_model::members::stranded::successor_of_lost_swarm;
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Step, Subject, Target,
+    Change, CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Step, Subject, Target,
 };
 
 check! {
@@ -247,16 +247,15 @@ fn describe_members(hosts: &[(&Host, Evidence)]) -> String {
 
 fn follow_manager(worker: &Host, manager: SocketAddr) -> Remedy {
     remedy!("swarm/follow-manager", worker).then([
-        Step::Leave {
-            node: worker.into(),
-            force: false,
-        },
-        Step::Join {
-            node: worker.into(),
-            advertise: None,
-            manager: false,
-            through: Some(manager),
-        },
+        Step::new(worker, Change::Leave { force: false }),
+        Step::new(
+            worker,
+            Change::Join {
+                advertise: None,
+                manager: false,
+                through: Some(manager),
+            },
+        ),
     ])
 }
 

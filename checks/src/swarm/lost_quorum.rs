@@ -12,8 +12,8 @@ use swarm_model::phrase::join_names;
 use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::new_cluster::forced_cluster;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Headline, Remedy, Step,
-    Subject, Target, freshness,
+    Change, CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Headline, Remedy,
+    Step, Subject, Target, freshness,
 };
 
 check! {
@@ -111,11 +111,13 @@ fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext
     }
 
     // All other managers have left, so only a new cluster helps.
-    let force = Step::ForceNewCluster {
-        node: host.into(),
-        lost: departed,
-        flags: init_flags(host),
-    };
+    let force = Step::new(
+        host,
+        Change::ForceNewCluster {
+            lost: departed,
+            flags: init_flags(host),
+        },
+    );
     finding.restate(format!(
         "the swarm has no leader because {names} left it without being demoted"
     ));
@@ -362,7 +364,7 @@ fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
         .map(|manager| manager.label.to_string())
         .collect();
     let flags = survivor.map(init_flags).unwrap_or_default();
-    steps.push(Step::ForceNewCluster { node, lost, flags });
+    steps.push(Step::new(node, Change::ForceNewCluster { lost, flags }));
     remedy!(
         "swarm/restore-managers-or-force-cluster",
         Target::AnyManager

@@ -123,6 +123,9 @@ fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>)
             );
             finding.with(Evidence::value(&caller, shown));
             finding.suspect(format!("it may have moved to {}", caller.value));
+            if let Some(raft_addr) = node.manager.as_ref().and_then(|manager| manager.addr) {
+                finding.has_moved(&node.name, raft_addr.ip(), Some(caller.value));
+            }
             advice = step!("swarm/compare-raft-address", &node.name);
         }
     }

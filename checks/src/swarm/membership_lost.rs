@@ -5,8 +5,8 @@ use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::members::departure::Departure;
 use swarm_model::phrase::{counted, format_minute};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity, Step,
-    Target, freshness,
+    Change, CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity,
+    Step, Target, freshness,
 };
 
 check! {
@@ -109,13 +109,15 @@ fn format_time(at: Option<Timestamp>) -> String {
 fn end_remapping(host: &Host, file: String) -> Remedy {
     let node = Target::from(&host.name);
     let pointer = format!("/{REMAP}");
-    let edit = Step::EditJson {
-        node: node.clone(),
-        file,
-        pointer,
-        to: None,
-        rejected: false,
-    };
+    let edit = Step::new(
+        node.clone(),
+        Change::EditJson {
+            file,
+            pointer,
+            to: None,
+            rejected: false,
+        },
+    );
     remedy!("swarm/end-remapping", host).then([edit, Step::restart_engine(node)])
 }
 

@@ -6,10 +6,11 @@
 use swarm_facts::engine::{EngineAction, EngineService};
 use swarm_facts::host::Address;
 use swarm_facts::{Gap, Host};
-use swarm_model::links::local_addresses::{is_public, stopped_uplink};
+use swarm_model::links::local_addresses::{carried_over, is_public, stopped_uplink};
 use swarm_model::members::identity::{Identity, Roster};
+use swarm_model::members::moved_host::MovedHost;
 use swarm_model::phrase::join_names;
-use swarm_model::{Command, Confidence, Evidence, Finding, Findings, Repair, Step, Subject};
+use swarm_model::{Change, Confidence, Evidence, Finding, Findings, Step, Subject};
 
 /// Reports nodes that have each other's addresses, which happens when DHCP reassigns them after all hosts restart.
 pub(super) fn report_swapped(
@@ -110,13 +111,23 @@ pub(super) fn report_renumbered<'f>(
     let old_subnet = format!("{}/{}", old.addr, old.prefix);
     let new_subnet = format!("{}/{}", new.network(), new.prefix);
 
+    let own = Identity::of_host(host);
+    let guess = |addr| carried_over(addr, own.joined?, &own.uplink.as_ref()?.address);
+
     let mut evidence = Vec::new();
+    let mut moved = Vec::new();
     let mut steps = Vec::new();
     for node in roster.nodes() {
         let Some(addr) = node.joined else { continue };
         let was_examined = node.uplink.is_some();
         if was_examined {
             evidence.push(evidence_of_move(node, host)?);
+        } else {
+            moved.push(MovedHost::new(
+                &node.name,
+                addr,
+                node.present.or_else(|| guess(addr)),
+            ));
         }
         steps.push(step_to_add_address(
             node,
@@ -145,48 +156,40 @@ pub(super) fn report_renumbered<'f>(
     let remedy = remedy!("swarm/restore-subnet", host, subnet = old_subnet).then(steps);
     Ok(out
         .report_all(Subject::Cluster, summary, evidence)
-        .map(|finding| finding.confidence(confidence).remedy(remedy)))
+        .map(|finding| {
+            finding.moved = moved;
+            finding.confidence(confidence).remedy(remedy)
+        }))
 }
 
 /// Gives a node its old address as a second one, and restarts its engine.
 fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step {
     let Address { addr, prefix } = old;
-    let shell_device = match &node.uplink {
-        Some(uplink) => swarm_model::shell_quote(&uplink.device),
-        None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
-    };
+    let step = step!("swarm/add-old-address", &node.name, addr);
     // `--fix` can repair only an examined node, whose interface is known.
-    let repairs = match &node.uplink {
-        Some(uplink) => vec![
-            Repair::AddAddress {
-                device: uplink.device.clone(),
-                addr,
-                prefix,
-            },
-            Repair::RestartEngine,
-        ],
-        None => Vec::new(),
-    };
+    if let Some(uplink) = &node.uplink {
+        let add = Change::AddAddress {
+            device: uplink.device.clone(),
+            addr,
+            prefix,
+            as_source: false,
+        };
+        return step.deciding([add, EngineAction::Restart.into()]);
+    }
 
-    // Without its address, dockerd may have failed so often that systemd refuses to start it. For a node that was not
-    // examined that cannot be ruled out, so the command assumes it.
-    let service = EngineService {
-        has_failed: node.uplink.is_none(),
-        ..EngineService::default()
-    };
-    let restart = Command::Engine {
+    let device = format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)");
+    // Without its address, dockerd may have failed so often that systemd refuses to start it.
+    let restart = Change::Engine {
         action: EngineAction::Restart,
-        service,
+        service: EngineService {
+            has_failed: true,
+            ..EngineService::default()
+        },
     };
-    step!(
-        "swarm/add-old-address",
-        &node.name,
-        addr,
-        prefix,
-        shell_device
-    )
-    .with_commands([restart])
-    .with_offered_repairs(repairs)
+    step.with_commands([
+        format!("ip addr replace {old} dev {device}").into(),
+        restart,
+    ])
 }
 
 /// Names the old and the present address of a node. The present one comes from its interface if the node was examined, and

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::{Node, NodeState, saved_ip};
 use swarm_facts::{Host, NodeName, Sourced};
-use swarm_model::links::local_addresses::{is_in_own_network, uplink_address};
+use swarm_model::links::local_addresses::{carried_over, is_in_own_network, uplink_address};
 use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::{CheckContext, Confidence, Evidence, Findings, Subject, Target};
 
@@ -67,6 +67,7 @@ pub(super) fn report_new_leases(host: &Host, nodes: &Sourced<Vec<Node>>, out: &m
         out.report(node, summary, Evidence::value(neighbours, shown))
             .with(Evidence::value(nodes, listed))
             .also_affects(Subject::Node(new_name))
+            .has_moved(&node.name, old.addr, Some(new.addr))
             .confidence(Confidence::Medium)
             .remedy(remedy!(
                 "swarm/register-new-address",
@@ -119,6 +120,11 @@ pub(super) fn report_new_subnet(
     finding
         .with(Evidence::value(interfaces, format!("{device} {own}")))
         .also_affects(Subject::Node(ctx.name_of(manager)))
+        .has_moved(
+            &ctx.name_of(manager),
+            manager,
+            carried_over(manager, old, own),
+        )
         .confidence(Confidence::Medium)
         .remedy(
             remedy!(

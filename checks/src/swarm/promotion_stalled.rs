@@ -4,7 +4,7 @@ use swarm_model::links::open_port::{Direction, open_port};
 use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::members::node_entries::is_promoted;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity, Target,
+    Change, CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity, Step, Target,
 };
 
 check! {
@@ -49,12 +49,14 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "{} has left the swarm, but is still listed as a manager",
             name
         );
-        let removal = step!(
-            "swarm/remove-departed-manager",
-            manager.clone(),
-            name,
-            id = node.id
-        );
+        // It has no place in raft, so it needs no demotion.
+        let change = Change::RemoveNode {
+            id: node.id.to_string(),
+            manager: false,
+            waits: false,
+        };
+        let text = format!("remove the old entry of {name}");
+        let removal = Step::saying(manager.clone(), text, change);
         out.report(node, summary, Evidence::value(nodes, shown))
             .severity(Severity::Error)
             .remedy(

@@ -2,7 +2,7 @@ use swarm_facts::log::{Line, Program};
 use swarm_facts::{Gap, Host};
 use swarm_model::engine::copied_log::{agent_id, is_copy};
 use swarm_model::remedies::rejoin::{join_target, was_manager};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_model::{Change, CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The managers removed this node from the swarm, and its engine has not noticed.
@@ -55,16 +55,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     finding.remedy(remedy!("swarm/rejoin-removed-node", host).then([
-        Step::Leave {
-            node: host.name.clone().into(),
-            force: true,
-        },
-        Step::Join {
-            node: host.name.clone().into(),
-            advertise: None,
-            manager: was_manager(host),
-            through: join_target(&host.name, ctx),
-        },
+        Step::new(host.name.clone(), Change::Leave { force: true }),
+        Step::new(
+            host.name.clone(),
+            Change::Join {
+                advertise: None,
+                manager: was_manager(host),
+                through: join_target(&host.name, ctx),
+            },
+        ),
     ]));
     Ok(())
 }

@@ -1,14 +1,15 @@
 use super::moved_together::{lost_network, report_renumbered, report_swapped};
 use super::new_address::{report_new_leases, report_new_subnet};
 use std::net::IpAddr;
-use swarm_facts::host::Interface;
+use swarm_catalogue::{ErrorClass, has_error};
+use swarm_facts::host::{Address, Interface};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::{LocalState, Node, saved_ip};
-use swarm_facts::{GapReason, Host, Sourced};
+use swarm_facts::{GapReason, Host, NodeName, Sourced};
 use swarm_model::links::local_addresses::{
-    address_in_place_of, is_in_own_network, local_holder, private_side_of, stopped_uplink,
-    uplink_without_address,
+    address_in_place_of, is_in_own_network, local_holder, private_side_of, rival_address,
+    stopped_uplink, uplink_without_address,
 };
 use swarm_model::members::identity::Roster;
 use swarm_model::members::managers::Managers;
@@ -19,10 +20,10 @@ use swarm_model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
 use swarm_model::remedies::restore_address::{
     Holder, holder_of, move_address_back, restore_address, restore_network,
 };
-use swarm_model::remedy::Relocation;
+use swarm_model::remedy::{Choice, Relocation};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Severity, Step,
-    Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Headline, Remedy, Severity,
+    Step, Subject, Target,
 };
 
 check! {
@@ -104,11 +105,7 @@ fn report_moved_managers(
         let name = &moved.node.name;
         let raft_addr = moved.raft;
         let session_addr = moved.session;
-        let summary = headline!(
-            "{}'s address changed from {} to {session_addr}, and raft still dials the old one",
-            name,
-            raft_addr.ip()
-        );
+        let summary = raft_dials_old_address(name, raft_addr.ip(), session_addr);
         let shown = format!(
             "ManagerStatus.Addr: {raft_addr}, unreachable; Status.State: ready; Status.Addr: {session_addr}"
         );
@@ -133,7 +130,9 @@ fn report_moved_managers(
                 ));
             }
         }
-        finding.remedy(rejoin_manager(name, &session_addr.to_string(), ctx));
+        finding
+            .has_moved(name, raft_addr.ip(), Some(session_addr))
+            .remedy(rejoin_manager(name, &session_addr.to_string(), ctx));
     }
 }
 
@@ -179,6 +178,7 @@ fn report_worker(
     let finding = out.report(*node, summary, Evidence::value(nodes, worker.entry()));
     worker
         .add_evidence(finding)
+        .has_moved(&node.name, *old, Some(*present))
         .remedy(rejoin_worker(&node.name, &present.to_string(), ctx));
 }
 
@@ -472,6 +472,13 @@ fn with_steps_for_only_manager(
     let has_node_list = ctx.snapshot.nodes.get().is_ok();
     if has_node_list && confidence == Confidence::High {
         offer_move(&mut repair, roster);
+        if repair
+            .relocation
+            .as_ref()
+            .is_some_and(|it| have_all_moved_along(it, roster))
+        {
+            return only_move(repair);
+        }
     }
 
     // A new DHCP lease or a new network has probably changed the other hosts' addresses too.
@@ -541,7 +548,7 @@ fn check_raft_address(
 ) -> CheckResult {
     // The address in raft comes from the node list. `run` deals with a list that could not be read.
     let Ok(nodes) = ctx.snapshot.nodes.get() else {
-        return Ok(());
+        return check_remembered_address(host, advertised, ctx, out);
     };
     let interfaces = host.interfaces.get()?;
     let Some(node) = ctx.node_of(host)? else {
@@ -582,6 +589,48 @@ fn check_raft_address(
     Ok(())
 }
 
+/// A manager that has joined without `--advertise-addr` advertises whichever address it has. Only its own entry among the
+/// managers shows the one that raft dials. Outside its subnets, that may be the address of a NAT.
+fn check_remembered_address(
+    host: &Host,
+    present: IpAddr,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
+    let mut managers = info.swarm.managers.iter();
+    let Some(own) = managers.find(|manager| manager.node_id == info.swarm.node_id) else {
+        return Ok(());
+    };
+    let old = own.addr.ip();
+    let is_cut_off = has_error(ErrorClass::Leaderless, &info.swarm.error);
+    if !is_cut_off || has_address(interfaces, old) || !is_in_own_network(old, interfaces) {
+        return Ok(());
+    }
+
+    let shown = format!("Swarm.RemoteManagers has this node at {}", own.addr);
+    let role = if can_rejoin(host, true, ctx) {
+        Role::Manager
+    } else {
+        Role::OnlyManager
+    };
+    out.report(
+        host,
+        raft_dials_old_address(&host.name, old, present),
+        Evidence::value(info, shown),
+    )
+    .with(Evidence::value(interfaces, describe_addresses(interfaces)))
+    .remedy(restore_or_rejoin(host, old, interfaces, role, ctx));
+    Ok(())
+}
+
+fn raft_dials_old_address(name: &NodeName, old: IpAddr, new: IpAddr) -> Headline {
+    headline!(
+        "{}'s address changed from {old} to {new}, and raft still dials the old one",
+        name
+    )
+}
+
 /// Whether enough other managers answer for this node to leave and join again.
 fn can_rejoin(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
     // This node counts itself among those present, so `present() <= others_needed` means that too few others answer.
@@ -601,6 +650,10 @@ fn restore_or_rejoin(
     role: Role,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
+    let rejoin = |address: &Address| match role {
+        Role::Worker => rejoin_worker(&host.name, &address.addr.to_string(), ctx),
+        _ => rejoin_manager(&host.name, &address.addr.to_string(), ctx),
+    };
     match address_in_place_of(old, host) {
         // Without an address that others can reach there is nothing to rejoin with.
         None => {
@@ -611,10 +664,21 @@ fn restore_or_rejoin(
         Some((device, _)) if role == Role::OnlyManager => {
             restore_address(host, old, Some(device), ctx)
         }
-        Some((_, address)) if role == Role::Manager => {
-            rejoin_manager(&host.name, &address.addr.to_string(), ctx)
+        Some((_, address)) => {
+            let mut remedy = rejoin(address);
+            if let Some(other) = rival_address(address, host) {
+                remedy.warn(&format!(
+                    "{} is in the old subnet, but {} is in that of a manager.",
+                    address.addr, other.addr
+                ));
+                remedy.choices.push(Choice {
+                    value: other.addr.to_string(),
+                    purpose: "join with that address instead".into(),
+                    remedy: rejoin(other),
+                });
+            }
+            remedy
         }
-        Some((_, address)) => rejoin_worker(&host.name, &address.addr.to_string(), ctx),
     }
 }
 
@@ -653,6 +717,35 @@ fn offer_move(remedy: &mut Remedy, roster: &Roster) {
                 new,
             },
         );
+    }
+}
+
+/// Whether other nodes were examined, and all are in the manager's new subnet. Its old address would reach none of them.
+fn have_all_moved_along(relocation: &Relocation, roster: &Roster) -> bool {
+    let others = roster
+        .nodes()
+        .iter()
+        .filter(|it| it.name != relocation.manager);
+    let mut uplinks = others.filter_map(|it| it.uplink.as_ref()).peekable();
+    uplinks.peek().is_some()
+        && uplinks.all(|it| it.address.covers(relocation.new) && !it.address.covers(relocation.old))
+}
+
+/// Makes the move, which is the last step of a remedy, its only one.
+fn only_move(mut remedy: Remedy) -> Remedy {
+    let Some((Relocation { manager, new, .. }, step)) =
+        remedy.relocation.clone().zip(remedy.steps.pop())
+    else {
+        return remedy;
+    };
+    let step = Step {
+        text: "back the swarm up, and restore it at that address. Each worker then has to leave and join again".into(),
+        is_alternative: false,
+        ..step
+    };
+    Remedy {
+        relocation: remedy.relocation,
+        ..remedy!("swarm/move-swarm", &manager, new).then([step])
     }
 }
 

@@ -2,7 +2,7 @@ use swarm_facts::Host;
 use swarm_model::members::node_entries::{is_former_self, replacing_entry};
 use swarm_model::remedies::remove_node::remove_node;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
+    Change, CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target,
 };
 
 check! {
@@ -100,11 +100,14 @@ fn report_own_old_entry(
             .report(host, summary, Evidence::value(info, shown))
             .remedy(remove_old_manager(
                 host.name.as_str(),
-                Step::RemoveNode {
-                    node: target,
-                    id: id.to_string(),
-                    manager: true,
-                },
+                Step::new(
+                    target,
+                    Change::RemoveNode {
+                        id: id.to_string(),
+                        manager: true,
+                        waits: false,
+                    },
+                ),
             ));
 
         // A log line with the old node ID proves that this host was that node.

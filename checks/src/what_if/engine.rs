@@ -7,6 +7,7 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
 use swarm_forecast::{Loss, LossKind, Votes};
 use swarm_model::engine::regressions::newest_known_release;
+use swarm_model::networks::backend::lacks_forwarding_after_boot;
 use swarm_model::phrase::join_names;
 use swarm_model::{
     Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Headline, Severity,
@@ -145,7 +146,27 @@ fn check_next_start(
         for loss in prediction.change.losses(node, ctx) {
             report_start_loss(loss, node, ctx, out)?;
         }
+        if let (Change::Reboot(_), Some(host)) = (&prediction.change, examined_host(node, ctx)) {
+            report_lost_forwarding(host, out)?;
+        }
     }
+    Ok(())
+}
+
+/// It is a warning, because a script or a network manager may turn forwarding on.
+fn report_lost_forwarding(host: &Host, out: &mut Findings<'_>) -> CheckResult {
+    const KEY: &str = "net.ipv4.ip_forward";
+    if lacks_forwarding_after_boot(host) != Ok(true) {
+        return Ok(());
+    }
+    let summary = headline!(
+        "dockerd on {} may not start after a boot: with nftables it needs {KEY}, and no sysctl file turns that on",
+        host.name
+    );
+    let evidence = Evidence::absent(host.boot_sysctls.get()?, format!("no line {KEY} = 1"));
+    out.report(host, summary, evidence)
+        .severity(Severity::Warning)
+        .remedy(remedy!("host/enable-forwarding", host).then([Step::set_sysctl(host, KEY, 1)]));
     Ok(())
 }
 

@@ -2,11 +2,9 @@
 
 use super::Change;
 use super::data::ensure_tasks_seen;
-use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::service::Task;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Availability, Gap, TaskState};
-use swarm_model::Command;
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::BACKUP;
 use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
@@ -28,9 +26,7 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
                 step!("what-if/reboot", &node.name),
             ];
             if needs_unlock {
-                steps.push(Step::Unlock {
-                    node: (&node.name).into(),
-                });
+                steps.push(Step::new(&node.name, swarm_model::Change::Unlock));
             }
             steps.extend(restore_availability(node));
             steps
@@ -65,11 +61,14 @@ fn restore_availability(node: &Node) -> Option<Step> {
     let name = node.name.clone();
     let id = node.id.to_string();
     match node.availability {
-        Availability::Active => Some(Step::ActivateNode {
-            node: Target::AnyManager,
-            name,
-            id,
-        }),
+        Availability::Active => Some(Step::new(
+            Target::AnyManager,
+            swarm_model::Change::SetAvailability {
+                id,
+                name: name.to_string(),
+                to: "active".into(),
+            },
+        )),
         Availability::Pause => Some(step!("what-if/pause-again", Target::AnyManager, name, id)),
         _ => None,
     }
@@ -92,9 +91,10 @@ fn step_to_drain(change: &Change, node: &Node, ctx: &CheckContext<'_>) -> Result
         );
     }
 
-    let drain = SwarmChange::UpdateNode {
-        node: node.id.to_string(),
-        options: vec![("--availability".into(), "drain".into())],
+    let drain = swarm_model::Change::SetAvailability {
+        name: node.id.to_string(),
+        id: node.id.to_string(),
+        to: "drain".into(),
     };
     let id = shell_quote(node.id.as_str());
     let wait = format!(
@@ -102,6 +102,6 @@ fn step_to_drain(change: &Change, node: &Node, ctx: &CheckContext<'_>) -> Result
     );
     Ok(
         Step::manual(Target::AnyManager, Effect::EmptiesNode, text, None)
-            .with_commands([Command::from(drain), wait.into()]),
+            .with_commands([drain, wait.into()]),
     )
 }

@@ -1,7 +1,6 @@
 //! A command in a row or in a remedy.
 
 use crate::package_manager::PackageManager;
-use crate::swarm_change::SwarmChange;
 use serde::Deserialize;
 use swarm_facts::engine::{EngineAction, EngineService};
 
@@ -12,21 +11,12 @@ use swarm_facts::engine::{EngineAction, EngineService};
     expecting = "a command line, or a table such as { engine = \"restart\" }"
 )]
 pub enum Command {
-    /// A line for a shell that changes no service, node or membership.
+    /// A line for a shell.
     Shell(String),
-    /// A line for a shell, with the changes of the swarm that it makes. The forecast reads only those.
-    #[serde(skip)]
-    Changing {
-        line: String,
-        changes: Vec<SwarmChange>,
-    },
     /// A request to whatever runs dockerd on the node.
     Engine {
         #[serde(rename = "engine")]
         action: EngineAction,
-        /// systemd, unless the node is seen to have another service manager.
-        #[serde(skip)]
-        service: EngineService,
     },
     /// The engine's log, through a filter: `{ log = "tail" }`.
     Log {
@@ -83,32 +73,11 @@ pub enum Examined {
 }
 
 impl Command {
-    /// Reads a line that a row, a table or a user's rule has written.
-    #[doc(hidden)]
-    pub fn parse(line: String) -> Self {
-        let changes = SwarmChange::in_line(&line);
-        if changes.is_empty() {
-            Self::Shell(line)
-        } else {
-            Self::Changing { line, changes }
-        }
-    }
-
-    /// Puts more shell syntax around the command, such as a loop.
-    #[doc(hidden)]
-    pub fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
-        let line = wrap(&self.line());
-        match self {
-            Self::Changing { changes, .. } => Self::Changing { line, changes },
-            _ => Self::Shell(line),
-        }
-    }
-
     /// The command line as the user would type it.
     pub fn line(&self) -> String {
         match self {
-            Self::Shell(line) | Self::Changing { line, .. } => line.clone(),
-            Self::Engine { action, service } => service.command(*action),
+            Self::Shell(line) => line.clone(),
+            Self::Engine { action } => EngineService::default().command(*action),
             Self::Log {
                 filter,
                 journal,
@@ -140,18 +109,10 @@ impl Command {
         }
     }
 
-    /// The command line, preceded by any commands that it needs on this node.
-    pub fn lines(&self) -> Vec<String> {
-        match self {
-            Self::Engine { action, service } => service.commands(*action),
-            _ => vec![self.line()],
-        }
-    }
-
     /// Passes each template in the command through `fill`, which replaces its placeholders.
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
-            Self::Shell(template) => Self::parse(fill(template)),
+            Self::Shell(template) => Self::Shell(fill(template)),
             Self::Log {
                 filter,
                 journal,
@@ -161,22 +122,10 @@ impl Command {
                 journal: journal.clone(),
                 reader: reader.clone(),
             },
-            Self::Changing { .. }
-            | Self::Engine { .. }
-            | Self::Install { .. }
-            | Self::Examine { .. } => self.clone(),
+            Self::Engine { .. } | Self::Install { .. } | Self::Examine { .. } => self.clone(),
             Self::Rollback { service } => Self::Rollback {
                 service: fill(service),
             },
-        }
-    }
-}
-
-impl From<SwarmChange> for Command {
-    fn from(change: SwarmChange) -> Self {
-        Self::Changing {
-            line: change.line(),
-            changes: vec![change],
         }
     }
 }
@@ -195,9 +144,6 @@ impl From<&str> for Command {
 
 impl From<EngineAction> for Command {
     fn from(action: EngineAction) -> Self {
-        Self::Engine {
-            action,
-            service: EngineService::default(),
-        }
+        Self::Engine { action }
     }
 }

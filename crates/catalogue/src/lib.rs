@@ -20,7 +20,6 @@ pub mod quote;
 mod row;
 mod service_change;
 mod severity;
-pub mod swarm_change;
 mod update_option;
 mod verify;
 mod workaround;

@@ -129,7 +129,7 @@ impl ServiceChange {
     }
 
     /// Reads an option of `docker service update`.
-    pub(crate) fn parse(option: &str, value: &str) -> Self {
+    pub fn parse(option: &str, value: &str) -> Self {
         let text = || value.to_owned();
         let pair = value.split_once('=');
         let typed = match (option, value) {

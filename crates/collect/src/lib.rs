@@ -90,6 +90,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Firewalld => Box::pin(kernel::firewall::collect_firewalld(session)),
         Id::GossipClients => Box::pin(kernel::firewall::collect_gossip_clients(session)),
         Id::Sysctls => Box::pin(kernel::procfs::collect_sysctls(session)),
+        Id::BootSysctls => Box::pin(kernel::boot_sysctls::collect_boot_sysctls(session)),
         Id::KernelStats => Box::pin(kernel::counters::collect_kernel_stats(session)),
         Id::Sandboxes => Box::pin(network::sandboxes::collect_sandboxes(session)),
         Id::Modules => Box::pin(kernel::modules::collect_modules(session)),

@@ -12,6 +12,7 @@ use swarm_diagnosis::why::Question;
 use swarm_facts::connection::Connection;
 use swarm_facts::{Host, NodeName, Vantage};
 use swarm_model::Findings;
+use swarm_model::members::moved_host::MovedHost;
 use swarm_options::{Run, Scope, Source};
 use swarm_terminal::error::ExpectedError;
 
@@ -28,6 +29,8 @@ pub struct Inquiry<'a> {
     pub log_lines: Option<usize>,
     /// Hosts to examine beside all nodes, although the swarm may not list them.
     pub further_hosts: &'a [IpAddr],
+    /// The nodes that are reached at new addresses.
+    pub moved_hosts: &'a [MovedHost],
     /// Whether the examination keeps all facts of each node, as a question about one of them needs.
     pub keeps_node_facts: bool,
     /// Whether a terminal may show the progress.

@@ -31,7 +31,8 @@ enum LeaderAddress {
 }
 
 /// A paragraph, and the commands that belong to it.
-struct Advice {
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(crate) struct Advice {
     text: String,
     commands: Vec<String>,
 }
@@ -52,7 +53,12 @@ pub(crate) async fn show_way_back(
     context: &FixContext<'_>,
     console: &Console,
 ) {
-    match collect_advice(record, &receipts.join(&record.id), context).await {
+    let advice = collect_advice(record, &receipts.join(&record.id), context).await;
+    show_advice(advice, console);
+}
+
+pub(crate) fn show_advice(advice: Result<Vec<Advice>>, console: &Console) {
+    match advice {
         Ok(paragraphs) => {
             for advice in paragraphs {
                 console.say(MessageKind::Plain, &advice.text);
@@ -66,7 +72,7 @@ pub(crate) async fn show_way_back(
     }
 }
 
-async fn collect_advice(
+pub(crate) async fn collect_advice(
     record: &Record,
     receipt_dir: &Path,
     context: &FixContext<'_>,

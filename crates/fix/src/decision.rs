@@ -3,11 +3,11 @@
 //! The executor takes only an [`Approved`] plan. That comes only from an [`Approval`], and an approval
 //! only from [`Assessment::decide`], on this node or on the one that has sent an order.
 
-pub use crate::consent::Change;
+pub use crate::consent::Purpose;
 pub use crate::permission::Permission;
 pub use crate::preview::Preview;
 
-use crate::consent::{Consent, consent_for};
+use crate::consent::{RequiredConsent, consent_for};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
@@ -33,7 +33,7 @@ pub struct PlanForecast {
 /// The forecast of a change, with the consent that it needs.
 pub struct Assessment {
     plans: PlanForecast,
-    consent: Consent,
+    consent: RequiredConsent,
 }
 
 /// The permission that the command line gives for a change.
@@ -208,9 +208,9 @@ impl PlanForecast {
         self
     }
 
-    /// Finds the consent that the plans need, which carry out `change`.
-    pub fn assess(mut self, change: &Change<'_>) -> Assessment {
-        let consent = consent_for(change, &self.forecast);
+    /// Finds the consent that the plans need, which serve this purpose.
+    pub fn assess(mut self, purpose: &Purpose<'_>) -> Assessment {
+        let consent = consent_for(purpose, &self.forecast);
         self.forecast.add_all(consent.questions().to_vec());
         Assessment {
             plans: self,
@@ -260,12 +260,12 @@ impl Assessment {
     fn name_to_type<'s>(&'s self, terms: &ConsentTerms<'s>) -> Option<&'s str> {
         let node = terms.node.as_str();
         match self.consent {
-            Consent::Proven | Consent::Restoring => None,
-            Consent::Decision {
+            RequiredConsent::Proven | RequiredConsent::Restoring => None,
+            RequiredConsent::Decision {
                 level: Level::Destructive,
                 ..
             } => Some(node),
-            Consent::Decision { .. } => {
+            RequiredConsent::Decision { .. } => {
                 let losses = &self.forecast().losses;
                 let guess = losses.iter().find(|loss| loss.kind == LossKind::Guess);
                 let certain = losses.iter().find(|loss| !loss.is_unknown);

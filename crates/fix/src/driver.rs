@@ -1,13 +1,11 @@
 //! The main loop of `--fix`: examines the swarm, and holds a conversation about each root cause in turn.
 
-use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
 use crate::conversation::{Conversation, ConversationEnd};
 use crate::error::{Expected, FixError};
 use crate::fix_result::FixResult;
 use crate::journal::Record;
 use crate::permission::{Permission, ensure_terminal};
-use crate::plan::Plan;
 use crate::problem::Problem;
 use crate::session::{
     AgreedMove, Applied, LOST_QUORUM, Mode, Move, SETTLE_TIMEOUT, Session, StackFile, Swarm, Tally,
@@ -18,6 +16,7 @@ use crate::success_criteria::SuccessCriteria;
 use crate::system::real::{RealSystem, not_on_engine_host};
 use crate::system::replay::Replay;
 use crate::unsettled::UnseenTasks;
+use crate::waiting::PollTimer;
 use futures_util::future::LocalBoxFuture;
 use std::cell::OnceCell;
 use std::io::IsTerminal as _;
@@ -72,7 +71,9 @@ pub fn fix<'a>(
             let session = Session {
                 run_options: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only_check.is_none(),
+                has_declined_ssh: false.into(),
                 further_hosts: Vec::new(),
+                moved_hosts: Vec::new(),
                 looks: swarm_examine::Looks::default(),
                 state_lock: OnceCell::new(),
                 unlock_key: OnceCell::new(),
@@ -122,7 +123,7 @@ fn reject_destructive_fleet_fix(
         || !fixing.confirm.is_empty();
     if is_unattended && !names_the_fix {
         return Err(ExpectedError::usage(
-            "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive",
+            "an unattended destructive fix needs --confirm CHECK=NODE; without that, use --fix=disruptive",
         ));
     }
     Ok(())
@@ -164,9 +165,9 @@ async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
             .all_findings()
             .filter(|finding| session.is_in_scope(finding))
     };
-    let offer = match session.requested_move(findings(), &context) {
+    let offer = match session.requested_move(findings(), &swarm) {
         None if is_preview_only(session.fix_options) => {
-            session.needed_move(findings(), &context).await
+            session.needed_move(findings(), &swarm, &context).await
         }
         requested => requested,
     };
@@ -186,8 +187,8 @@ async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
     if is_node_of_swarm && resume_interrupted(&session, &context, &mut tally).await? {
         swarm = session.examine().await?;
     }
-    if let Some(check) = session.unfinished_move(&swarm, &context).await? {
-        return Box::pin(session.finish_move(check, StateBeforeFix::default(), &context)).await;
+    if let Some(moved) = session.unfinished_move(&swarm, &context).await? {
+        return Box::pin(session.finish_move(moved, &mut context)).await;
     }
 
     // The problems of a swarm that is starting may pass by themselves. Wait for that, unless one can be fixed right away.
@@ -196,7 +197,8 @@ async fn run_live(mut session: Session<'_>) -> Expected<FixResult> {
             MessageKind::Plain,
             "The swarm is still starting. Waiting to see what stays broken...",
         );
-        swarm = session.examine_after_start(&context).await?;
+        let mut waiting = PollTimer::begin(&context, session.console);
+        swarm = session.examine_after_start(&mut waiting, &context).await?;
     }
     fix_and_summarize(&mut session, swarm, &mut context, tally).await
 }
@@ -252,7 +254,9 @@ fn has_automatic_fix(session: &Session<'_>, swarm: &Swarm) -> bool {
     causes
         .filter(|cause| session.is_in_scope(&cause.finding))
         .map(|cause| swarm.plan(&cause.finding, Level::Destructive))
-        .any(|plan| !plan.here.is_empty())
+        .any(|plan| {
+            !plan.here.is_empty() || (session.may_offer_ssh && !plan.finding.moved.is_empty())
+        })
 }
 
 async fn fix_and_summarize(
@@ -292,7 +296,7 @@ async fn fix_each_cause(
 ) -> Expected<ControlFlow<AgreedMove, UnseenTasks>> {
     context.renew(&swarm.diagnosis).await;
     while let Some(cause) = next_cause(session, swarm, tally) {
-        if let Some(offer) = session.needed_move(cause.findings(), context).await {
+        if let Some(offer) = session.needed_move(cause.findings(), swarm, context).await {
             tally.tried.insert(Problem::of(&cause.finding));
             show::problem(session.console, &cause.finding, tally.tried.len());
             tally.open_move = Some(offer.relocation.new);
@@ -305,13 +309,26 @@ async fn fix_each_cause(
             continue;
         }
 
+        let moved = Vec::from_iter(cause.findings().flat_map(|finding| finding.moved.clone()));
+        if session.run_options.fleet.all_nodes && session.locate(moved.clone(), swarm).await? {
+            *swarm = session.examine().await?;
+            continue;
+        }
+
         context.departed = swarm.departed();
         let plan = swarm.plan(
             &cause.finding,
             session.permission.limit_for(&cause.finding.check),
         );
-        if may_apply_here(session, &plan, context) {
-            session.ask_for_secrets(&plan, context).await;
+        let opening = Conversation {
+            session,
+            context,
+            swarm,
+            cause,
+        };
+        // A manager that ssh reaches has the token.
+        if opening.question_of_ssh(&plan).is_none() {
+            session.get_secrets(&plan, swarm, context).await;
         }
 
         tally.tried.insert(Problem::of(&cause.finding));
@@ -324,15 +341,20 @@ async fn fix_each_cause(
         match Box::pin(conversation.hold(plan, tally)).await? {
             ConversationEnd::Left => {}
             ConversationEnd::Quit => break,
+            ConversationEnd::NeedsSecret => drop(tally.tried.remove(&Problem::of(&cause.finding))),
             ConversationEnd::ExamineOtherNodes => {
                 // The same problem gets another turn once the other nodes are examined.
                 tally.tried.remove(&Problem::of(&cause.finding));
                 session
                     .further_hosts
                     .extend(swarm.unlisted_hosts(&cause.finding));
+                session.locate(moved, swarm).await?;
                 session.extend_to_all_nodes(swarm).await;
             }
-            ConversationEnd::Tried => {
+            end @ (ConversationEnd::Tried | ConversationEnd::ConfirmOnOtherNodes) => {
+                if end == ConversationEnd::ConfirmOnOtherNodes {
+                    session.extend_to_all_nodes(swarm).await;
+                }
                 let lost_tasks = examine_after_fix(session, swarm, tally, context).await?;
                 // A recording has only one repair.
                 if matches!(session.mode, Mode::Recorded(_)) {
@@ -341,8 +363,7 @@ async fn fix_each_cause(
                 context.renew(&swarm.diagnosis).await;
 
                 if tally.applied.last().is_some_and(Applied::is_forced_cluster)
-                    && let Some(offer) =
-                        session.move_after_forced_cluster(swarm.diagnosis.all_findings(), context)
+                    && let Some(offer) = session.move_after_forced_cluster(swarm, context)
                     && let Some(agreed) = ask_for_move(session, offer, swarm, context).await?
                 {
                     return Ok(ControlFlow::Break(agreed));
@@ -391,15 +412,9 @@ async fn ask_for_move(
 fn next_cause<'s>(session: &Session<'_>, swarm: &'s Swarm, tally: &Tally) -> Option<&'s Cause> {
     swarm.diagnosis.findings.iter().find(|cause| {
         let finding = &cause.finding;
-        let is_given_up = tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding);
+        let is_given_up = tally.has_forced_a_cluster() && swarm.is_of_absent_manager(finding);
         session.is_in_scope(finding) && !is_given_up && !tally.tried.contains(&Problem::of(finding))
     })
-}
-
-/// Whether all automatic steps are for this host, and the command line does not rule them out.
-fn may_apply_here(session: &Session<'_>, plan: &Plan, context: &FixContext<'_>) -> bool {
-    let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
-    is_local && session.may_apply(plan.level(), &plan.finding.check, context)
 }
 
 /// Replaces `swarm` with a new examination, and returns the services that have lost tasks in between.

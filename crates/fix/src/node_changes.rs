@@ -1,6 +1,7 @@
 //! Describes one node's part in a fix, and plans and applies it on this host.
 
 use crate::after_restart;
+use crate::api::{items, text};
 use crate::context::FixContext;
 use crate::decision::Approved;
 use crate::error::{FixError, Result};
@@ -9,10 +10,12 @@ use crate::ops::{Operation, PlannedOperations};
 use crate::sequence::{FixDescription, FixRunner};
 use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
+use swarm_collect::Secret;
 use swarm_forecast::{Impact, Pin};
-use swarm_model::{Repair, Step};
+use swarm_model::Change;
 use swarm_terminal::Console;
 
 /// The changes that are asked of one node. They can be sent to it over ssh.
@@ -29,35 +32,108 @@ pub(crate) struct NodeChanges {
     pub(crate) unlock_key: Option<String>,
     /// The impacts of what the caller does around these operations. The forecast has to include them.
     pub(crate) further_impacts: Vec<Impact>,
-    pub(crate) host: Option<HostSteps>,
+    pub(crate) changes: Vec<Change>,
     pub(crate) rejoin: Option<Rejoin>,
-    pub(crate) repairs: Vec<Repair>,
     pub(crate) stack_edits: Vec<(PathBuf, ServiceDiff)>,
+    pub(crate) inputs: Inputs,
 }
 
-/// Changes to a host or to its place in the swarm. The steps are not sent over ssh, because another node does not take them on
-/// trust: it runs the check, and has to find the problem itself.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct HostSteps {
-    pub(crate) check: String,
-    pub(crate) object: Option<String>,
-    pub(crate) may_disrupt: bool,
-    /// The value with which the user has picked another form of the remedy.
-    pub(crate) choice: Option<String>,
-    /// The kinds of the steps. The consent is for these, so the node takes no others.
-    pub(crate) kinds: Vec<String>,
-    #[serde(skip)]
-    pub(crate) steps: Vec<Step>,
+impl NodeChanges {
+    pub(crate) fn of(changes: Vec<Change>) -> Self {
+        Self {
+            changes,
+            ..Self::default()
+        }
+    }
 }
 
-/// A worker leaves its swarm, and joins that of the manager who sends the work.
+/// A worker leaves its swarm, and joins that of the manager who has moved.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Rejoin {
     /// The worker's old node ID.
     pub(crate) id: String,
     pub(crate) availability: String,
-    pub(crate) manager: String,
+}
+
+/// The secrets and options of a run that another node needs for its changes.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Inputs {
+    token: Option<String>,
+    manager_addr: Option<String>,
+    key: Option<String>,
+    lost_addresses: Vec<String>,
+    departed: Vec<IpAddr>,
+    advertise_addr: Option<String>,
+}
+
+impl Inputs {
+    /// Adds what these changes need. A node gets no secret for which it has no use.
+    pub(crate) fn take_from(&mut self, context: &FixContext<'_>, changes: &[Change]) -> Result<()> {
+        let text = |secret: &Option<Secret>| secret.as_ref().map(|secret| secret.0.clone());
+        for change in changes {
+            match change {
+                Change::Join { .. } => {
+                    self.token = text(&context.token);
+                    self.manager_addr.clone_from(&context.manager_addr);
+                }
+                Change::Unlock => self.key = text(&context.key),
+                Change::ForceNewCluster { .. } if !context.bundles_to_compare.is_empty() => {
+                    let why =
+                        "the bundles of --compare are on this host, so run the fix on the manager";
+                    return Err(FixError::Refused(why.into()));
+                }
+                Change::ForceNewCluster { .. } => {
+                    self.lost_addresses.clone_from(&context.lost_addresses);
+                    self.departed.clone_from(&context.departed);
+                    self.advertise_addr.clone_from(&context.advertise_addr);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn give_to(self, context: &mut FixContext<'_>) {
+        context.token = self.token.map(Secret);
+        context.manager_addr = self.manager_addr;
+        context.key = self.key.map(Secret);
+        context.lost_addresses = self.lost_addresses;
+        context.departed = self.departed;
+        context.advertise_addr = self.advertise_addr;
+    }
+}
+
+impl From<Invitation> for Inputs {
+    fn from(Invitation { token, manager }: Invitation) -> Self {
+        Self {
+            token: Some(token),
+            manager_addr: Some(manager),
+            ..Self::default()
+        }
+    }
+}
+
+/// What a node needs to join a swarm.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Invitation {
     pub(crate) token: String,
+    /// The address of the leader.
+    pub(crate) manager: String,
+}
+
+impl Invitation {
+    /// Asks the engine of this manager.
+    pub(crate) async fn of_this_swarm(as_manager: bool, context: &FixContext<'_>) -> Result<Self> {
+        let nodes = context.get("/nodes").await?;
+        let leader = items(&nodes).find(|node| node["ManagerStatus"]["Leader"] == true);
+        let role = if as_manager { "Manager" } else { "Worker" };
+        Ok(Self {
+            manager: leader
+                .map_or("", |node| text(&node["ManagerStatus"]["Addr"]))
+                .to_owned(),
+            token: text(&context.get("/swarm").await?["JoinTokens"][role]).to_owned(),
+        })
+    }
 }
 
 /// Does work on this host, whichever node has asked for it. The caller holds the lock on the receipts.
@@ -78,16 +154,13 @@ impl LocalExecutor<'_> {
 
         let mut planned = PlannedOperations::with_pins(work.pins.clone());
         planned.further_impacts.clone_from(&work.further_impacts);
-        for step in work.host.iter().flat_map(|host| &host.steps) {
-            planned.add_step(step, context).await?;
+        for change in &work.changes {
+            planned.add(change, context).await?;
         }
         if let Some(rejoin) = &work.rejoin {
             planned
                 .rejoin(&rejoin.id, &rejoin.availability, context)
                 .await?;
-        }
-        for repair in &work.repairs {
-            planned.add_repair(repair, context).await?;
         }
         for (path, diff) in &work.stack_edits {
             planned.write_stack_file(path, diff, context)?;

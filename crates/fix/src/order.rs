@@ -3,14 +3,14 @@
 //! A fix on another node takes three orders: `Preview`, `Apply` once the user has agreed, and `Close` once the result is verified.
 //! The receipt, which is the journal for a rollback, stays on that node.
 
+use crate::backup::relocate;
 use crate::context::FixContext;
 use crate::decision::{Approval, Preview};
 use crate::error::{Expected, FixError, Result};
 use crate::journal::Outcome;
 use crate::lock::StateLock;
-use crate::node_changes::{HostSteps, LocalExecutor, NodeChanges};
+use crate::node_changes::{Invitation, LocalExecutor, NodeChanges};
 use crate::ops::PlannedOperations;
-use crate::plan::{Plan, with_choice};
 use crate::restart;
 use crate::sequence::FixDescription;
 use crate::signals::Interrupts;
@@ -20,13 +20,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::io::Read as _;
+use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
-use swarm_collect::Secret;
-use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Login;
 use swarm_examine::request::{ExtraFacts, options};
-use swarm_model::Step;
-use swarm_options::{Fix, Level, Run};
+use swarm_options::{Fix, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, Stream, Terminal};
 
@@ -55,14 +54,25 @@ pub(crate) enum Order {
         outcome: Option<Outcome>,
         is_interrupted: bool,
     },
+    /// Moves the swarm of this manager from the first address to the second, by way of this backup.
+    Move {
+        work: NodeChanges,
+        clearance: Approval,
+        addresses: [IpAddr; 2],
+        backup: PathBuf,
+    },
     /// The answer is the names of the plain containers that have finished since that time.
     FinishedContainers(swarm_facts::Timestamp),
+    /// For a manager. The answer is an [`Invitation`].
+    Invite { as_manager: bool },
+    /// The answer is the advice for the other nodes, if that receipt has made a new cluster.
+    WayBack { receipt: String },
 }
 
 impl Order {
     pub(crate) async fn send<T: DeserializeOwned>(&self, login: &Login) -> Result<T> {
-        // After any order but a preview, swarm-doctor stays on the node, because an undo needs it there.
-        let keeps_program = !matches!(self, Self::Preview(_));
+        // After a change, swarm-doctor stays on the node, because an undo needs it there.
+        let keeps_program = !matches!(self, Self::Preview(_) | Self::Invite { .. });
         let command = ["fix", "order", "--order", FROM_STDIN];
         let output = login
             .run_with_input(&command, &json!(self).to_string(), TIMEOUT, keeps_program)
@@ -70,7 +80,7 @@ impl Order {
             .map_err(failed)?;
 
         if let Some(why) = output.failure {
-            let hint = if matches!(self, Self::Apply { .. }) {
+            let hint = if matches!(self, Self::Apply { .. } | Self::Move { .. }) {
                 ". The change may be in effect; `swarm-doctor run --fix` on that node finishes it"
             } else {
                 ""
@@ -83,10 +93,21 @@ impl Order {
         answer.map_err(FixError::Failed)
     }
 
-    async fn carry_out(self, executor: &LocalExecutor<'_>, run: &Run) -> Result<Value> {
+    async fn carry_out(
+        self,
+        lock: StateLock,
+        context: &FixContext<'_>,
+        run: &Run,
+    ) -> Result<Value> {
+        let console = &Console::new(Terminal::PLAIN, Stream::Discard);
+        let executor = &LocalExecutor {
+            context,
+            receipts: &lock.receipts,
+            console,
+        };
         match self {
             Self::Preview(work) => {
-                let planned = plan_work(work, executor, run).await?;
+                let planned = executor.plan(&work).await?;
                 Ok(json!(Preview::new(&planned, executor.context).await?))
             }
             Self::Apply {
@@ -95,7 +116,7 @@ impl Order {
                 clearance,
                 heading,
             } => {
-                let planned = plan_work(work, executor, run).await?;
+                let planned = executor.plan(&work).await?;
                 let receipt = apply(planned, &digest, clearance, *heading, executor).await?;
                 Ok(receipt.into())
             }
@@ -116,6 +137,25 @@ impl Order {
                     .await?;
                 Ok(json!(closed))
             }
+            Self::Move {
+                work,
+                clearance,
+                addresses,
+                backup,
+            } => {
+                let cleared = clearance.admit(executor.plan(&work).await?)?;
+                // The backup and the restore take the lock themselves.
+                drop(lock);
+                let (source, fixing) = (&run.source, &run.fixing);
+                let moving = relocate(
+                    addresses, &cleared, backup, source, fixing, context, console,
+                );
+                Ok(json!(Box::pin(moving).await.map_err(failed)?))
+            }
+            Self::Invite { as_manager } => Ok(json!(
+                Invitation::of_this_swarm(as_manager, executor.context).await?
+            )),
+            Self::WayBack { receipt } => Ok(json!(executor.sequence().way_back(&receipt).await?)),
             Self::FinishedContainers(since) => Ok(json!(
                 restart::finished_containers(since, executor.context).await?
             )),
@@ -143,20 +183,10 @@ impl Order {
     ) -> Result<Value> {
         let lock = StateLock::lock(&run.fixing.receipts.state_dir)?;
         let mut context = FixContext::new(system, system.hostname(), interrupts.clone()).await;
-        if let Self::Preview(work) | Self::Apply { work, .. } = &self
-            && let Some(rejoin) = &work.rejoin
-        {
-            context.token = Some(Secret(rejoin.token.clone()));
-            context.manager_addr = Some(rejoin.manager.clone());
+        if let Self::Preview(work) | Self::Apply { work, .. } = &self {
+            work.inputs.clone().give_to(&mut context);
         }
-
-        let console = &Console::new(Terminal::PLAIN, Stream::Discard);
-        let executor = LocalExecutor {
-            context: &context,
-            receipts: &lock.receipts,
-            console,
-        };
-        Box::pin(self.carry_out(&executor, run)).await
+        Box::pin(self.carry_out(lock, &context, run)).await
     }
 }
 
@@ -179,49 +209,6 @@ async fn apply(
 
 fn failed(why: impl ToString) -> FixError {
     FixError::Failed(why.to_string())
-}
-
-async fn plan_work(
-    mut work: NodeChanges,
-    executor: &LocalExecutor<'_>,
-    run: &Run,
-) -> Result<PlannedOperations> {
-    if let Some(host) = &mut work.host {
-        host.steps = Box::pin(find_local_steps(host, run)).await?;
-    }
-    executor.plan(&work).await
-}
-
-/// Examines this node, and takes the steps from its own remedy, so that it does not have to trust the sender of the order.
-async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
-    // The order names its check, so `for_one` makes sure that none of its findings is ignored.
-    let policy = Policy::of(&run.gate, &[]).map_err(failed)?.for_one();
-    let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default())
-        .await
-        .map_err(failed)?;
-    let here = &diagnosis.header.host;
-    let level = if asked.may_disrupt {
-        Level::Disruptive
-    } else {
-        Level::Safe
-    };
-
-    // An order without an object is about any finding of its check.
-    let found = diagnosis.all_findings().filter(|finding| {
-        finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
-    });
-    let chosen = found.filter_map(|finding| match &asked.choice {
-        Some(value) => with_choice(finding, value),
-        None => Some(finding.clone()),
-    });
-    let mut plans = chosen.map(|finding| Plan::of(&finding, here).within(level));
-    // `within` leaves a plan as it is if no part of it is allowed, so its level has to be checked again.
-    let is_agreed = |step: &Step| asked.kinds.iter().any(|kind| kind == step.kind());
-    let plan = plans.find(|plan| {
-        !plan.here.is_empty() && plan.level() <= level && plan.here.iter().all(is_agreed)
-    });
-    plan.map(|plan| plan.here)
-        .ok_or_else(|| FixError::Refused(format!("{here} does not find this problem by itself")))
 }
 
 /// Carries out the order of another node, and returns the answer or the error as JSON.

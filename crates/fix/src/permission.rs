@@ -65,13 +65,14 @@ pub(crate) fn ensure_terminal(hint: &str) -> Result<()> {
 /// Fails unless a person agrees. `hint` says how a script agrees instead.
 pub(crate) async fn ask_at_terminal(
     action: &str,
+    node: &NodeName,
     name: Option<&str>,
     hint: &str,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<()> {
     ensure_terminal(hint)?;
-    if ask_yes_or_no(console, &context.interrupts, action, &context.here, name).await? {
+    if ask_yes_or_no(console, &context.interrupts, action, node, name).await? {
         Ok(())
     } else {
         Err(FixError::Declined)

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::NodeName;
 use swarm_model::remedies::new_cluster::forced_cluster;
-use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Target};
+use swarm_model::{
+    Change, Confidence, Consent, Effect, Evidence, Finding, Remedy, Risk, Step, Target,
+};
 use swarm_options::Level;
 
 /// The part of a remedy that belongs to this node.
@@ -18,8 +20,8 @@ pub struct Plan {
     pub rest: Vec<Step>,
     /// Set if a destructive remedy is left to the user because its evidence is too weak. The text says what is lacking.
     pub too_weak: Option<&'static str>,
-    /// The value with which the user has picked this form of the remedy.
-    pub(crate) choice: Option<String>,
+    /// Whether the user has agreed to the remedy as a whole, and an earlier part of it is done.
+    pub(crate) is_later_part: bool,
 }
 
 /// The finding with the remedy that the user gets by typing `value`.
@@ -95,7 +97,13 @@ impl Plan {
     /// The managers that the plan gives up, if it forces a new cluster.
     pub(super) fn lost_managers(&self) -> Option<&[String]> {
         match self.here.as_slice() {
-            [Step::ForceNewCluster { lost, .. }] => Some(lost),
+            [
+                Step {
+                    change: Change::ForceNewCluster { lost, .. },
+                    consent: Consent::ByFacts,
+                    ..
+                },
+            ] => Some(lost),
             _ => None,
         }
     }
@@ -121,7 +129,7 @@ impl Plan {
             here: local.to_vec(),
             rest: rest.to_vec(),
             too_weak: None,
-            choice: None,
+            is_later_part: false,
         }
     }
 
@@ -142,20 +150,20 @@ impl Plan {
             return why.to_owned();
         }
 
-        let automatic_start = self.rest.first().filter(|step| !step.is_manual());
+        let automatic_start = self.rest.first().filter(|step| step.is_automatic());
         if let Some(step) = automatic_start
-            && !step.target().is(here)
+            && !step.on.is(here)
         {
             return format!(
                 "its fix is on {}, which this run has not reached; run it there, or over ssh with --all-nodes",
-                step.target()
+                step.on
             );
         }
 
         let manual = self
             .rest
             .iter()
-            .find(|step| step.is_manual() && !step.is_alternative());
+            .find(|step| !step.is_automatic() && !step.is_alternative);
         let why = match manual {
             Some(step) if is_unattended => why_step_needs_user(step),
             Some(_) => "its steps are still open; see above",
@@ -168,18 +176,27 @@ impl Plan {
         why.to_owned()
     }
 
+    /// Whether the user may have to give a token or a key for it.
+    pub(crate) fn needs_secret(&self) -> bool {
+        let mut changes = self.here.iter().map(|step| &step.change);
+        changes.any(|change| matches!(change, Change::Join { .. } | Change::Unlock))
+    }
+
     /// Whether the plan cannot be rolled back.
     pub fn is_final(&self) -> bool {
-        self.here
-            .iter()
-            .any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))
+        self.here.iter().any(|step| {
+            matches!(
+                step.change,
+                Change::RemoveNode { .. } | Change::ForceNewCluster { .. }
+            )
+        })
     }
 
     /// Whether the fix is complete only after other nodes have done their steps.
     pub fn is_shared(&self) -> bool {
-        self.rest
-            .iter()
-            .any(|step| matches!(step, Step::Leave { .. } | Step::Join { .. }))
+        self.rest.iter().any(|step| {
+            step.is_automatic() && matches!(step.change, Change::Leave { .. } | Change::Join { .. })
+        })
     }
 
     /// The highest risk among the steps here.
@@ -209,7 +226,7 @@ impl Plan {
     /// The level that any part of the plan needs. A destructive remedy is not begun with less consent than it takes to finish it.
     pub(super) fn minimum_level(&self) -> Level {
         match self.finding.remedy.as_ref().map(Remedy::risk) {
-            Some(Risk::Destructive) => Level::Destructive,
+            Some(Risk::Destructive) if !self.is_later_part => Level::Destructive,
             _ => Level::Safe,
         }
     }
@@ -222,35 +239,37 @@ impl Plan {
         }
         self.rest
             .iter()
-            .filter(|step| !step.is_alternative() && step.effect() != Effect::Reads)
+            .filter(|step| !step.is_alternative && step.effect != Effect::Reads)
             // A step for every other node only guesses that they have the same fault. If they do, their links still fail and
             // show it.
-            .filter(|step| *step.target() != Target::EachOtherNode)
+            .filter(|step| step.on != Target::EachOtherNode)
             .cloned()
             .collect()
     }
 }
 
+pub(crate) fn forces_cluster_on(step: &Step, node: &NodeName) -> bool {
+    step.is_automatic() && step.on.is(node) && matches!(step.change, Change::ForceNewCluster { .. })
+}
+
 /// Returns the steps to apply on this node, and those that are left to others.
 fn split_steps<'a>(steps: &'a [Step], here: &NodeName) -> (&'a [Step], &'a [Step]) {
     // A forced cluster is the last resort, and replaces the steps before it. The fix prints the later ones when it is done.
-    let forced = steps
-        .iter()
-        .position(|step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here)));
+    let forced = steps.iter().position(|step| forces_cluster_on(step, here));
     if let Some(index) = forced {
         return (&steps[index..=index], &steps[..index]);
     }
 
     let count = steps
         .iter()
-        .take_while(|step| step.target().is(here) && !step.is_manual())
+        .take_while(|step| step.on.is(here) && step.is_automatic())
         .count();
     let (local, rest) = steps.split_at(count);
 
     // Applying only some of this node's steps would leave it between two states.
     let has_more_here = rest
         .iter()
-        .any(|step| step.target().is(here) && !step.is_alternative());
+        .any(|step| step.on.is(here) && !step.is_alternative);
     if has_more_here {
         (&[], steps)
     } else {
@@ -261,9 +280,9 @@ fn split_steps<'a>(steps: &'a [Step], here: &NodeName) -> (&'a [Step], &'a [Step
 fn why_step_needs_user(step: &Step) -> &'static str {
     if !step.repairs().is_empty() {
         "it needs your decision; --fix asks for it at a terminal"
-    } else if step.effect() == Effect::GrantsAccess {
+    } else if step.effect == Effect::GrantsAccess {
         "the remedy widens access, so it is your decision"
-    } else if step.commands().is_empty() || step.effect() == Effect::Reads {
+    } else if step.commands().is_empty() || step.effect == Effect::Reads {
         "it needs a value or a decision from you"
     } else {
         "its commands need your review, and have no automatic undo"

@@ -21,7 +21,7 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     for plan in plans {
         let mut steps_by_target: BTreeMap<&Target, Vec<&Step>> = BTreeMap::new();
         for step in plan.steps() {
-            steps_by_target.entry(step.target()).or_default().push(step);
+            steps_by_target.entry(&step.on).or_default().push(step);
         }
         for (target, steps) in steps_by_target {
             let lines = plan_lines(plan, &steps, allowed);
@@ -90,7 +90,7 @@ fn plan_lines(plan: &Plan, steps: &[&Step], allowed: Level) -> Vec<String> {
     // The highest level among the automatic steps. Each part of a destructive remedy counts as destructive.
     let level = steps
         .iter()
-        .filter(|step| !step.is_manual())
+        .filter(|step| step.is_automatic())
         .map(|step| Level::of(step))
         .fold(plan.minimum_level(), Level::max);
     let reason_not_to_run = why_not_run(plan, level, allowed);
@@ -99,11 +99,11 @@ fn plan_lines(plan: &Plan, steps: &[&Step], allowed: Level) -> Vec<String> {
     }
 
     for step in steps {
-        lines.push(format!("# {}", one_line(&step.text())));
+        lines.push(format!("# {}", one_line(&step.text)));
         lines.extend(step.commands().iter().map(|command| comment_out(command)));
     }
     // The steps after a manual one have to wait for it.
-    if reason_not_to_run.is_none() && steps.first().is_some_and(|step| !step.is_manual()) {
+    if reason_not_to_run.is_none() && steps.first().is_some_and(|step| step.is_automatic()) {
         lines.push(format!("fix {} {}", shell_quote(&check), level.as_str()));
     }
     lines

@@ -3,7 +3,7 @@
 //! The caller supplies a plan that the user has agreed to ([`Approved`]), and the verification. Each fix has a receipt: its
 //! journal and its backups. The receipt stays open until the fix is verified or rolled back.
 
-use crate::after_new_cluster::show_way_back;
+use crate::after_new_cluster::{Advice, collect_advice, show_way_back};
 use crate::after_restart;
 use crate::api::path_segment;
 use crate::context::FixContext;
@@ -158,6 +158,13 @@ impl<'a> FixRunner<'a> {
             }
             Err(error) => Ok(self.roll_back_failed(receipt, error).await?.outcome),
         }
+    }
+
+    /// How the other nodes come back, if this receipt has made a new cluster.
+    pub(crate) async fn way_back(&self, id: &str) -> Result<Vec<Advice>> {
+        let record =
+            Receipt::resume(self.receipts, path_segment(id)?, self.context.system)?.record()?;
+        collect_advice(&record, &self.receipts.join(id), self.context).await
     }
 
     async fn roll_back_failed(

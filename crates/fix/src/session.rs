@@ -1,6 +1,7 @@
 //! The state of one run of `--fix`, and the services that its conversations use: examining the swarm, preparing and
 //! applying jobs, and asking for secrets. The `driver` module decides what happens next.
 
+mod addresses;
 mod closing;
 mod dry_run;
 mod forced;
@@ -27,13 +28,14 @@ use crate::stack_file::{self, Origin};
 use crate::system::System;
 use crate::system::real::RealSystem;
 use crate::system::replay::Replay;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::NodeName;
 use swarm_model::Finding;
+use swarm_model::members::moved_host::MovedHost;
 use swarm_options::{Fixing, Level, Run, Via};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, MessageKind};
@@ -42,7 +44,6 @@ pub(crate) use forced::LOST_QUORUM;
 pub(crate) use job::Job;
 pub(crate) use move_offer::Move;
 pub(crate) use moved::AgreedMove;
-pub(crate) use rejoin::rejoin_work;
 pub(crate) use swarm::{ReachableNode, Swarm};
 pub(crate) use tally::{Applied, Tally};
 
@@ -65,8 +66,12 @@ pub(super) struct Session<'a> {
     pub(super) interrupts: Interrupts,
     /// Whether the user can still be asked to go to other nodes.
     pub(super) may_offer_ssh: bool,
+    /// The user is asked only once.
+    pub(super) has_declined_ssh: Cell<bool>,
     /// The hosts that the user has agreed to log in to, although the swarm may not list them.
     pub(super) further_hosts: Vec<IpAddr>,
+    /// The nodes that were looked for at new addresses.
+    pub(super) moved_hosts: Vec<MovedHost>,
     /// The further looks that its examinations have taken.
     pub(super) looks: swarm_examine::Looks,
     pub(super) stack_file: Option<StackFile>,
@@ -142,6 +147,10 @@ impl Session<'_> {
         }
     }
 
+    pub(crate) fn may_ask_about_ssh(&self) -> bool {
+        !self.permission.yes && !self.has_declined_ssh.get() && matches!(self.mode, Mode::Live)
+    }
+
     /// Switches the run to `--all-nodes` and replaces `swarm` with a new examination, provided that ssh reaches another host.
     pub(crate) async fn extend_to_all_nodes(&mut self, swarm: &mut Swarm) {
         let had_all_nodes = self.run_options.fleet.all_nodes;
@@ -156,7 +165,10 @@ impl Session<'_> {
                 *swarm = fleet;
                 return;
             }
-            Ok(_) => "`swarm-doctor run --all-nodes` says why".to_owned(),
+            Ok(fleet) => match fleet.diagnosis.not_examined().next() {
+                Some((node, gap)) => format!("{node}: {}", gap.why),
+                None => "none is known".to_owned(),
+            },
             Err(error) => error.to_string(),
         };
         self.console.say(

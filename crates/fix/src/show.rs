@@ -78,7 +78,7 @@ fn write_manual_steps(
     let lead = if plan.here.is_empty() {
         // The risk is otherwise printed above the automatic steps.
         risk_line(remedy)
-    } else if plan.rest[0].is_alternative() {
+    } else if plan.rest[0].is_alternative {
         // An alternative replaces the automatic steps instead of following them.
         "By hand:".to_owned()
     } else {

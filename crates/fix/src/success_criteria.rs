@@ -10,9 +10,10 @@ use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_facts::{NodeName, Snapshot};
+use swarm_facts::{NodeName, Snapshot, TaskState};
 use swarm_model::conditions::State;
-use swarm_model::tasks::task_slots::not_replaced;
+use swarm_model::tasks::state::MAX_CRASH_LIFETIME;
+use swarm_model::tasks::task_slots::{not_replaced, task_lifetime};
 use swarm_model::vitals::{Component, Health, Vital};
 use swarm_model::{CheckContext, Severity, Subject};
 
@@ -213,7 +214,8 @@ impl SuccessCriteria {
     /// 4. A relevant vital is broken: harmed if it worked before, and otherwise not enough. If another root cause explains it,
     ///    it counts only if the fix was meant to restore it, and then as not enough.
     /// 5. A relevant vital is still starting, could not be measured, or was not seen to work: unknown.
-    /// 6. Otherwise the problem is fixed.
+    /// 6. A new task has not yet outlived those that crashed before the fix: unknown.
+    /// 7. Otherwise the problem is fixed.
     pub(crate) fn judge(&self, after: &Diagnosis, facts: &Snapshot) -> Judgement {
         if let Some(loss) = &self.unexpected_loss {
             return Judgement::conclusive(Verification::Harmed(format!("since the fix, {loss}")));
@@ -238,6 +240,7 @@ impl SuccessCriteria {
         self.judge_broken(&relevant, after, facts)
             .or_else(|| self.judge_pending(&relevant, after))
             .or_else(|| self.judge_unproven(&relevant, after))
+            .or_else(|| self.judge_young_tasks(facts))
             .unwrap_or(Judgement::conclusive(Verification::Fixed))
     }
 
@@ -324,6 +327,32 @@ impl SuccessCriteria {
         })
     }
 
+    /// The verdict while the tasks of the problem's service are younger than the earlier ones were when they crashed.
+    fn judge_young_tasks(&self, facts: &Snapshot) -> Option<Judgement> {
+        let Subject::Service(name) = &self.problem.subject else {
+            return None;
+        };
+        let before = &CheckContext::new(self.comparison.before()?);
+        let service = before.service_named(name)?;
+        let tasks = before
+            .tasks_of(service)
+            .filter(|_| before.state_of(service).is_crashing());
+        let crashed = tasks.filter(|task| task.state == TaskState::Failed);
+        let lifetimes = crashed.map(|task| task_lifetime(task, before));
+        let lifetime = lifetimes.filter(|time| *time <= MAX_CRASH_LIFETIME).max()?;
+
+        let now = &CheckContext::new(facts);
+        let mut tasks = now.tasks_of(now.service_named(name)?);
+        let is_young = tasks
+            .any(|task| task.state == TaskState::Running && now.age_of(task.created) <= lifetime);
+        let why = format!(
+            "the new tasks of {name} have yet to outlive the old ones, which crashed after {} s",
+            lifetime.as_secs()
+        );
+        is_young
+            .then(|| Judgement::provisional(Verification::Unknown(why), lifetime.unsigned_abs()))
+    }
+
     /// A clause that names something that was broken and works now. It is about the problem's own subject if possible, and otherwise
     /// the last vital, which is the closest to users.
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
@@ -361,6 +390,12 @@ impl SuccessCriteria {
             && after.all_findings().any(|finding| {
                 finding.severity == Severity::Warning && finding.flows.contains(&port)
             })
+    }
+
+    /// Whether the fix is meant to bring a node back, or a link between two.
+    pub(crate) fn reconnects_nodes(&self) -> bool {
+        let mut parts = self.vitals_to_restore.iter();
+        parts.any(|part| matches!(part, Component::Node(_) | Component::Link { .. }))
     }
 
     /// Whether only a request to a site can show the effect.

@@ -2,7 +2,7 @@
 
 use crate::after_restart;
 use crate::context::FixContext;
-use crate::decision::{Approved, Assessment, Change, ConsentTerms, PlanForecast};
+use crate::decision::{Approved, Assessment, ConsentTerms, PlanForecast, Purpose};
 use crate::error::{Expected, FixError, Result};
 use crate::fix_result::FixResult;
 use crate::history::{history, last_fix};
@@ -112,7 +112,7 @@ pub async fn undo_receipt(
     let operations = operations_to_revert(&record);
     ensure_nothing_changed(&record, &operations, context).await?;
     let levels = operations.iter().map(|operation| operation.level());
-    let change = Change::Undo(levels.max().unwrap_or(Level::Safe));
+    let change = Purpose::Undo(levels.max().unwrap_or(Level::Safe));
     let assessment = forecast(receipts, &record, context).await?.assess(&change);
     show_undo(&record, &operations, console);
     show::forecast(console, assessment.forecast());
@@ -256,7 +256,7 @@ async fn get_consent(
 
     let hint = format!("--yes --level {} confirms it", level.as_str());
     let ask = async |name: Option<&str>| {
-        ask_at_terminal("Undo this", name, &hint, context, console).await
+        ask_at_terminal("Undo this", &context.here, name, &hint, context, console).await
     };
     match assessment.decide(&terms, ask).await {
         Ok(clearance) => clearance.admit_undo(record).map(Some),

@@ -7,13 +7,19 @@ use swarm_terminal::{Console, MessageKind};
 
 /// How long a wait may last without a word.
 pub(crate) const SILENCE: Duration = Duration::from_secs(8);
-const BETWEEN_MESSAGES: Duration = Duration::from_secs(30);
+/// How long a loop keeps a new reason to itself. Most waits are over by then.
+const BEFORE_NEWS: Duration = Duration::from_secs(2);
+const BEFORE_REPETITION: Duration = Duration::from_secs(30);
 
 /// The pauses of one loop that waits for the swarm.
 pub(crate) struct PollTimer<'a> {
     context: &'a FixContext<'a>,
     console: &'a Console,
-    next_message_at: Duration,
+    verb: &'static str,
+    /// When the loop began or last spoke. `None` if it speaks at its first pause.
+    silent_since: Option<Duration>,
+    /// The last reason that it gave, without its numbers.
+    said: String,
 }
 
 impl<'a> PollTimer<'a> {
@@ -21,17 +27,34 @@ impl<'a> PollTimer<'a> {
         Self {
             context,
             console,
-            next_message_at: context.system.uptime() + SILENCE,
+            verb: "waiting",
+            silent_since: Some(context.system.uptime()),
+            said: String::new(),
+        }
+    }
+
+    /// For a wait after the symptom has gone, which gives its reason at once.
+    pub(crate) fn watching(context: &'a FixContext<'a>, console: &'a Console) -> Self {
+        Self {
+            verb: "watching",
+            silent_since: None,
+            ..Self::begin(context, console)
         }
     }
 
     /// `why` is a clause that says what is not as it should be yet. Fails as soon as a signal arrives.
     pub(crate) async fn pause(&mut self, time: Duration, why: &str) -> Result<()> {
         let now = self.context.system.uptime();
-        if now >= self.next_message_at {
-            self.console
-                .say(MessageKind::Plain, &format!("Still waiting: {why}."));
-            self.next_message_at = now + BETWEEN_MESSAGES;
+        let reason = why.replace(|char: char| char.is_ascii_digit(), "");
+        let silence = if reason == self.said {
+            BEFORE_REPETITION
+        } else {
+            BEFORE_NEWS
+        };
+        if self.silent_since.is_none_or(|since| now >= since + silence) {
+            let message = format!("Still {}: {why}.", self.verb);
+            self.console.say(MessageKind::Plain, &message);
+            (self.silent_since, self.said) = (Some(now), reason);
         }
         self.context.pause(time).await
     }

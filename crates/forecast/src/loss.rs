@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use swarm_model::{Finding, Look, Repair};
+use swarm_model::{Change, Finding, Look};
 
 /// Something that a change loses, or may lose.
 #[derive(Clone, Debug)]
@@ -90,7 +90,7 @@ pub enum Prevention {
     /// Unlock the manager after its restart.
     Unlock,
     /// Let a manager make this change first.
-    Repair(Repair),
+    Change(Change),
 }
 
 /// A constraint that keeps a service with its data.

@@ -7,7 +7,7 @@ use swarm_facts::swarm::Node;
 use swarm_model::placement::Constraint;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::rejoined_entry;
-use swarm_model::{Repair, ServiceChange, shell_quote};
+use swarm_model::{Change, ServiceChange, shell_quote};
 
 pub(crate) fn lost_by_leaving(site: &Site<'_>, simulated: &SimulatedState<'_>) -> Vec<Loss> {
     let name = &site.name;
@@ -85,13 +85,13 @@ fn lost_label(label: &str, value: &str, old: &Node, new_entry: Option<&Node>) ->
         shell_quote(&format!("{label}={value}")),
         shell_quote(new_entry.id.as_str())
     );
-    let copy = Repair::LabelNode {
+    let copy = Change::LabelNode {
         node: new_entry.id.to_string(),
         label: label.to_owned(),
         value: value.to_owned(),
     };
     loss.avoided_by([command])
-        .prevented_by(Prevention::Repair(copy))
+        .prevented_by(Prevention::Change(copy))
 }
 
 fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Option<&Node>) -> Loss {
@@ -109,7 +109,7 @@ fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Opti
         ServiceChange::Constraint(constraint.replace(old.id.as_str(), new_entry.id.as_str())),
     ];
     loss.avoided_by([update_command(changes.clone(), service).line()])
-        .prevented_by(Prevention::Repair(Repair::Update {
+        .prevented_by(Prevention::Change(Change::UpdateService {
             service: service.to_owned(),
             changes,
         }))

@@ -38,6 +38,9 @@ pub struct CheckContext<'a> {
     pub examined: &'a [NodeName],
     /// The examined nodes whose firewall was read.
     pub with_firewall: &'a [NodeName],
+    /// An examined manager that sees a leader, if the snapshot may have only another node.
+    #[doc(hidden)]
+    pub working_manager: Option<&'a NodeName>,
     pub interest: Interest,
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
@@ -53,6 +56,7 @@ impl<'a> CheckContext<'a> {
             roster: None,
             examined: &[],
             with_firewall: &[],
+            working_manager: None,
             interest: Interest::default(),
             index: Index::default(),
         }
@@ -78,6 +82,25 @@ impl<'a> CheckContext<'a> {
                 .hosts
                 .iter()
                 .any(|host| host.name == *node && host.firewall.get().is_ok())
+    }
+
+    /// The node that has this address, if the tasks of the service cannot bind it. Those with a VIP have networks of their own.
+    #[doc(hidden)]
+    pub fn node_hidden_from(
+        &self,
+        service: &Service,
+        addr: std::net::IpAddr,
+    ) -> Option<&'a NodeName> {
+        let binds_any = service.sysctls.contains_key("net.ipv4.ip_nonlocal_bind");
+        if service.vips.is_empty() || binds_any || addr.is_loopback() || addr.is_unspecified() {
+            return None;
+        }
+        let mut nodes = self.snapshot.nodes.peek()?.iter();
+        Some(
+            &nodes
+                .find(|node| node.addresses().any(|own| own == addr))?
+                .name,
+        )
     }
 
     /// The identities of the nodes.

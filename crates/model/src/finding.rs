@@ -11,8 +11,10 @@ mod output;
 mod sentence;
 mod subject;
 
+use crate::members::moved_host::MovedHost;
 use crate::vitals::{Component, InferredFailure};
 use crate::{CausalLinks, Condition, Remedy, Str};
+use std::net::IpAddr;
 use swarm_catalogue::{ErrorMatch, Row, Severity};
 use swarm_facts::{NodeName, Source, Timestamp};
 
@@ -115,6 +117,9 @@ pub struct Finding {
     pub urls: Vec<String>,
     /// The nodes on which the problem shows. A fault of one of them may be the cause.
     pub on_nodes: Vec<NodeName>,
+    /// The nodes that seem to have other addresses than this host knows.
+    #[doc(hidden)]
+    pub moved: Vec<MovedHost>,
     /// Limits a finding about a node to its paths to these peers. Empty means all peers.
     pub peers: Vec<NodeName>,
     /// Limits the finding to these ports and protocols. Empty means all traffic.
@@ -209,6 +214,13 @@ impl Finding {
     /// be its cause, or follow from it.
     pub fn also_affects(&mut self, place: impl Into<Subject>) -> &mut Self {
         self.also_affects_all([place])
+    }
+
+    /// Says that a node has left the address `old`, perhaps for `new`.
+    #[doc(hidden)]
+    pub fn has_moved(&mut self, node: &NodeName, old: IpAddr, new: Option<IpAddr>) -> &mut Self {
+        self.moved.push(MovedHost::new(node, old, new));
+        self
     }
 
     /// Adds several affected objects.

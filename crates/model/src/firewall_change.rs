@@ -3,7 +3,7 @@
 use crate::remedy::shell_quote;
 
 /// One change of firewall rules. Each is one program with its arguments, run without a shell.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum FirewallChange {
     /// Open a port to everyone in firewalld. No built-in remedy does that.
     FirewalldPort {
@@ -39,13 +39,13 @@ pub enum FirewallChange {
     },
     /// Add an interface to a zone of firewalld.
     FirewalldInterface {
-        zone: &'static str,
-        interface: &'static str,
+        zone: String,
+        interface: String,
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
     },
     /// Allow forwarding from an interface in ufw (`ufw route allow in on`).
-    UfwRoute { interface: &'static str },
+    UfwRoute { interface: String },
     /// Allow forwarding to a port in ufw.
     UfwRoutePort {
         /// The port, such as `80/tcp`.
@@ -63,7 +63,7 @@ pub enum FirewallChange {
     /// Delete a rule of ufw that denies a port.
     UfwDelete {
         /// Its action, such as `deny`.
-        verb: &'static str,
+        verb: String,
         /// The port, such as `7946/udp`.
         port: String,
         /// Outgoing instead of incoming.
@@ -72,7 +72,7 @@ pub enum FirewallChange {
     /// Delete a rule of iptables.
     IptablesDelete {
         /// Such as `iptables` or `ip6tables-nft`.
-        program: &'static str,
+        program: String,
         table: String,
         chain: String,
         /// The rule as arguments of the command.
@@ -83,7 +83,7 @@ pub enum FirewallChange {
     /// Insert a rule of iptables at the start of a chain.
     IptablesInsert {
         /// Such as `iptables` or `ip6tables-nft`.
-        program: &'static str,
+        program: String,
         table: String,
         chain: String,
         /// The rule as arguments of the command.
@@ -92,8 +92,8 @@ pub enum FirewallChange {
     /// Write one of dockerd's own rules into the nat table again.
     EngineNat {
         /// Such as `iptables` or `iptables-legacy`.
-        program: &'static str,
-        chain: &'static str,
+        program: String,
+        chain: String,
         /// The rule as arguments of the command.
         rule: Vec<String>,
         /// Insert it before all other rules.

@@ -79,7 +79,7 @@ pub use remedies::fit::with_fitted_remedy;
 pub use remedy::Remedy;
 pub use service_change::{ServiceChange, UpdateOption};
 pub use steps::{
-    Command, Effect, Instruction, KnownRemedy, LineEdit, Properties, Repair, RuleChain,
+    Change, Command, Consent, Effect, FileEdit, KnownRemedy, LineEdit, Properties, RuleChain,
     SYSCTL_FILE, Step, add_address,
 };
 pub use swarm_catalogue::claim::{Claim, Logged, ValueOrigin};

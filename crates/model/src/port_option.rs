@@ -2,7 +2,7 @@
 
 use crate::networks::mesh_ports::{PortInMesh, mesh_ports};
 use crate::service_change::update_command;
-use crate::{CheckContext, Command, UpdateOption};
+use crate::{Change, CheckContext, UpdateOption};
 pub use swarm_catalogue::port_value::{
     add_all, publish_add_value, publish_add_value_at, publish_rm_value, removed_with,
 };
@@ -17,7 +17,7 @@ pub fn replace_port_commands(
     old: &PublishedPort,
     new: Option<String>,
     service_ports: &[PublishedPort],
-) -> Vec<Command> {
+) -> Vec<Change> {
     let mut first = vec![UpdateOption::PublishRm.with(publish_rm_value(old))];
     first.extend(new.map(|new| UpdateOption::PublishAdd.with(new)));
     let second = add_all(removed_with(old, service_ports));

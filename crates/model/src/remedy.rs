@@ -1,6 +1,6 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-use crate::{Command, Effect, Repair, Step, Str};
+use crate::{Change, Effect, Step, Str};
 use std::net::IpAddr;
 use swarm_catalogue::Risk;
 pub use swarm_catalogue::quote::{shell_line, shell_quote};
@@ -103,8 +103,8 @@ impl Remedy {
     pub fn effect(&self) -> Effect {
         self.steps
             .iter()
-            .filter(|step| !step.is_alternative())
-            .map(Step::effect)
+            .filter(|step| !step.is_alternative)
+            .map(|step| step.effect)
             .max()
             .unwrap_or_default()
     }
@@ -120,26 +120,18 @@ impl Remedy {
     }
 
     /// Adds commands that a check computes to the first step.
-    pub fn with_commands(mut self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
-        if let Some(Step::Manual(first)) = self.steps.first_mut() {
-            first.commands.extend(more.into_iter().map(Into::into));
-        }
-        self
+    pub fn with_commands(self, more: impl IntoIterator<Item: Into<Change>>) -> Self {
+        self.with_first_step(|step| step.with_commands(more))
     }
 
-    /// Adds repairs to the first step, with the commands that make them.
-    #[doc(hidden)]
-    pub fn with_repairs(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
-        if let Some(Step::Manual(first)) = self.steps.first_mut() {
-            first.add_repairs(repairs);
-        }
-        self
+    /// Gives the first step the changes that `--fix` makes once the operator has decided.
+    pub fn deciding(self, changes: impl IntoIterator<Item = Change>) -> Self {
+        self.with_first_step(|step| step.deciding(changes))
     }
 
-    /// Declares the repairs that do the same as the commands of the first step.
-    pub fn with_offered_repairs(mut self, repairs: impl IntoIterator<Item = Repair>) -> Self {
-        if let Some(Step::Manual(first)) = self.steps.first_mut() {
-            first.repairs.extend(repairs);
+    fn with_first_step(mut self, edit: impl FnOnce(Step) -> Step) -> Self {
+        if let Some(first) = self.steps.first_mut().filter(|step| !step.is_automatic()) {
+            *first = edit(first.clone());
         }
         self
     }
@@ -197,7 +189,7 @@ impl Remedy {
     #[doc(hidden)]
     pub fn needs_consent(self) -> Self {
         Self {
-            steps: self.steps.iter().map(Step::needs_consent).collect(),
+            steps: self.steps.into_iter().map(Step::needs_consent).collect(),
             basis: match self.basis {
                 Basis::PublishedPort => Basis::Steps,
                 other => other,
@@ -213,7 +205,7 @@ impl Remedy {
         if remedy
             .steps
             .iter()
-            .any(|step| step.effect() == Effect::GrantsAccess)
+            .any(|step| step.effect == Effect::GrantsAccess)
         {
             remedy.steps = remedy
                 .steps

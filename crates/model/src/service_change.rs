@@ -1,15 +1,14 @@
 //! The steps and commands that change the specification of a service.
 
-use crate::{CheckContext, Command, Effect, Step, Target};
-use swarm_catalogue::swarm_change::SwarmChange;
+use crate::{Change, CheckContext, Consent, Effect, Step, Target};
 pub use swarm_catalogue::{ServiceChange, UpdateOption};
 
-/// The command that makes these changes in one update.
-pub fn update_command(changes: impl IntoIterator<Item = ServiceChange>, service: &str) -> Command {
-    Command::from(SwarmChange::UpdateService {
+/// These changes in one update.
+pub fn update_command(changes: impl IntoIterator<Item = ServiceChange>, service: &str) -> Change {
+    Change::UpdateService {
         service: service.to_owned(),
         changes: changes.into_iter().collect(),
-    })
+    }
 }
 
 /// Sets a variable to what a shell expression gives.
@@ -35,12 +34,7 @@ impl Step {
             return Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None);
         }
 
-        Self::UpdateService {
-            node: Target::AnyManager,
-            service: service.to_owned(),
-            text,
-            changes,
-        }
+        Self::saying(Target::AnyManager, text, update_command(changes, service))
     }
 
     /// Changes of a service that only a person makes. Without a change only the text remains.
@@ -56,11 +50,12 @@ impl Step {
 
     /// Moves a service update to the examined manager, and adds a reminder that the next deploy would undo it.
     pub(crate) fn fit_update(&mut self, ctx: &CheckContext<'_>) {
-        let Self::UpdateService {
-            node,
-            service,
+        let Self {
+            on: node,
             text,
-            changes,
+            change: Change::UpdateService { service, changes },
+            consent: Consent::ByFacts,
+            ..
         } = self
         else {
             return;

@@ -1,6 +1,6 @@
 //! Changes one part of the command of a service, or of one of its configs.
 
-use crate::Command;
+use crate::Change;
 use crate::ServiceChange;
 use crate::UpdateOption;
 use crate::remedy::{shell_line, shell_quote};
@@ -75,24 +75,26 @@ fn sed_script(edits: &[(String, String)]) -> Option<String> {
 }
 
 /// A config cannot be changed. These commands pass it through `sed` into a copy, and give the copy to the service.
-pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [Command; 2] {
-    edit_config_as(&next_name(&config.name), service, config, script, &[])
+pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [Change; 2] {
+    let copy = next_name(&config.name);
+    [
+        copy_config(config, &copy, script).into(),
+        update_command(swap_config(config, &copy), service),
+    ]
 }
 
-/// Like [`edit_config`], with a name for the copy and further changes for the service update.
-pub(crate) fn edit_config_as(
-    name: &str,
-    service: &str,
-    config: &ConfigFile,
-    script: &str,
-    changes: &[ServiceChange],
-) -> [Command; 2] {
+/// Mounts a copy in place of a config.
+pub(crate) fn swap_config(config: &ConfigFile, copy: &str) -> [ServiceChange; 2] {
+    [
+        UpdateOption::ConfigRm.with(&config.name),
+        add_config(copy, config),
+    ]
+}
+
+/// The command that stores a config under another name, changed by a script for `sed`.
+pub(crate) fn copy_config(config: &ConfigFile, name: &str, script: &str) -> String {
     let old = shell_quote(&config.name);
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
-    let swap = [
-        UpdateOption::ConfigRm.with(&config.name),
-        add_config(name, config),
-    ];
 
     // A script that writes a placeholder such as `{{.Task.Slot}}` makes the copy a template. Otherwise the copy stays what it was.
     // A service does not show whether its config is a template, so the command looks up the old config's template driver.
@@ -104,14 +106,10 @@ pub(crate) fn edit_config_as(
             "\"$(docker config inspect -f '{{{{with .Spec.Templating}}}}{{{{.Name}}}}{{{{end}}}}' {old})\""
         )
     };
-    [
-        format!(
-            "{} --template-driver {driver}",
-            create_config(&read, script, name)
-        )
-        .into(),
-        update_command([&swap, changes].concat(), service),
-    ]
+    format!(
+        "{} --template-driver {driver}",
+        create_config(&read, script, name)
+    )
 }
 
 /// The command that stores what `read` prints, changed by a script for `sed`.

@@ -1,8 +1,7 @@
 //! Masks in findings the same secrets that a bundle withholds. Every report format is made from the result.
 
 use crate::service_value::ServiceValue;
-use crate::steps::Instruction;
-use crate::{Evidence, Finding, ServiceChange, Step};
+use crate::{Change, Evidence, Finding, ServiceChange, Step};
 use swarm_facts::Snapshot;
 use swarm_facts::hidden::Withheld;
 use swarm_facts::service::Service;
@@ -62,14 +61,9 @@ impl Finding {
 }
 
 fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
-    if let Step::UpdateService {
-        service,
-        text,
-        changes,
-        ..
-    } = step
-    {
-        *text = withheld.mask(text);
+    step.text = withheld.mask(&step.text);
+    let is_automatic = step.is_automatic();
+    if is_automatic && let Change::UpdateService { service, changes } = &mut step.change {
         let listed = snapshot
             .services
             .items()
@@ -81,37 +75,26 @@ fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
             .collect();
         match printable {
             Some(printable) => *changes = printable,
-            // The user cannot agree to a change that cannot be shown, so the step becomes manual.
-            None => *step = step.needs_consent(),
+            // The user cannot agree to a change that cannot be shown, so the step loses its command below.
+            None => *step = step.clone().needs_consent(),
         }
     }
-
-    if let Step::Manual(instruction) | Step::Alternative(instruction) = step {
-        withhold_in_instruction(instruction, withheld);
+    if step.is_automatic() {
+        return;
     }
-}
-
-fn withhold_in_instruction(instruction: &mut Instruction, withheld: &Withheld) {
-    let Instruction {
-        text,
-        commands,
-        logged,
-        ..
-    } = instruction;
-    *text = withheld.mask(text);
-    let masked: Vec<String> = commands
-        .iter()
-        .map(|command| withheld.mask(&command.line()))
-        .collect();
 
     // Pasting a masked command would write the asterisks in place of the secret. So the commands move into the text.
+    let masked = Vec::from_iter(step.commands().iter().map(|line| withheld.mask(line)));
     if masked.iter().any(|command| command.contains("***")) {
-        *text = format!(
-            "{text}. Replace the asterisks with the real value, and run: {}",
+        let text = format!(
+            "{}. Replace the asterisks with the real value, and run: {}",
+            step.text,
             masked.join("; ")
         );
-        commands.clear();
-        logged.clear();
+        *step = Step {
+            text,
+            ..step.clone().without_commands()
+        };
     }
 }
 

@@ -21,7 +21,7 @@ pub enum Level {
 impl Level {
     /// The level that a step needs.
     pub fn of(step: &Step) -> Self {
-        match step.effect().risk() {
+        match step.effect.risk() {
             // A manual step is never applied, so it needs no consent.
             Risk::Safe | Risk::Manual => Self::Safe,
             Risk::Disruptive => Self::Disruptive,

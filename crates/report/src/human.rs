@@ -299,7 +299,7 @@ mod tests {
                 assert!(
                     screen.contains(&words(&format!(
                         "{} {}",
-                        step.text(),
+                        step.text.clone(),
                         step.commands().join(" ")
                     ))),
                     "{shown}"

@@ -178,8 +178,8 @@ fn write_step(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()>
     writeln!(
         out,
         "{number}. On {}: {}\n",
-        inline_code(&step.target().to_string()),
-        escape(&step.text())
+        inline_code(&step.on.to_string()),
+        escape(&step.text)
     )?;
     let commands: Vec<String> = step
         .commands()

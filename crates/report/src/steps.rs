@@ -9,13 +9,13 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {
     // The order of the steps matters, so only consecutive ones are grouped.
     let groups: Vec<&[Step]> = steps.chunk_by(is_same_on_other_node).collect();
-    let main_steps = groups.iter().filter(|group| !group[0].is_alternative());
+    let main_steps = groups.iter().filter(|group| !group[0].is_alternative);
     let is_numbered = main_steps.count() > 1;
 
     let mut previous_nodes = Vec::new();
     let mut count = 0;
     for group in groups {
-        let nodes: Vec<String> = group.iter().map(|step| step.target().to_string()).collect();
+        let nodes: Vec<String> = group.iter().map(|step| step.on.to_string()).collect();
         if nodes != previous_nodes {
             write_nodes(writer, indent, &nodes)?;
             previous_nodes = nodes;
@@ -23,7 +23,7 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
 
         // An alternative is not a further step, so it has no number.
         let step = &group[0];
-        let number = if is_numbered && !step.is_alternative() {
+        let number = if is_numbered && !step.is_alternative {
             count += 1;
             format!("{count}. ")
         } else {
@@ -35,9 +35,7 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
 }
 
 fn is_same_on_other_node(step: &Step, next: &Step) -> bool {
-    step.target() != next.target()
-        && step.text() == next.text()
-        && step.commands() == next.commands()
+    step.on != next.on && step.text.clone() == next.text && step.commands() == next.commands()
 }
 
 fn write_nodes(writer: &mut ReportWriter<'_>, indent: usize, nodes: &[String]) -> io::Result<()> {
@@ -62,12 +60,12 @@ fn write_step(
     )?;
 
     // The risk that is printed above the steps covers only the main ones, so a risky alternative states its own.
-    let is_high_risk = step.effect().needs_two_facts();
-    if let Some(warning) = step.effect().warning()
-        && step.is_alternative()
+    let is_high_risk = step.effect.needs_two_facts();
+    if let Some(warning) = step.effect.warning()
+        && step.is_alternative
         && is_high_risk
     {
-        let risk = format!("{} {warning}", risk_label(step.effect().risk()));
+        let risk = format!("{} {warning}", risk_label(step.effect.risk()));
         writer.flow(
             Indent(text_indent + 2, text_indent + 2),
             &[Span::new(Style::Yellow, risk)],
@@ -118,12 +116,12 @@ pub fn loss(
 
 /// The text of a step, with a label in place of the "or" of an alternative.
 fn labelled_text(step: &Step) -> String {
-    let text = step.text();
+    let text = step.text.clone();
     match text
         .strip_prefix("or, ")
         .or_else(|| text.strip_prefix("or "))
     {
-        Some(way) if step.is_alternative() => format!("Alternative: {way}"),
+        Some(way) if step.is_alternative => format!("Alternative: {way}"),
         _ => text,
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn manual_remedy(
         "run these commands".to_owned()
     };
     let step = swarm_model::Step::manual(node, Effect::Varies, text, None)
-        .with_commands(commands.into_iter().map(swarm_model::Command::parse));
+        .with_commands(commands.into_iter().map(swarm_model::Command::Shell));
     swarm_model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
 

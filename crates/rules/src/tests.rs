@@ -158,8 +158,8 @@ fn each_fault_of_a_condition_has_its_place_and_what_may_have_been_meant() {
     condition(
         "host",
         "host.dsik.inodes == 0",
-        "rule.toml:6:14: host has no field \"dsik\"; did you mean disk?; it has apps, certificate, clients, clock, clocks, \
-         containers, daemon_json, disk, engine, engine_namespaces, gossip_reopened, hosts_file, ...",
+        "rule.toml:6:14: host has no field \"dsik\"; did you mean disk?; it has apps, boot_sysctls, certificate, clients, clock, clocks, \
+         containers, daemon_json, disk, engine, engine_namespaces, gossip_reopened, ...",
     );
     condition(
         "host",

@@ -5,7 +5,7 @@ use super::RECEIPTS;
 use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
-use swarm_fix::decision::{Change, ConsentTerms, Permission, PlanForecast, Preview};
+use swarm_fix::decision::{ConsentTerms, Permission, PlanForecast, Preview, Purpose};
 use swarm_fix::error::Result;
 use swarm_fix::sequence::{
     FixDescription, FixRunner, Outcome, PlannedOperations, Record, ShownChanges, Verification,
@@ -90,7 +90,7 @@ impl<'a> Trial<'a> {
             PlanForecast::of_this_host(&Preview::new(&planned, context).await?, context).await?;
         // The terminal agrees to everything, so the kind of change does not matter.
         let planned = assessment
-            .assess(&Change::Restore)
+            .assess(&Purpose::Restore)
             .decide(&terms, async |_| Result::Ok(()))
             .await?
             .admit(planned)?;

@@ -126,7 +126,7 @@ fn the_true_cause_comes_first() {
         ),
         (
             "subnet-changed",
-            r"subnet changed from 192\.0\.2\.0/24(.*ip addr replace 192\.0\.2\.\d/24){3}",
+            r"subnet changed from 192\.0\.2\.0/24(.*ip addr (add|replace) 192\.0\.2\.\d/24){3}",
         ),
         (
             "manager-listed-twice",
@@ -224,7 +224,7 @@ fn the_true_cause_comes_first() {
         ("update-rolled-back", "update-paused.*mkdir -p /srv/"),
         (
             "variable-required",
-            "crash-loop.*because MODE is not set.*--env-add .MODE=",
+            "crash-loop.*because MODE is not set.*--env-add MODE=",
         ),
         ("vpn-mtu", r"path-mtu.*driver\.mtu=1420"),
         (
@@ -261,10 +261,7 @@ fn a_remedy_says_what_its_first_step_leaves_open() {
             .as_ref()
             .unwrap()
             .steps;
-        assert!(
-            steps.last().unwrap().text().contains(last_step),
-            "{steps:?}"
-        );
+        assert!(steps.last().unwrap().text.contains(last_step), "{steps:?}");
     }
 }
 

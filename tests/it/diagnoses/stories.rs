@@ -43,7 +43,7 @@ fn said(finding: &Finding) -> String {
     let steps: Vec<_> = remedy
         .steps
         .iter()
-        .map(|step| format!("{} $ {}", step.text(), step.commands().join("; ")))
+        .map(|step| format!("{} $ {}", step.text.clone(), step.commands().join("; ")))
         .collect();
     format!(
         "{}: {} => {}: {}",

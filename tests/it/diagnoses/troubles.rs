@@ -9,18 +9,18 @@ use swarm_facts::host::Firewalld;
 use swarm_model::{Finding, Severity, Subject};
 use swarm_support::{Scenario, fixtures};
 
-fn bundle(name: &str) -> Bundle {
+pub(super) fn bundle(name: &str) -> Bundle {
     swarm_doctor::bundle::read(&fixtures().join(format!("troubles/{name}.tar.zst"))).unwrap()
 }
 
 /// The diagnosis of a bundle, after a change of its facts.
-fn diagnosis_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Diagnosis {
+pub(super) fn diagnosis_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Diagnosis {
     let mut snapshot = Snapshot::from_bundle(bundle);
     change(&mut snapshot);
     swarm_diagnosis::diagnose_snapshot(&snapshot, &bundle.manifest, &Policy::default())
 }
 
-fn findings_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Vec<Finding> {
+pub(super) fn findings_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Vec<Finding> {
     diagnosis_after(bundle, change)
         .all_findings()
         .cloned()
@@ -31,7 +31,7 @@ fn findings(name: &str) -> Vec<Finding> {
     findings_after(&bundle(name), |_| {})
 }
 
-fn commands(finding: &Finding) -> String {
+pub(super) fn commands(finding: &Finding) -> String {
     let steps = &finding.remedy.as_ref().unwrap().steps;
     Vec::from_iter(steps.iter().flat_map(|step| step.commands())).join("\n")
 }
@@ -136,7 +136,7 @@ fn firewalld_owns_the_chains_of_the_zones_that_it_names() {
 #[test]
 fn the_bridge_is_created_only_with_a_subnet_that_no_route_covers() {
     let bundle = bundle("pools-covered");
-    let is_automatic = |all: Vec<Finding>| !all[0].remedy.as_ref().unwrap().steps[0].is_manual();
+    let is_automatic = |all: Vec<Finding>| all[0].remedy.as_ref().unwrap().steps[0].is_automatic();
 
     assert!(is_automatic(findings_after(&bundle, |_| {})));
     assert!(!is_automatic(findings_after(&bundle, route_to_company)));
@@ -259,7 +259,7 @@ fn a_pin_that_works_is_neither_an_outage_nor_removed_unattended() {
 
     let pins = findings_of_check("working-pin", "dns/vip-pinned-in-hosts");
     let removal = &pins[0].remedy.as_ref().unwrap().steps[0];
-    assert!(removal.is_manual());
+    assert!(!removal.is_automatic());
     assert_eq!(removal.repairs().len(), 1);
 }
 
@@ -269,7 +269,7 @@ fn each_stale_pin_is_a_problem_of_its_own() {
 
     assert_ne!(pins[0].object, pins[1].object);
     for pin in pins {
-        assert!(!pin.remedy.unwrap().steps[0].is_manual());
+        assert!(pin.remedy.unwrap().steps[0].is_automatic());
     }
 }
 
@@ -297,10 +297,13 @@ fn rejections_are_over_once_a_task_has_run_on_that_node() {
 }
 
 #[test]
-fn nifi_gets_its_own_name_in_place_of_a_pinned_public_one() {
+fn a_single_nifi_binds_all_addresses_in_place_of_a_pinned_public_one() {
     let commands = commands(&findings("nifi-binds-pinned-name")[0]);
 
-    assert!(commands.contains("NIFI_WEB_HTTPS_HOST=etl-1"), "{commands}");
+    assert!(
+        commands.contains("NIFI_WEB_HTTPS_HOST=0.0.0.0"),
+        "{commands}"
+    );
 }
 
 #[test]

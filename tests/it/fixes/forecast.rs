@@ -11,7 +11,7 @@ use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
 use swarm_forecast::printed::{forecast_steps, reviewed, step_indexes_by_alternative};
 use swarm_forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
-use swarm_model::{CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
+use swarm_model::{Change, CheckContext, Command, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
 
 const DATABASE: &str = "shop_db";
@@ -383,7 +383,7 @@ fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagno
         .clone();
     let finding = &mut diagnosis.findings[0].finding;
     let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, "update it", None)
-        .with_commands([Command::parse(command.to_owned())]);
+        .with_commands([Command::Shell(command.to_owned())]);
     let remedy = Remedy::new("Update it", "", vec![step]);
     finding.remedy = Some(reviewed(
         remedy,
@@ -455,23 +455,33 @@ fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
                 wrong.extend(errors.map(|loss| format!("{}: {loss}", scenario.check)));
             }
 
-            // Such a command has to carry its change as a value, or else its step has.
-            for step in &remedy.steps {
-                let (Step::Manual(manual) | Step::Alternative(manual)) = step else {
-                    continue;
-                };
-                let typed = manual.original.iter().flat_map(|step| step.commands());
-                let typed = Vec::from_iter(typed);
-                wrong.extend(manual.commands.iter().filter_map(|command| match command {
-                    Command::Shell(line)
-                        if changes_swarm.is_match(line) && !typed.contains(line) =>
-                    {
-                        Some(line.clone())
-                    }
-                    _ => None,
-                }));
-            }
+            // Such a command has to carry its change as a value.
+            let changes = remedy.steps.iter().flat_map(|step| step.change.parts());
+            let untyped = changes.filter(|change| change.meaning().is_empty());
+            wrong.extend(
+                untyped
+                    .map(Change::line)
+                    .filter(|line| changes_swarm.is_match(line)),
+            );
         }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn no_change_that_a_fix_proposes_has_a_placeholder() {
+    let placeholder =
+        regex::Regex::new(r"\b(\w*ADDRESS|SUBNET|PREFIX|INTERFACE|NETWORK)( |$)").unwrap();
+    let mut wrong = Vec::new();
+    for scenario in scenarios() {
+        let findings = scenario.diagnosis().all_findings();
+        let steps = findings.flat_map(|it| &it.remedy).flat_map(|it| &it.steps);
+        let proposed = steps.filter(|step| step.is_automatic());
+        wrong.extend(
+            proposed
+                .flat_map(|step| step.commands())
+                .filter(|line| placeholder.is_match(line)),
+        );
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
@@ -484,7 +494,7 @@ fn each_firewall_remedy_can_be_evaluated() {
             .all_findings()
             .flat_map(|finding| &finding.remedy);
         for step in remedies.flat_map(|remedy| &remedy.steps) {
-            let Step::ChangeFirewall { changes, .. } = step else {
+            let (true, Change::Firewall { changes }) = (step.is_automatic(), &step.change) else {
                 continue;
             };
             assert!(
@@ -665,7 +675,7 @@ fn a_rule_for_the_original_port_concerns_the_published_port_alone() {
     assert!(commands[0].contains("--ctorigdstport 9000"), "{commands:?}");
 
     let change = swarm_model::FirewallChange::IptablesInsert {
-        program: "iptables",
+        program: "iptables".into(),
         table: "filter".into(),
         chain: "DOCKER-USER".into(),
         rule: commands[0].split(' ').skip(3).map(str::to_owned).collect(),
@@ -832,7 +842,7 @@ fn a_further_network_names_the_alias_that_it_makes_ambiguous() {
 fn a_row_or_a_rule_is_read_into_changes_and_an_unknown_option_is_an_unknown() {
     let snapshot = with_volume();
     let losses_of = |options: &str| {
-        let command = Command::parse(format!("docker service update {options} {DATABASE}"));
+        let command = Command::Shell(format!("docker service update {options} {DATABASE}"));
         let step =
             Step::manual(Target::AnyManager, Effect::Varies, "", None).with_commands([command]);
         forecast_steps([&step], &CheckContext::new(&snapshot), &BUILT_IN).losses

@@ -26,7 +26,7 @@ use swarm_fake_host::{Failure, FakeSystem, RECEIPTS, block_on, trial};
 use swarm_fix::sequence::{Outcome, Verification};
 use swarm_fix::system::System as _;
 use swarm_harness::sweep;
-use swarm_model::{Effect, FirewallChange, LineEdit, Repair, Step, Target};
+use swarm_model::{Change, Effect, FileEdit, FirewallChange, LineEdit, Step, Target};
 use swarm_support::scenarios;
 
 /// A remedy as far as it belongs to one host, and the configuration files that it was made for.
@@ -42,8 +42,12 @@ impl Case {
     }
 
     fn is_final(&self) -> bool {
-        let last =
-            |step: &Step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. });
+        let last = |step: &Step| {
+            matches!(
+                step.change,
+                Change::RemoveNode { .. } | Change::ForceNewCluster { .. }
+            )
+        };
         self.steps.iter().any(last)
     }
 }
@@ -69,7 +73,7 @@ fn find_cases() -> Vec<Case> {
             let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
             let mut by_host: BTreeMap<&Target, Vec<Step>> = BTreeMap::new();
             for step in steps.filter(|step| can_be_applied(step)) {
-                by_host.entry(step.target()).or_default().push(step.clone());
+                by_host.entry(&step.on).or_default().push(step.clone());
             }
             for steps in by_host.into_values() {
                 let kinds: Vec<_> = steps.iter().map(Step::kind).collect();
@@ -98,48 +102,54 @@ fn find_cases() -> Vec<Case> {
 
 fn can_be_applied(step: &Step) -> bool {
     let is_question =
-        |repair: &Repair| matches!(repair, Repair::SetVariable { .. } | Repair::SetImage { .. });
-    let is_offered = !step.is_alternative()
+        |repair: &Change| matches!(repair, Change::SetVariable { .. } | Change::SetImage { .. });
+    let is_offered = !step.is_alternative
         && step
             .repairs()
             .first()
             .is_some_and(|repair| !is_question(repair));
     is_offered
-        || matches!(step.target(), Target::Node(_))
-            && !step.is_manual()
-            && !matches!(step, Step::DemoteManager { id: None, .. })
+        || matches!(&step.on, Target::Node(_))
+            && step.is_automatic()
+            && !matches!(step.change, Change::Demote { id: None, .. })
 }
 
 /// Steps that no fixture has for a host that it was taken on.
 fn extra() -> impl Iterator<Item = Case> {
     let node = || Target::Node("node1".into());
-    let join = |advertise: Option<&str>| Step::Join {
-        node: node(),
-        advertise: advertise.map(str::to_owned),
-        manager: false,
-        through: None,
+    let join = |advertise: Option<&str>| {
+        Step::new(
+            node(),
+            Change::Join {
+                advertise: advertise.map(str::to_owned),
+                manager: false,
+                through: None,
+            },
+        )
     };
-    let ingress = Step::RecreateIngress {
-        node: node(),
-        network: "ingress".into(),
-        subnet: "10.99.0.0/24".into(),
-        published: vec![(
-            "web".into(),
-            vec![swarm_facts::service::PublishedPort {
-                protocol: Some(swarm_facts::host::Protocol::Tcp),
-                published: 80,
-                target: 8080,
-                ingress: true,
-            }],
-        )],
-    };
+    let ingress = Step::new(
+        node(),
+        Change::RecreateIngress {
+            network: "ingress".into(),
+            subnet: "10.99.0.0/24".into(),
+            published: vec![(
+                "web".into(),
+                vec![swarm_facts::service::PublishedPort {
+                    protocol: Some(swarm_facts::host::Protocol::Tcp),
+                    published: 80,
+                    target: 8080,
+                    ingress: true,
+                }],
+            )],
+        },
+    );
     let deletions = vec![
         FirewallChange::NftDelete {
             chain: ["inet", "site", "input"].map(Into::into),
             handle: 2,
         },
         FirewallChange::IptablesDelete {
-            program: "iptables",
+            program: "iptables".into(),
             table: "filter".into(),
             chain: "INPUT".into(),
             rule: ["-s", "192.0.2.2", "-j", "DROP"].map(Into::into).to_vec(),
@@ -147,57 +157,56 @@ fn extra() -> impl Iterator<Item = Case> {
         },
     ];
     let restart = Step::restart_engine(node());
-    let demote = Step::DemoteManager {
-        node: node(),
-        name: "node2".into(),
-        id: Some("id2".into()),
-    };
-    let offered = |repair| {
-        vec![
-            Step::manual(node(), Effect::Configures, "", [String::new()])
-                .with_offered_repairs([repair]),
-        ]
-    };
-    let edit = LineEdit {
+    let demote = Step::new(
+        node(),
+        Change::Demote {
+            name: "node2".into(),
+            id: Some("id2".into()),
+        },
+    );
+    let offered =
+        |repair| vec![Step::manual(node(), Effect::Configures, "", None).deciding([repair])];
+    let edit = FileEdit::Word(LineEdit {
         line: 2,
         old: "web:80".into(),
         new: "web:8000".into(),
-    };
-    let config = Repair::ReplaceConfig {
+    });
+    let config = Change::ReplaceConfig {
         service: "web".into(),
-        config: "site".into(),
+        config: swarm_facts::service::ConfigFile {
+            name: "site".into(),
+            ..Default::default()
+        },
         copy: "site.2".into(),
         edit: edit.clone(),
+        changes: Vec::new(),
     };
     [
         (
             "leave and join",
             vec![
-                Step::Leave {
-                    node: node(),
-                    force: true,
-                },
+                Step::new(node(), Change::Leave { force: true }),
                 join(Some("192.0.2.9")),
             ],
         ),
         ("recreate the ingress network", vec![ingress]),
         (
             "delete rules",
-            vec![Step::ChangeFirewall {
-                node: node(),
-                text: String::new(),
-                changes: deletions,
-            }],
+            vec![Step::saying(
+                node(),
+                String::new(),
+                Change::Firewall { changes: deletions },
+            )],
         ),
         (
             "roll back",
-            offered(Repair::RollBack {
+            offered(Change::RollBack {
                 service: "web".into(),
             }),
         ),
         (
             "label",
-            offered(Repair::LabelNode {
+            offered(Change::LabelNode {
                 node: "node2".into(),
                 label: "ssd".into(),
                 value: "true".into(),
@@ -205,26 +214,26 @@ fn extra() -> impl Iterator<Item = Case> {
         ),
         (
             "create a folder",
-            offered(Repair::CreateFolder {
+            offered(Change::CreateFolder {
                 path: "/srv/shop/data".into(),
             }),
         ),
         (
             "start a container",
-            offered(Repair::StartContainer {
+            offered(Change::StartContainer {
                 name: "edge".into(),
             }),
         ),
         (
             "connect a container",
-            offered(Repair::ConnectContainer {
+            offered(Change::ConnectContainer {
                 name: "edge".into(),
                 network: "app".into(),
             }),
         ),
         (
             "edit a mounted file",
-            offered(Repair::EditFile {
+            offered(Change::EditFile {
                 path: "/srv/site.conf".into(),
                 edit,
             }),
@@ -232,7 +241,7 @@ fn extra() -> impl Iterator<Item = Case> {
         ("replace a config", offered(config)),
         (
             "allow a port",
-            offered(Repair::AllowPort {
+            offered(Change::AllowPort {
                 protocol: "tcp".into(),
                 port: 80,
             }),
@@ -240,33 +249,41 @@ fn extra() -> impl Iterator<Item = Case> {
         ("demote", vec![demote]),
         (
             "create the ingress network",
-            vec![Step::CreateIngress { node: node() }],
+            vec![Step::new(node(), Change::create_ingress())],
         ),
         ("restart", vec![restart]),
-        ("unlock", vec![Step::Unlock { node: node() }]),
+        ("unlock", vec![Step::new(node(), Change::Unlock)]),
         (
             "new cluster",
-            vec![Step::ForceNewCluster {
-                node: node(),
-                lost: Vec::new(),
-                flags: String::new(),
-            }],
+            vec![Step::new(
+                node(),
+                Change::ForceNewCluster {
+                    lost: Vec::new(),
+                    flags: String::new(),
+                },
+            )],
         ),
         (
             "remove a manager",
-            vec![Step::RemoveNode {
-                node: node(),
-                id: "old".into(),
-                manager: true,
-            }],
+            vec![Step::new(
+                node(),
+                Change::RemoveNode {
+                    id: "old".into(),
+                    manager: true,
+                    waits: false,
+                },
+            )],
         ),
         (
             "activate",
-            vec![Step::ActivateNode {
-                node: node(),
-                name: "node3".into(),
-                id: "id3".into(),
-            }],
+            vec![Step::new(
+                node(),
+                Change::SetAvailability {
+                    id: "id3".into(),
+                    name: "node3".into(),
+                    to: "active".into(),
+                },
+            )],
         ),
     ]
     .into_iter()

@@ -34,7 +34,7 @@ fn report_after(edit: impl FnOnce(&mut Value)) -> String {
     let steps = &out.found[0].remedy.as_ref().unwrap().steps;
     format!(
         "{} {:?}\n{}",
-        steps[0].text(),
+        steps[0].text,
         steps[0].commands(),
         report(&bundle)
     )

@@ -12,12 +12,13 @@ use serde_json::Value;
 use swarm_doctor::judge::run_checks;
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Manifest;
+use swarm_facts::engine::EngineAction;
 use swarm_facts::host::{Address, ModuleState};
 use swarm_facts::service::Service;
 use swarm_facts::{Fact, FactGroup, Snapshot};
 use swarm_forecast::ServiceUpdate;
 use swarm_harness::sweep;
-use swarm_model::{Finding, ServiceChange, Severity, Step};
+use swarm_model::{Change, Finding, ServiceChange, Severity, Step};
 use swarm_support::{Scenario, scenarios, swept_scenarios};
 
 #[test]
@@ -59,11 +60,15 @@ fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
                 scaled(scenario.snapshot(), Some(3)),
                 &scenario.bundle.manifest,
             );
-            let rename = |service: &Service| Step::UpdateService {
-                node: swarm_model::Target::AnyManager,
-                service: service.name.clone(),
-                text: String::new(),
-                changes: vec![ServiceChange::Hostname("member".into())],
+            let rename = |service: &Service| {
+                Step::saying(
+                    swarm_model::Target::AnyManager,
+                    String::new(),
+                    Change::UpdateService {
+                        service: service.name.clone(),
+                        changes: vec![ServiceChange::Hostname("member".into())],
+                    },
+                )
             };
             let steps: Vec<Step> = snapshot
                 .services
@@ -150,8 +155,11 @@ fn seen<T>(fact: &mut Fact<T>) -> Option<&mut T> {
 
 fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
     let host = snapshot.hosts.first_mut()?;
-    match step {
-        Step::EditJson { pointer, to, .. } => {
+    if !step.is_automatic() {
+        return None;
+    }
+    match &step.change {
+        Change::EditJson { pointer, to, .. } => {
             let file = seen(&mut host.daemon_json)?.as_mut()?;
             let mut config = Value::Object(file.parsed.clone().ok()?);
             let (parent, key) = pointer.rsplit_once('/').unwrap();
@@ -163,13 +171,13 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
             (file.text.0, file.written) = (format!("{config:#}"), Some(snapshot.taken));
             file.parsed = Ok(config.as_object()?.clone());
         }
-        Step::SetSysctl { key, to, .. } => {
+        Change::SetSysctl { key, to, .. } => {
             drop(seen(&mut host.sysctls)?.0.insert(key.clone(), to.clone()))
         }
-        Step::LoadModule { module, .. } => {
+        Change::LoadModule { module, .. } => {
             seen(&mut host.modules)?.0.get_mut(module)?.state = ModuleState::Loaded
         }
-        Step::AddAddress {
+        Change::AddAddress {
             device,
             addr,
             prefix,
@@ -183,19 +191,19 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
                 prefix: *prefix,
             });
         }
-        Step::ActivateNode { id, .. } => {
+        Change::SetAvailability { id, .. } => {
             seen(&mut snapshot.nodes)?
                 .iter_mut()
                 .find(|node| node.id.as_str() == id)?
                 .availability = swarm_facts::Availability::Active;
         }
-        Step::RecreateIngress { subnet, .. } => {
+        Change::RecreateIngress { subnet, .. } => {
             seen(&mut host.networks)?
                 .iter_mut()
                 .find(|network| network.ingress)?
                 .subnets = vec![subnet.clone()];
         }
-        Step::UpdateService {
+        Change::UpdateService {
             service, changes, ..
         } => {
             let spec = seen(&mut snapshot.services)?
@@ -207,7 +215,10 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
                 apps.apps.retain(|app| app.service_name != *service);
             }
         }
-        Step::RestartEngine { .. } => {
+        Change::Engine {
+            action: EngineAction::Restart,
+            ..
+        } => {
             // The engine writes its rules again.
             snapshot.keep(
                 &FactGroup::ALL

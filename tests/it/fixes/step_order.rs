@@ -3,7 +3,7 @@
 use swarm_facts::Snapshot;
 use swarm_forecast::printed::{Blocker, first_blocked_step};
 use swarm_model::members::managers::lacks_leader;
-use swarm_model::{CheckContext, ServiceChange, Step, Target};
+use swarm_model::{Change, CheckContext, ServiceChange, Step, Target};
 use swarm_support::{Scenario, scenarios};
 
 #[test]
@@ -15,17 +15,21 @@ fn a_step_that_needs_a_leader_waits_for_one_that_can_bring_it() {
 
     let node = || Target::Node("node1".into());
     let update = Step::update("web", "restart it", [ServiceChange::Force]);
-    let leave = |node| Step::Leave { node, force: true };
-    let demote = Step::DemoteManager {
-        node: node(),
-        name: "node2".into(),
-        id: None,
-    };
-    let force = Step::ForceNewCluster {
-        node: node(),
-        lost: Vec::new(),
-        flags: String::new(),
-    };
+    let leave = |node| Step::new(node, Change::Leave { force: true });
+    let demote = Step::new(
+        node(),
+        Change::Demote {
+            name: "node2".into(),
+            id: None,
+        },
+    );
+    let force = Step::new(
+        node(),
+        Change::ForceNewCluster {
+            lost: Vec::new(),
+            flags: String::new(),
+        },
+    );
     let on_loopback = leave(Target::Peer("127.0.0.1".into()));
 
     for (steps, expected) in [

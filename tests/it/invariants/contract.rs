@@ -279,7 +279,7 @@ fn no_worker_is_given_a_command_for_managers() {
             .filter_map(|finding| finding.remedy.as_ref())
             .flat_map(|it| &it.steps)
         {
-            let Target::Node(name) = step.target() else {
+            let Target::Node(name) = &step.on else {
                 continue;
             };
             let commands = step.commands();

@@ -87,7 +87,7 @@ fn the_classic_troubles_and_five_faults_fit_one_screen_with_all_their_commands()
         let mut commands = steps
             .iter()
             .filter(|step| {
-                !step.is_alternative()
+                !step.is_alternative
                     || diagnosis.findings[0].finding.check == "network/vxlan-blocked"
             })
             .flat_map(|step| step.commands());

@@ -268,7 +268,7 @@ fn withholding_costs_no_live_remedy_its_commands() {
                 lost.push(format!(
                     "{at}: {:?} became {:?}",
                     whole.commands(),
-                    masked.text()
+                    masked.text
                 ));
             }
         }

@@ -4,8 +4,8 @@ use swarm_diagnosis::judge::{Diagnosis, Link, MapNode, PeerAnswers, Role};
 use swarm_diagnosis::matrix::{Layer, Path, State};
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
 use swarm_model::{
-    Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity,
-    Step, Subject,
+    Change, Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy,
+    Severity, Step, Subject,
 };
 
 /// Malicious names of services.
@@ -77,10 +77,12 @@ impl Check for Hostile {
             let node = || swarm_model::Target::Node((*nasty).into());
             let steps = vec![
                 Step::manual(node(), Effect::LosesData, all(), [(*nasty).into(), all()]),
-                Step::LoadModule {
-                    node: node(),
-                    module: (*nasty).into(),
-                },
+                Step::new(
+                    node(),
+                    Change::LoadModule {
+                        module: (*nasty).into(),
+                    },
+                ),
             ];
             let (title, impact) = ((*nasty).to_owned().into(), (*nasty).to_owned().into());
             found.remedy(Remedy {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
 use swarm_facts::engine::{DaemonJson, Process};
+use swarm_model::Change;
 use swarm_model::Step;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -116,13 +117,17 @@ pub(super) fn steps_for(refusals: &[Refusal], host: &Host, file: &DaemonJson) ->
     edits.sort_by_key(|(edit, _)| edit.turn);
     edits
         .into_iter()
-        .map(|(edit, reason)| Step::EditJson {
-            node: host.name.clone().into(),
-            file: file.path.clone(),
-            pointer: edit.pointer.clone(),
-            to: edit.to.clone(),
-            // For a rejected key, `--fix` first lets dockerd confirm the rejection. A key that is also a flag is valid in itself.
-            rejected: reason != Reason::AlsoFlag,
+        .map(|(edit, reason)| {
+            Step::new(
+                host.name.clone(),
+                Change::EditJson {
+                    file: file.path.clone(),
+                    pointer: edit.pointer.clone(),
+                    to: edit.to.clone(),
+                    // For a rejected key, `--fix` first lets dockerd confirm the rejection. A key that is also a flag is valid in itself.
+                    rejected: reason != Reason::AlsoFlag,
+                },
+            )
         })
         .collect()
 }

@@ -13,7 +13,7 @@ use swarm_model::firewall::rule_owner::{BanProgram, RuleOwner};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, ServiceChange, Step, Target};
+use swarm_model::{Change, Effect, FirewallChange, Remedy, RuleChain, ServiceChange, Step, Target};
 
 /// These ports are often meant to be public even if the firewall has a list of allowed clients.
 const WEB_PORTS: [u16; 2] = [80, 443];
@@ -114,7 +114,7 @@ impl Obstacle<'_> {
                 .map(|port| (self.accept_rule(&chain, port), *port)),
         );
 
-        let repairs = port_by_rule.iter().map(|(rule, port)| Repair::AcceptPort {
+        let repairs = port_by_rule.iter().map(|(rule, port)| Change::AcceptPort {
             protocol: port.protocol.to_string(),
             port: port.forwarded(),
             only_published: sole_port_opened(&chain, port),
@@ -124,7 +124,7 @@ impl Obstacle<'_> {
 
         let text =
             "accept the connections now, and in the file that the rules are loaded from at boot";
-        let step = Step::manual(self.host, Effect::GrantsAccess, text, None).with_repairs(repairs);
+        let step = Step::manual(self.host, Effect::GrantsAccess, text, None).deciding(repairs);
         let port_list = joined(
             opened
                 .iter()
@@ -254,7 +254,7 @@ impl Obstacle<'_> {
             RuleOwner::Firewalld { .. } => remedy!("host/rejoin-docker-zone", self.host),
             RuleOwner::Ufw => self.automatic_remedy(
                 "let ufw route packets from the bridge; the rule persists across restarts".to_owned(),
-                vec![FirewallChange::UfwRoute { interface: GATEWAY }],
+                vec![FirewallChange::UfwRoute { interface: GATEWAY.into() }],
             ),
             RuleOwner::Ban(BanProgram::Fail2ban) => self.manual_remedy(
                 "fail2ban banned the address: lift the ban, and add the address to ignoreip",
@@ -273,11 +273,11 @@ impl Obstacle<'_> {
     }
 
     fn automatic_remedy(&self, text: String, changes: Vec<FirewallChange>) -> Remedy {
-        remedy!("host/allow-forwarding", self.host).then([Step::ChangeFirewall {
-            node: self.host.into(),
+        remedy!("host/allow-forwarding", self.host).then([Step::saying(
+            self.host,
             text,
-            changes,
-        }])
+            Change::Firewall { changes },
+        )])
     }
 
     fn manual_remedy(&self, text: &str, command: impl Into<String>) -> Remedy {
@@ -310,7 +310,7 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
         Target::AnyManager,
         services = Vec::from_iter(services.iter().copied()).join(", ")
     )
-    .with_repairs(services.iter().map(|service| Repair::Update {
+    .deciding(services.iter().map(|service| Change::UpdateService {
         service: (*service).to_owned(),
         changes: vec![ServiceChange::Force],
     }))
@@ -319,10 +319,8 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
     let opened = ports.iter().map(|port| (port.protocol, port.forwarded()));
-    remedy!("host/route-in-ufw", host).with_repairs(opened.map(|(protocol, port)| {
-        Repair::AllowPort {
-            protocol: protocol.to_string(),
-            port,
-        }
+    remedy!("host/route-in-ufw", host).deciding(opened.map(|(protocol, port)| Change::AllowPort {
+        protocol: protocol.to_string(),
+        port,
     }))
 }

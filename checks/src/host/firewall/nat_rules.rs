@@ -205,8 +205,8 @@ impl MissingRules<'_> {
             legacy: self.table.legacy,
         };
         let change = FirewallChange::EngineNat {
-            program: owner.program(self.rules),
-            chain,
+            program: owner.program(self.rules).into(),
+            chain: chain.into(),
             rule: split_arguments(rule),
             first,
         };

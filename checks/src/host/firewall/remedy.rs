@@ -12,7 +12,7 @@ use swarm_facts::{Host, NodeName, only};
 use swarm_model::firewall::rule_owner::{BanProgram, RuleOwner};
 use swarm_model::links::senders::{Sender, iptables_accept};
 use swarm_model::remedy::shell_quote;
-use swarm_model::{Effect, FirewallChange, Step};
+use swarm_model::{Change, Effect, FirewallChange, Step};
 
 /// A rule or policy, and the flows that it blocks.
 #[derive(Clone)]
@@ -30,18 +30,18 @@ pub(in crate::host) struct BlockingRule<'a> {
 /// The changes to the firewall, with the explanation of the step.
 pub(in crate::host) struct FirewallRemedy {
     text: String,
-    changes: Vec<Change>,
+    changes: Vec<Edit>,
 }
 
 /// One change to the firewall.
 #[derive(PartialEq, Eq)]
-enum Change {
+enum Edit {
     Automatic(FirewallChange),
     /// A command that an operator has to review first.
     Manual(String),
 }
 
-impl Change {
+impl Edit {
     fn as_automatic(&self) -> Option<FirewallChange> {
         match self {
             Self::Automatic(change) => Some(change.clone()),
@@ -69,17 +69,13 @@ impl Change {
 impl FirewallRemedy {
     /// One step, which is manual if any of its changes is.
     pub(in crate::host) fn step(self, node: NodeName) -> Step {
-        match self.changes.iter().map(Change::as_automatic).collect() {
-            Some(changes) => Step::ChangeFirewall {
-                node: node.into(),
-                text: self.text,
-                changes,
-            },
+        match self.changes.iter().map(Edit::as_automatic).collect() {
+            Some(changes) => Step::saying(node, self.text, Change::Firewall { changes }),
             None => Step::manual(
                 node,
                 Effect::Configures,
                 self.text,
-                self.changes.iter().map(Change::command),
+                self.changes.iter().map(Edit::command),
             ),
         }
     }
@@ -120,7 +116,7 @@ pub(in crate::host) fn firewall_remedy(
     let mut remedy = match owner {
         RuleOwner::Firewalld { panic: true, .. } => return FirewallRemedy {
             text: "firewalld is in panic mode and drops all packets: switch panic mode off".into(),
-            changes: vec![Change::Manual("firewall-cmd --panic-off".into())],
+            changes: vec![Edit::Manual("firewall-cmd --panic-off".into())],
         },
         RuleOwner::Firewalld { zone, .. } => firewalld_remedy(zone.as_deref(), blocking),
         RuleOwner::Ufw => ufw_remedy(blocking),
@@ -128,7 +124,7 @@ pub(in crate::host) fn firewall_remedy(
             text: "tailscaled drops packets from 100.64.0.0/10 that do not come through its tunnel: let the nodes advertise their \
                    Tailscale addresses, or leave the firewall to the host"
                 .into(),
-            changes: vec![Change::Manual("tailscale set --netfilter-mode=off".into())],
+            changes: vec![Edit::Manual("tailscale set --netfilter-mode=off".into())],
         },
         RuleOwner::Ban(program) => return unban(*program, blocking),
         RuleOwner::Iptables { .. } => iptables_remedy(owner.program(ruleset), blocking),
@@ -148,7 +144,7 @@ pub(in crate::host) fn firewall_remedy(
     {
         remedy.text = format!("unless the node was shut out on purpose, {}", remedy.text);
         for change in &mut remedy.changes {
-            *change = Change::Manual(change.command());
+            *change = Edit::Manual(change.command());
         }
     }
 
@@ -184,7 +180,7 @@ fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     };
     let changes = peers
         .iter()
-        .map(|addr| Change::Manual(format!("{command} {addr}")))
+        .map(|addr| Edit::Manual(format!("{command} {addr}")))
         .collect();
     FirewallRemedy {
         text: text.into(),
@@ -209,7 +205,7 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
         for permanent in [true, false] {
             for &(port, sender) in &blocker.inbound {
                 let rule = sender.rich_rule(port.flow(), is_denied);
-                changes.push(Change::accepting(
+                changes.push(Edit::accepting(
                     sender,
                     FirewallChange::FirewalldAccept {
                         zone: zone(),
@@ -225,10 +221,8 @@ fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> Firewa
     if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
-        changes.push(Change::Manual(
-            "firewall-cmd --list-all-policies".to_owned(),
-        ));
-        changes.push(Change::Manual(
+        changes.push(Edit::Manual("firewall-cmd --list-all-policies".to_owned()));
+        changes.push(Edit::Manual(
             "firewall-cmd --direct --get-all-rules".to_owned(),
         ));
     }
@@ -251,14 +245,14 @@ fn ufw_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     // `ufw_changes` covers all requests, so without a change only replies are blocked.
     if changes.is_empty() {
         text = "find the rule before or after those of ufw that blocks replies".to_owned();
-        changes.push(Change::Manual(
+        changes.push(Edit::Manual(
             "grep -n . /etc/ufw/before.rules /etc/ufw/after.rules".to_owned(),
         ));
     }
     FirewallRemedy { text, changes }
 }
 
-fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
+fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Edit> {
     let location = &blocker.location;
     // ufw appends a new rule after the denying one, and ignores it if both match the same packets. So the new rule must go
     // first, and an identical denying rule must be deleted. The user's rules are in chains such as `ufw-user-input`.
@@ -285,9 +279,9 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
         let denies_same_packets = denied_value(Field::Source) == Some(sender.to_string().as_str())
             && denied_value(Field::DestinationPort).is_some();
         if denies_same_packets {
-            changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
+            changes.push(Edit::Manual(format!("ufw delete {verb} {packets}")));
         }
-        changes.push(Change::accepting(
+        changes.push(Edit::accepting(
             sender,
             FirewallChange::UfwAllowFrom {
                 packets: split_arguments(&packets),
@@ -297,7 +291,7 @@ fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
     }
 
     for &(port, nodes) in &blocker.outbound {
-        changes.push(Change::accepting(
+        changes.push(Edit::accepting(
             nodes,
             FirewallChange::UfwAllowFrom {
                 packets: split_arguments(&nodes.ufw_outgoing_match(port.flow())),
@@ -321,8 +315,7 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
             && shuts_nodes_out(blocker)
         {
             changes.push(
-                iptables_delete(program, location, rule)
-                    .map_or_else(Change::Manual, Change::Automatic),
+                iptables_delete(program, location, rule).map_or_else(Edit::Manual, Edit::Automatic),
             );
             continue;
         }
@@ -331,19 +324,19 @@ fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> Fire
         let chain = location.path.first().copied().unwrap_or("INPUT");
         let insert = |rule: &str| iptables_insert(program, location, chain, rule);
         for &(port, sender) in &blocker.inbound {
-            changes.push(Change::accepting(
+            changes.push(Edit::accepting(
                 sender,
                 insert(&format!("-s {sender} {}", iptables_accept(port.flow()))),
             ));
         }
         for &(port, nodes) in &blocker.outbound {
-            changes.push(Change::accepting(
+            changes.push(Edit::accepting(
                 nodes,
                 insert(&format!("-d {nodes} {}", iptables_accept(port.flow()))),
             ));
         }
         if blocks_replies(blocker) {
-            changes.push(Change::Automatic(insert(
+            changes.push(Edit::Automatic(insert(
                 "-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
             )));
         }
@@ -368,7 +361,7 @@ pub(in crate::host) fn iptables_delete(
     let chain = location.chain.name.clone();
     match rule.as_iptables(location.table) {
         Some(written) if !written.contains('"') => Ok(FirewallChange::IptablesDelete {
-            program,
+            program: program.into(),
             table,
             chain,
             rule: split_arguments(&written),
@@ -399,7 +392,7 @@ fn iptables_insert(
     let table = location.table.name.clone();
     let chain = chain.to_owned();
     FirewallChange::IptablesInsert {
-        program,
+        program: program.into(),
         table,
         chain,
         rule: split_arguments(rule),
@@ -433,7 +426,7 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             && shuts_nodes_out(blocker)
         {
             let chain = nft_chain(&blocker.location);
-            changes.push(Change::Automatic(FirewallChange::NftDelete {
+            changes.push(Edit::Automatic(FirewallChange::NftDelete {
                 chain,
                 handle: rule.handle,
             }));
@@ -444,14 +437,14 @@ fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
         for (field, ends) in [("saddr", &blocker.inbound), ("daddr", &blocker.outbound)] {
             for (port, nodes) in ends {
                 let family = if nodes.is_ipv6() { "ip6" } else { "ip" };
-                changes.push(Change::accepting(
+                changes.push(Edit::accepting(
                     *nodes,
                     insert(&format!("{family} {field} {nodes} {}", nft_accept(port))),
                 ));
             }
         }
         if blocks_replies(blocker) {
-            changes.push(Change::Automatic(insert(
+            changes.push(Edit::Automatic(insert(
                 "ct state established,related accept",
             )));
         }

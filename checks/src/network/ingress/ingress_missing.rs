@@ -1,6 +1,6 @@
 use std::net::{IpAddr, Ipv4Addr};
 use swarm_catalogue::{ErrorClass, first_sign, has_error};
-use swarm_facts::host::Address;
+use swarm_facts::host::{Address, Listener, Owner};
 use swarm_facts::join_progress::JoinProgress;
 use swarm_facts::log::Line;
 use swarm_facts::network::Network;
@@ -9,11 +9,12 @@ use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, TaskState};
 use swarm_model::members::join_evidence::{describe_join_progress, message_with_error};
 use swarm_model::phrase::joined;
+use swarm_model::remedies::default_bridge::move_docker0;
 use swarm_model::remedies::gateway_bridge;
 use swarm_model::vitals::InferredFailure;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, EvidenceKind, Findings, Remedy, Severity,
-    Step, Subject, shell_quote,
+    Change, CheckContext, CheckResult, Confidence, Evidence, EvidenceKind, Findings, Remedy,
+    Severity, Step, Subject, shell_quote,
 };
 
 check! {
@@ -107,12 +108,9 @@ fn report_missing_in_swarm(
         return Err(gap.clone());
     }
 
-    let is_name_taken = host
-        .networks
-        .listed()?
-        .iter()
-        .any(|network| network.name == "ingress");
-    let summary = if is_name_taken {
+    let mut networks = host.networks.listed()?.iter();
+    let namesake = networks.find(|network| network.name == "ingress");
+    let summary = if namesake.is_some() {
         "the swarm has no ingress network, because the network named ingress was created without --ingress"
     } else {
         "the swarm has no ingress network, so it refuses to publish any port in the routing mesh"
@@ -144,13 +142,50 @@ fn report_missing_in_swarm(
         }
     }
 
-    let removal = is_name_taken.then(|| step!("network/remove-plain-ingress", host));
-    finding.remedy(remedy!("network/create-ingress", host).then(removal).then([
-        Step::CreateIngress {
-            node: host.name.clone().into(),
-        },
-    ]));
+    let steps = match namesake {
+        Some(network) => replace_namesake(network, host, ctx),
+        None => vec![Step::new(host, Change::create_ingress())],
+    };
+    finding.remedy(remedy!("network/create-ingress", host).then(steps));
     Ok(())
+}
+
+/// The new network keeps the settings for which somebody has made the present one. If a service uses that, it stays, because
+/// the ingress network may have any name.
+fn replace_namesake(network: &Network, host: &Host, ctx: &CheckContext<'_>) -> Vec<Step> {
+    let mtu = network
+        .mtu
+        .map(|mtu| ("com.docker.network.driver.mtu", mtu.to_string()));
+    let encrypted = network.encrypted.then_some(("encrypted", String::new()));
+    let options = mtu.into_iter().chain(encrypted);
+    let create = |name: &str, subnet: Option<&String>| Change::CreateIngress {
+        name: name.to_owned(),
+        subnet: subnet.cloned(),
+        options: options
+            .map(|(key, value)| (key.to_owned(), value))
+            .collect(),
+    };
+
+    let is_it = |id: &String| id == network.id.as_str() || *id == network.name;
+    let mut services = ctx.known_services().iter();
+    if let Some(user) = services.find(|service| service.networks.iter().any(is_it)) {
+        let text = format!(
+            "{} uses the network ingress, so create the ingress network under another name",
+            user.name
+        );
+        return vec![Step::saying(host, text, create("routing-mesh", None))];
+    }
+
+    let name = network.name.clone();
+    let text = "remove the network that has taken the name";
+    let subnet = network
+        .subnets
+        .first()
+        .filter(|_| network.driver == "overlay");
+    vec![
+        Step::saying(host, text, Change::RemoveNetwork { name }),
+        Step::new(host, create(&network.name, subnet)),
+    ]
 }
 
 /// A manager lists the network even if it failed to join it; then it has no endpoint on it.
@@ -363,6 +398,9 @@ fn was_ingress_recreated_since(line: &Line, ctx: &CheckContext<'_>) -> bool {
 /// The remedy for the error that the engine logged.
 fn remedy_for_error(host: &Host, error: &str) -> Remedy {
     let overlapping = overlapping_networks(error, host);
+    if let [("bridge", _)] = overlapping[..] {
+        return remedy!("network/move-predefined-bridge", host).then(move_docker0(host));
+    }
     if !overlapping.is_empty() {
         let networks = joined(
             overlapping
@@ -389,11 +427,13 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
         ErrorClass::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
-        // Without a known cause, gossip is the suspect. If nothing holds its port, a restart is enough to try again.
-        let is_gossip_port_free = host
-            .listeners
-            .peek()
-            .is_some_and(|sockets| sockets.iter().all(|socket| socket.port != GOSSIP_PORT));
+        // Without a known cause, gossip is the suspect. If no other program holds its port, a restart is enough to try again.
+        let is_harmless = |socket: &Listener| {
+            socket.port != GOSSIP_PORT
+                || matches!(&socket.owner, Owner::Process { name, .. } if name == "dockerd")
+        };
+        let sockets = host.listeners.peek();
+        let is_gossip_port_free = sockets.is_some_and(|sockets| sockets.iter().all(is_harmless));
         return if is_gossip_port_free {
             remedy!("shared/restart-engine", host)
         } else {

@@ -1,7 +1,7 @@
 use swarm_facts::overlay::EchoPath;
 use swarm_facts::swarm::DATA_PATH_PORT;
 use swarm_facts::{Gap, Host, NodeName};
-use swarm_model::links::open_port::{Direction, open_on_the_way, open_port};
+use swarm_model::links::open_port::{Direction, open_in_network, open_on_the_way, open_port};
 use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, data_path_addr, echoes_by_node,
     is_on_underlay, is_up, probed_overlays, underlay_interface,
@@ -381,13 +381,9 @@ fn open_port_in_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
         .take(MAX_LISTED)
         .map(|node| forget_flows(node.clone(), [echo.plane.port], reason));
     let other_port = step!("network/take-other-data-path-port", Target::AnyManager);
-    remedy!(
-        "network/open-port-in-network",
-        Target::EachNode,
-        port = echo.port()
-    )
-    .then(flows)
-    .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
+    open_in_network(echo.port())
+        .then(flows)
+        .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
 }
 
 /// Whether the node is a VMware guest: `vmxnet3` is the driver of VMware's virtual network card.

@@ -5,13 +5,13 @@ use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::networks::free_subnet::free_subnet;
+use swarm_model::remedies::default_bridge::move_docker0;
 use swarm_model::remedies::gateway_bridge::{create_step, subnet_to_print};
 use swarm_model::remedies::larger_subnet::with_subnet;
 use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target,
-    freshness,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Target, freshness,
 };
 
 check! {
@@ -222,10 +222,15 @@ fn report_overlap<'f>(
         networks,
         format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
     );
-    if let Some(remedy) = move_overlays(networks, ctx) {
-        let (overlays, bridges): (Vec<_>, Vec<_>) = overlays_on_bridge_subnets(networks)
+    // docker0 would overlap the next overlays too, and one setting moves it.
+    let is_only_docker0 = suspect_bridges
+        .iter()
+        .all(|network| network.name == "bridge");
+    if !is_only_docker0 && let Some(remedy) = move_overlays(networks, ctx) {
+        let (overlays, mut bridges): (Vec<_>, Vec<_>) = overlays_on_bridge_subnets(networks)
             .map(|(network, bridge)| (name_with_subnets(network), name_with_subnets(bridge)))
             .unzip();
+        bridges.dedup();
         let summary = headline!(
             "{} cannot start tasks: the overlay {} overlaps its bridge network {}",
             host.name,
@@ -246,7 +251,6 @@ fn report_overlap<'f>(
 }
 
 fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
-    let node = || host.name.clone();
     let (predefined, user_defined): (Vec<&Network>, Vec<_>) = bridges
         .iter()
         .copied()
@@ -262,14 +266,8 @@ fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
             ),
         );
     }
-    // The engine refuses to remove its network `bridge`, so that subnet is changed in daemon.json.
     if !predefined.is_empty() {
-        steps.push(step!(
-            "network/move-docker0",
-            node(),
-            daemon_json_path = host.daemon_json_path()
-        ));
-        steps.push(Step::restart_engine(node()));
+        steps.extend(move_docker0(host));
     }
 
     let remedy = if predefined.is_empty() {

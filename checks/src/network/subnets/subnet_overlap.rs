@@ -7,7 +7,7 @@ use swarm_model::links::reachability::probes_by_peer;
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step,
+    Change, CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step,
 };
 
 check! {
@@ -373,12 +373,14 @@ fn re_create_ingress(
             network = network.name,
             impact
         )
-        .then([Step::RecreateIngress {
-            node: host.name.clone().into(),
-            network: network.name.clone(),
-            subnet: unused_subnet(host, networks),
-            published,
-        }]),
+        .then([Step::new(
+            host.name.clone(),
+            Change::RecreateIngress {
+                network: network.name.clone(),
+                subnet: unused_subnet(host, networks),
+                published,
+            },
+        )]),
     )
 }
 

@@ -8,7 +8,7 @@ use swarm_facts::service::Service;
 use swarm_model::paths::RunningWorkload;
 use swarm_model::phrase::format_minute;
 use swarm_model::remedies::roll_back::{
-    describe_rollback, has_way_back, roll_back, roll_back_or, rollback_in,
+    describe_rollback, has_way_back, roll_back, roll_back_or, rolls_back,
 };
 use swarm_model::tasks::last_update::{SuspectUpdate, describe_edits, main_edits};
 use swarm_model::vitals::Vitals;
@@ -128,7 +128,7 @@ impl Cause {
         if is_update_the_cause {
             return Self::reason(self.clauses, roll_back(service));
         }
-        if rollback_in(&mut self.remedy, service).is_some() {
+        if rolls_back(&self.remedy, service) {
             return self;
         }
         self.remedy.steps.push(step!(

@@ -344,10 +344,10 @@ impl<'a> Failure<'a> {
 
     /// Whether the remedy is a command that repairs an error whose meaning is known.
     pub(super) fn is_repaired_by(&self, remedy: &Remedy) -> bool {
-        let mut main_steps = remedy.steps.iter().filter(|step| !step.is_alternative());
+        let mut main_steps = remedy.steps.iter().filter(|step| !step.is_alternative);
         self.depth > ExplanationDepth::Symptom
             && main_steps.any(|step| {
-                !matches!(step.effect(), Effect::Reads | Effect::Varies)
+                !matches!(step.effect, Effect::Reads | Effect::Varies)
                     && !step.commands().is_empty()
             })
     }

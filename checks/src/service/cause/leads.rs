@@ -109,7 +109,11 @@ fn explain_line(
     // An ambiguous line has several possible causes, so it gets no explanation.
     let known = known_cause(std::slice::from_ref(line), workload, ctx)
         .filter(|known| !known.error.row.ambiguous)?;
-    let advice = remedy_for(&known, workload, ctx).steps.first()?.text();
+    let advice = remedy_for(&known, workload, ctx)
+        .steps
+        .first()?
+        .text
+        .clone();
     Some(format!(
         ". This means that {}. To fix it, {advice}",
         known.error.cause()

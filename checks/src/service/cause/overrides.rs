@@ -53,7 +53,7 @@ impl Override {
 
         let text = format!("correct {key} in the stack file, or remove it");
         let reset = self.reset.as_ref().map(|options| {
-            Command::parse(format!(
+            Command::Shell(format!(
                 "docker service update {options} {}",
                 shell_quote(name)
             ))

@@ -3,7 +3,7 @@
 use super::{Absence, assess_absence, describe_declaration, report};
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{FileLine, Proxy};
-use swarm_model::Command;
+use swarm_model::Change;
 use swarm_model::ServiceChange;
 use swarm_model::paths::{RunningWorkload, edit_address_steps, place_of};
 use swarm_model::service_change::update_command;
@@ -121,7 +121,7 @@ fn command_to_add_tls(
     route: &Route,
     proxy: &RunningWorkload<'_>,
     ctx: &CheckContext<'_>,
-) -> (Target, Option<Command>) {
+) -> (Target, Option<Change>) {
     let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
     if let Some(owner) = &route.owner
         && let Some(service) = ctx.resolve_service(owner)

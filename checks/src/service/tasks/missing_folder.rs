@@ -8,8 +8,7 @@ use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::placement::{accepts_tasks, satisfies_constraints};
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{
-    CheckContext, Confidence, Evidence, Findings, Repair, ServiceChange, Severity, Step, Target,
-    shell_quote,
+    Change, CheckContext, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Target,
 };
 
 /// A node that swarm now avoids is reported only after this many rejections within [`MAX_REJECTION_AGE`].
@@ -167,15 +166,11 @@ impl<'a> MissingFolders<'a> {
     }
 
     fn create(&self, node: &NodeName) -> Step {
-        step!("service/create-folder", node)
-            .with_commands(
-                self.paths
-                    .iter()
-                    .map(|path| format!("mkdir -p {}", shell_quote(path))),
-            )
-            .with_offered_repairs(self.paths.iter().map(|path| Repair::CreateFolder {
+        step!("service/create-folder", node).deciding(self.paths.iter().map(|path| {
+            Change::CreateFolder {
                 path: (*path).to_owned(),
-            }))
+            }
+        }))
     }
 
     /// Prefers to pin the service to the node that has the folder, and otherwise copies the folder to the other nodes.

@@ -9,7 +9,7 @@ use swarm_model::UpdateOption;
 use swarm_model::service_change::update_command;
 use swarm_model::service_value::split_unprinted;
 use swarm_model::tasks::mounted_files::make_executable;
-use swarm_model::{Step, Target, port_option};
+use swarm_model::{Change, Step, Target, port_option};
 
 pub(in crate::service) fn start_step(error: &ErrorMatch, service: &Service, node: Target) -> Step {
     let error = fill_placeholders(error.clone(), service);
@@ -24,8 +24,8 @@ pub(in crate::service) fn start_step(error: &ErrorMatch, service: &Service, node
 }
 
 /// A template that names a network, a bind mount or a published port gives one command for each.
-fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> Vec<Command> {
-    let fill = |name: &str, value: String| error.clone().with(name, value).command(template);
+fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> Vec<Change> {
+    let fill = |name: &str, value: String| error.clone().with(name, value).command(template).into();
     if has_placeholder(template, "each_network") {
         return service
             .networks
@@ -70,7 +70,7 @@ fn expand_command(template: &Command, error: &ErrorMatch, service: &Service) -> 
             .map(Into::into)
             .collect();
     }
-    vec![error.command(template)]
+    vec![error.command(template).into()]
 }
 
 fn bind_mount_option(mount: &Mount) -> String {

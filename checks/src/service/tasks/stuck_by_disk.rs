@@ -69,7 +69,7 @@ pub(in crate::service) fn add_stuck_task(
         let before_alternatives = remedy
             .steps
             .iter()
-            .take_while(|step| !step.is_alternative())
+            .take_while(|step| !step.is_alternative)
             .count();
         let replace = step!("service/replace-stuck-task", Target::AnyManager, name);
         remedy.steps.insert(before_alternatives, replace);

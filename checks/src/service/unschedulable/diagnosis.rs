@@ -15,7 +15,7 @@ use swarm_model::port_option::{free_port, published_port_numbers};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::remove_service::save_and_remove;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{Remedy, Repair, Risk, ServiceChange, Step, Target};
+use swarm_model::{Change, Remedy, Risk, ServiceChange, Step, Target};
 
 /// The scheduler's filters that a pending task can name in its error.
 const FILTERS: [ErrorClass; 6] = [
@@ -103,7 +103,7 @@ impl Scheduling<'_> {
         match first_sign(&FILTERS, &task.error).map(|(kind, _)| kind) {
             Some(ErrorClass::NoResources) => self.explain_reservations(&available),
             Some(ErrorClass::MaxPerNode) => self.explain_max_replicas(&matching, available.len()),
-            Some(ErrorClass::HostPortInUse) => self.explain_host_port(available.len()),
+            Some(ErrorClass::HostPortInUse) => self.explain_host_port(&available),
             Some(ErrorClass::OtherPlatform) => self.explain_platform(&available),
             Some(ErrorClass::NoPlugin) => self.explain_missing_plugin(),
             Some(ErrorClass::NoClusterVolume) => self.explain_cluster_volume(),
@@ -141,10 +141,15 @@ impl Scheduling<'_> {
         let inactive = matching
             .iter()
             .filter(|node| node.availability != Availability::Active);
-        let activate = |node: &&Node| Step::ActivateNode {
-            node: self.manager.clone(),
-            name: node.name.clone(),
-            id: node.id.to_string(),
+        let activate = |node: &&Node| {
+            Step::new(
+                self.manager.clone(),
+                Change::SetAvailability {
+                    id: node.id.to_string(),
+                    name: node.name.to_string(),
+                    to: "active".into(),
+                },
+            )
         };
         let mut steps: Vec<Step> = inactive.map(activate).collect();
         // No matching node is drained or paused, so they are all down.
@@ -191,12 +196,11 @@ impl Scheduling<'_> {
             "it needs {wanted} tasks, but {available} nodes may run only {max_per_node} each{unavailable_note}"
         );
         let needed_per_node = wanted.div_ceil(available.max(1) as u64);
-        let repair = Repair::Update {
+        let repair = Change::UpdateService {
             service: name.clone(),
             changes: vec![ServiceChange::Replicas(capacity)],
         };
-        let scale_down =
-            step!("scheduling/run-fewer-tasks", Target::AnyManager).with_repairs([repair]);
+        let scale_down = step!("scheduling/run-fewer-tasks", Target::AnyManager).deciding([repair]);
         Diagnosis::new(
             reason,
             unavailable,
@@ -204,17 +208,23 @@ impl Scheduling<'_> {
         )
     }
 
-    fn explain_host_port(&self, available: usize) -> Diagnosis {
+    fn explain_host_port(&self, nodes: &[&Node]) -> Diagnosis {
+        let available = nodes.len();
         let name = &self.service.name;
         let wanted: Vec<u16> = host_ports(self.service)
             .map(|port| port.published)
             .collect();
         let ports = join_names(&wanted);
 
-        let holder = self
-            .all_services
-            .iter()
-            .find(|other| other.id != self.service.id && share_host_port(self.service, other));
+        let may_run_there = |other: &Service| {
+            let mut nodes = nodes.iter();
+            nodes.any(|node| satisfies_constraints(&other.placement.constraints, node))
+        };
+        let holder = self.all_services.iter().find(|other| {
+            other.id != self.service.id
+                && share_host_port(self.service, other)
+                && may_run_there(other)
+        });
         if let Some(holder) = holder {
             let reason = format!(
                 "service {} holds host port {ports} on the nodes",

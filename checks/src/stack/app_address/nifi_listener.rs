@@ -2,7 +2,7 @@
 
 use crate::stack::{quote_stack_line, subject_of};
 use std::net::IpAddr;
-use swarm_facts::app::{Endpoint, WEB_SERVER};
+use swarm_facts::app::{Endpoint, WEB_SERVER, nifi_web_host_variable};
 use swarm_facts::host_name;
 use swarm_facts::stack::StackService;
 use swarm_model::apps::stack_app::{Member, stack_file_names};
@@ -13,6 +13,39 @@ use swarm_model::{Findings, Severity};
 enum Entrance {
     PublishedPort(u16),
     Proxy,
+}
+
+/// The start script of the official image replaces nifi.properties, and ends if that file is a mount point.
+pub(super) fn check_mounted_properties(member: &Member<'_>, out: &mut Findings<'_>) {
+    let service = member.service;
+    let mounts = service
+        .mounts
+        .iter()
+        .map(|mount| (mount.line, &mount.value.target));
+    let configs = service
+        .config_paths
+        .iter()
+        .map(|path| (path.line, &path.value));
+    let mounted = mounts
+        .chain(configs)
+        .find(|(_, path)| *path == member.program.files[0]);
+    let Some((line, _)) = mounted.filter(|_| !may_list_interfaces(service)) else {
+        return;
+    };
+    let name = member.name();
+    let summary = format!(
+        "NiFi in {name} cannot start, because the script of its image cannot replace a nifi.properties that is mounted by itself"
+    );
+    out.report(
+        subject_of(service),
+        summary,
+        quote_stack_line(member.stack, line),
+    )
+    .remedy(edit!(
+        "stack/start-nifi-without-script",
+        &stack_file_names(member.stack),
+        name
+    ));
 }
 
 pub(super) fn check(member: &Member<'_>, out: &mut Findings<'_>) {
@@ -75,13 +108,7 @@ pub(super) fn check(member: &Member<'_>, out: &mut Findings<'_>) {
         || stack_file_names(member.stack),
         |setting| member.file_of(setting),
     );
-    let is_http =
-        member.settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some() || web.port == Some(8080);
-    let variable = if is_http {
-        "NIFI_WEB_HTTP_HOST"
-    } else {
-        "NIFI_WEB_HTTPS_HOST"
-    };
+    let variable = nifi_web_host_variable(member.config.tls);
     let setting = setting.map_or(variable, |setting| &setting.name);
     let remedy = if member.config.clustered {
         edit!("stack/keep-nifi-behind-proxy", &file, name, setting)

@@ -1,5 +1,6 @@
 //! Reads the kernel's state over netlink and from `/proc`, without sending a packet.
 
+pub(crate) mod boot_sysctls;
 pub(crate) mod counters;
 pub(crate) mod ethtool;
 pub(crate) mod firewall;

@@ -254,16 +254,16 @@ fn answer_with_summary(finding: &Finding, summary: String, entry: &Entry) -> Exp
         return answer;
     };
     for step in &remedy.steps {
-        if remedy.risk() == Risk::Destructive || step.effect().needs_two_facts() {
+        if remedy.risk() == Risk::Destructive || step.effect.needs_two_facts() {
             // Later steps may depend on the one that is left out.
             answer.is_withheld = true;
             break;
         }
-        answer.effect = answer.effect.max(step.effect());
-        let text = format!("On {}: {}", step.target(), step.text());
+        answer.effect = answer.effect.max(step.effect);
+        let text = format!("On {}: {}", step.on, step.text);
         answer
             .advice
-            .push(Advice::new(text, step.effect(), step.commands()));
+            .push(Advice::new(text, step.effect, step.commands()));
     }
     answer
 }

@@ -5,7 +5,7 @@ use crate::policy::Policy;
 use swarm_facts::artifact::Artifact;
 use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use swarm_facts::{FactGroup, GapReason, Timestamp, Vantage};
-use swarm_model::{Check, CheckContext, Findings, Meta, Step, Target};
+use swarm_model::{Check, CheckContext, Findings, Meta, Target};
 
 /// Adds the diagnosis of one more file.
 pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
@@ -113,11 +113,7 @@ fn address_edits_to_this_host(diagnosis: &mut Diagnosis, path: &str) {
     let causes = diagnosis.findings.iter_mut();
     let remedies = causes.filter_map(|cause| cause.finding.remedy.as_mut());
     for step in remedies.flat_map(|remedy| &mut remedy.steps) {
-        let node = match step {
-            Step::EditJson { node, .. } | Step::RepairJson { node, .. } => node,
-            Step::Manual(instruction) | Step::Alternative(instruction) => &mut instruction.node,
-            _ => continue,
-        };
+        let node = &mut step.on;
         if *node == Target::Node(path.into()) {
             *node = Target::Described("this host");
         }

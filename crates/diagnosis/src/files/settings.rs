@@ -8,8 +8,9 @@ use swarm_checks::files::{
 };
 use swarm_facts::artifact::DaemonJson;
 use swarm_facts::encoding::{decode, unix_lines};
+use swarm_facts::engine::EngineAction;
 use swarm_facts::{FactGroup, Source, Sourced, Text, Timestamp};
-use swarm_model::{Check, Step};
+use swarm_model::Check;
 
 pub fn examine_daemon_json(path: &str, content: &[u8], policy: &Policy) -> Diagnosis {
     let bundle = bundle_with::<DaemonJson>(path, content.to_vec(), Timestamp::now());
@@ -36,7 +37,7 @@ pub fn examine_daemon_json(path: &str, content: &[u8], policy: &Policy) -> Diagn
     {
         remedy
             .steps
-            .retain(|step| !matches!(step, Step::StartEngine { .. }));
+            .retain(|step| !(step.is_automatic() && step.change.is_engine(EngineAction::Start)));
         remedy.losses.clear();
         remedy.impact = "Nothing changes until dockerd reads the file.".into();
         // Recompute the stored risk from the steps that are left.

@@ -18,6 +18,8 @@ pub(super) struct Gathered {
     pub(super) host_indexes: Vec<Option<usize>>,
     /// The index in `hosts` of the host with the best view of the swarm.
     pub(super) lead: usize,
+    /// That host, if it lists the nodes, as only a manager with a leader does.
+    pub(super) working_manager: Option<NodeName>,
     /// Anything unusual about this set of hosts.
     pub(super) notes: Vec<String>,
     /// The name of the host at each address.
@@ -60,6 +62,10 @@ impl Gathered {
                 .collect(),
             host_indexes,
             lead,
+            working_manager: profiles
+                .get(lead)
+                .filter(|it| it.lists_nodes)
+                .map(|it| it.host.clone()),
             notes,
             names: names(&profiles),
             roster: build_roster(profiles, swarm),

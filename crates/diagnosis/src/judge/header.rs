@@ -8,6 +8,7 @@ use swarm_facts::bundle::Manifest;
 use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
+use swarm_model::members::managers::lacks_leader;
 
 /// The node that was examined, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +53,9 @@ pub struct Header {
     /// Whether only a worker without a running task was examined. Nothing there shows that the managers list it as Ready.
     #[doc(hidden)]
     pub is_idle_worker: bool,
+    /// Whether a manager says that the swarm has no leader.
+    #[doc(hidden)]
+    pub lacks_leader: bool,
 }
 
 /// What one other node answered.
@@ -111,6 +115,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         peers: Vec::new(),
         vantage,
         unprivileged: manifest.unprivileged,
+        lacks_leader: lacks_leader(&swarm_model::CheckContext::new(snapshot)),
         is_idle_worker: snapshot.nodes.peek().is_none()
             && snapshot.hosts.iter().all(is_idle_worker),
         other_task_nodes: other_task_nodes.len(),

@@ -562,6 +562,7 @@ fn build_context<'a>(
         roster: Some(&gathered.roster),
         examined: &gathered.hosts,
         with_firewall: &gathered.with_firewall,
+        working_manager: gathered.working_manager.as_ref(),
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         interest: policy.interest.clone(),

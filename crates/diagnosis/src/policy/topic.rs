@@ -42,6 +42,8 @@ pub struct Topic {
     channels: Vec<Channel>,
     /// Whether a connection that fails because of a hosts file belongs to the topic.
     hosts_file: bool,
+    /// The ids of rows in the catalogue. A finding about such an error belongs to the topic.
+    errors: Vec<String>,
     /// Every finding about the network with this name belongs to the topic.
     network: Option<String>,
     /// Every finding about this application belongs to the topic.
@@ -98,6 +100,7 @@ impl Topic {
         let mut broken = vitals.iter().filter(|vital| vital.health == Health::Broken);
         self.covers_check(&finding.check, finding.links)
             || self.has_stopped_join(finding)
+            || self.errors.iter().any(|id| finding.known_error == Some(id))
             || self.is_about_network(finding)
             || self.is_about_program(finding, ctx)
             || broken.any(|vital| self.has_vital(vital) && vital.is_explained_by(finding))

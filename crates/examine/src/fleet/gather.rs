@@ -224,6 +224,7 @@ fn plan_targets(
             ))
         }
     };
+    plan.moved = inquiry.moved_hosts.to_vec();
     // If only the API of the first host can be read, that host is examined like any other node.
     let local = if first.shows_host() {
         plan.add_local_host(membership)

@@ -116,11 +116,7 @@ impl Login {
         }
         words.push("{addr}".to_owned());
 
-        let target = Target {
-            name: host.into(),
-            id: None,
-            addr: host.to_owned(),
-        };
+        let target = Target::new(host.into(), None, host.to_owned());
         Some(Self {
             template: SshArguments(words),
             target,

@@ -8,6 +8,7 @@ mod connection;
 mod first;
 mod free_cpu;
 mod gather;
+mod host_key;
 mod label;
 mod lines;
 mod login;

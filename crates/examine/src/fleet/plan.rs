@@ -1,10 +1,12 @@
 //! Which nodes are examined, and where they are reached.
 
 use glob::Pattern;
+use std::net::IpAddr;
 use std::path::Path;
 use swarm_facts::link::Peer;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, NodeId, NodeName, Snapshot};
+use swarm_model::members::moved_host::MovedHost;
 use swarm_terminal::error::ExpectedError;
 
 /// The most nodes that are examined.
@@ -20,9 +22,37 @@ pub(super) struct Target {
     pub(super) id: Option<NodeId>,
     /// The address or hostname that ssh connects to.
     pub(super) addr: String,
+    /// The address that the user's configuration and known hosts have for it, if it has moved since.
+    pub(super) old_addr: Option<IpAddr>,
 }
 
 impl Target {
+    pub(super) fn new(name: NodeName, id: Option<NodeId>, addr: String) -> Self {
+        Self {
+            name,
+            id,
+            addr,
+            old_addr: None,
+        }
+    }
+
+    /// Leads to the new address if this is the host that has moved. Another node may have its old address by now.
+    fn follow(&mut self, host: &MovedHost) {
+        let Some(new) = host.new else { return };
+        let is_unnamed = |name: &NodeName| name.as_str().parse::<IpAddr>().is_ok();
+        let has_its_name =
+            self.name == host.name || is_unnamed(&self.name) || is_unnamed(&host.name);
+        if has_its_name
+            && self
+                .addr
+                .parse()
+                .is_ok_and(|addr| [host.old, new].contains(&addr))
+        {
+            self.addr = new.to_string();
+            self.old_addr = Some(host.old);
+        }
+    }
+
     fn from_node(node: &Node) -> Self {
         let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
         // The node list may show 0.0.0.0 or a loopback address, which does not lead to the node. Then its hostname is used.
@@ -31,11 +61,11 @@ impl Target {
             .flatten()
             .find(|addr| !addr.is_unspecified() && !addr.is_loopback());
 
-        Self {
-            name: node.name.clone(),
-            id: Some(node.id.clone()),
-            addr: usable_addr.map_or_else(|| node.name.to_string(), |addr| addr.to_string()),
-        }
+        Self::new(
+            node.name.clone(),
+            Some(node.id.clone()),
+            usable_addr.map_or_else(|| node.name.to_string(), |addr| addr.to_string()),
+        )
     }
 
     /// Parses a line of the `--hosts` file.
@@ -54,11 +84,7 @@ impl Target {
 
         // `admin@node2` is a node named node2.
         let name = host.rsplit_once('@').map_or(host, |(_, name)| name);
-        Ok(Self {
-            name: name.into(),
-            id: None,
-            addr: host.to_owned(),
-        })
+        Ok(Self::new(name.into(), None, host.to_owned()))
     }
 
     /// Whether this entry of the `--hosts` file means `host`: by one of its IP addresses, or else by its hostname.
@@ -94,6 +120,7 @@ pub(super) struct Plan {
     only: Vec<Pattern>,
     /// The user named the hosts, so the node list adds none.
     is_fixed: bool,
+    pub(super) moved: Vec<MovedHost>,
 }
 
 impl Plan {
@@ -103,6 +130,7 @@ impl Plan {
             targets: Vec::new(),
             only: only.to_vec(),
             is_fixed: false,
+            moved: Vec::new(),
         }
     }
 
@@ -158,21 +186,17 @@ impl Plan {
         }
 
         for peer in peers {
-            self.add(Target {
-                name: peer.label().as_str().into(),
-                id: peer.node_id.clone(),
-                addr: peer.addr.to_string(),
-            });
+            self.add(Target::new(
+                peer.label().as_str().into(),
+                peer.node_id.clone(),
+                peer.addr.to_string(),
+            ));
         }
     }
 
-    pub(super) fn add_addresses(&mut self, addresses: &[std::net::IpAddr]) {
+    pub(super) fn add_addresses(&mut self, addresses: &[IpAddr]) {
         for addr in addresses.iter().map(ToString::to_string) {
-            self.add(Target {
-                name: addr.as_str().into(),
-                id: None,
-                addr,
-            });
+            self.add(Target::new(addr.as_str().into(), None, addr));
         }
     }
 
@@ -199,11 +223,7 @@ impl Plan {
         }
         let addr = host.info.peek().and_then(|info| info.swarm.node_addr);
         let addr = addr.map_or_else(|| host.name.to_string(), |addr| addr.to_string());
-        self.add(Target {
-            name: host.name.clone(),
-            id,
-            addr,
-        })
+        self.add(Target::new(host.name.clone(), id, addr))
     }
 
     /// The name of a node, which a node list may have supplied after the node was planned.
@@ -217,7 +237,8 @@ impl Plan {
     }
 
     /// Adds a node, and returns it if it is new and wanted. A known node only has its name and ID completed.
-    fn add(&mut self, target: Target) -> Option<Target> {
+    fn add(&mut self, mut target: Target) -> Option<Target> {
+        self.moved.iter().for_each(|host| target.follow(host));
         let is_wanted =
             self.only.is_empty() || self.only.iter().any(|pattern| target.matches(pattern));
         if !is_wanted || self.targets.len() >= MAX_NODES {
@@ -230,7 +251,7 @@ impl Plan {
             .find(|other| other.is_same_node(&target))
         {
             other.id = other.id.take().or(target.id);
-            let is_named_by_address = other.name.as_str() == other.addr;
+            let is_named_by_address = other.name.as_str().parse::<IpAddr>().is_ok();
             if is_named_by_address {
                 other.name = target.name;
             }
@@ -276,17 +297,27 @@ mod tests {
 
     #[test]
     fn nodes_behind_one_address_are_each_in_the_plan() {
-        let node = |name: &str| Target {
-            name: name.into(),
-            id: Some(NodeId(name.into())),
-            addr: "192.0.2.9".into(),
-        };
+        let node =
+            |name: &str| Target::new(name.into(), Some(NodeId(name.into())), "192.0.2.9".into());
         let mut plan = Plan::new(&[]);
         assert_eq!(
             ["a", "b", "a"].map(|name| plan.add(node(name)).is_some()),
             [true, true, false]
         );
         assert_eq!(plan.name_of(&node("b")).as_str(), "b");
+    }
+
+    #[test]
+    fn a_moved_host_is_followed_and_the_next_holder_of_its_address_is_not() {
+        let [old, new] = ["192.0.2.3", "192.0.2.33"].map(|addr| addr.parse().unwrap());
+        let mut plan = Plan::new(&[]);
+        plan.moved = vec![MovedHost::new(&"three".into(), old, Some(new))];
+        let mut reached = |name: &str| {
+            let target = Target::new(name.into(), Some(name.into()), old.to_string());
+            plan.add(target).map(|it| (it.addr, it.old_addr)).unwrap()
+        };
+        assert_eq!(reached("three"), (new.to_string(), Some(old)));
+        assert_eq!(reached("four"), (old.to_string(), None));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 
 use super::account::Account;
 use super::connection::{CommandOutcome, Connection, PROGRAM};
+use super::host_key::demand_key_of;
 use super::lines::unpack_bundle;
 use super::plan::{Target, is_host};
 use super::pool;
@@ -100,8 +101,11 @@ impl Ssh {
 
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         // Dropping the exchange kills ssh.
-        let exchanged =
-            tokio::time::timeout(self.timeout, self.exchange(&destination, idle, stage)).await;
+        let exchanged = tokio::time::timeout(
+            self.timeout,
+            self.exchange(target, &destination, idle, stage),
+        )
+        .await;
         let (connection, ended) = exchanged
             .unwrap_or(Err(GapReason::TimedOut { after_ms }))
             .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
@@ -132,6 +136,7 @@ impl Ssh {
     /// Runs the command over the open connection, or else over a new one.
     async fn exchange(
         &self,
+        target: &Target,
         destination: &[String],
         idle: Option<Connection>,
         stage: &Stage,
@@ -149,8 +154,7 @@ impl Ssh {
         let mut refusals = Vec::new();
         let began = std::time::Instant::now();
         for account in pool::accounts_to_try(destination) {
-            let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
-            let ended = connection.run(&command, &self.input, stage).await?;
+            let (connection, ended) = self.log_in(target, destination, account, stage).await?;
             // The script may exit with one of these codes before its first request, but it runs only after a login.
             let has_logged_in =
                 ended.answered || matches!(ended.code, Some(OTHER_PROCESSOR | NO_ROOM));
@@ -164,6 +168,37 @@ impl Ssh {
             }
         }
         Err(combine_refusals(refusals))
+    }
+
+    /// Runs the command over a new connection. A host that has moved has to show the key of its old address, if one is known.
+    async fn log_in(
+        &self,
+        target: &Target,
+        destination: &[String],
+        account: Account,
+        stage: &Stage,
+    ) -> Result<(Connection, CommandOutcome), GapReason> {
+        let run_with = async |options: Vec<String>| {
+            let arguments = [options, self.ssh_arguments(destination)].concat();
+            let mut connection = Connection::open(&arguments, account)?;
+            let ended = connection
+                .run(&self.script_arguments(), &self.input, stage)
+                .await?;
+            Ok((connection, ended))
+        };
+
+        if let Some(old) = target.old_addr
+            && let Some(before) =
+                self.fill_template(&Target::new(target.name.clone(), None, old.to_string()))
+            && let Some(options) = demand_key_of(&before, account).await
+        {
+            let (connection, ended) = run_with(options).await?;
+            let errors = &ended.errors;
+            if !errors.contains(HOST_KEY_REFUSED) || errors.contains(HOST_KEY_CHANGED) {
+                return Ok((connection, ended));
+            }
+        }
+        run_with(Vec::new()).await
     }
 
     fn explain_failure(&self, ended: &CommandOutcome) -> GapReason {
@@ -206,9 +241,15 @@ impl Ssh {
     /// The arguments of ssh for a node; the last one is the destination. `None` if its name or address is not safe to pass.
     pub(super) fn fill_template(&self, target: &Target) -> Option<Vec<String>> {
         let name = target.name.as_str();
-        let addr = target.addr.as_str();
-
         let mut words = Vec::new();
+        // The user's settings for the old address still apply.
+        let addr = &match target.old_addr {
+            Some(old) => {
+                words.extend(["-o".to_owned(), format!("HostName={}", target.addr)]);
+                old.to_string()
+            }
+            None => target.addr.clone(),
+        };
         for word in &self.template.0 {
             // Names come from the swarm, and ssh must not take one for an option.
             let has_unsafe_name = word.contains("{name}") && !is_host(name);

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub use answers::{ClusterNode, Membership};
-pub use nifi::{NifiPurpose, nifi_property, nifi_variable};
+pub use nifi::{NifiPurpose, nifi_property, nifi_variable, nifi_web_host_variable};
 pub use program::{
     Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program,
     Requirement, SERVICE_NAME, Version, version,

@@ -90,6 +90,15 @@ pub fn nifi_variable(property: &str) -> Option<&'static str> {
     Some(variable)
 }
 
+/// The variable of the official image that holds the host of the web server.
+pub fn nifi_web_host_variable(has_tls: bool) -> &'static str {
+    if has_tls {
+        "NIFI_WEB_HTTPS_HOST"
+    } else {
+        "NIFI_WEB_HTTP_HOST"
+    }
+}
+
 /// The line of nifi.properties that the official image writes from this variable.
 pub fn nifi_property(variable: &str) -> Option<&'static str> {
     let (line, _) = GENERATED_PROPERTIES

@@ -407,7 +407,7 @@ impl Mount {
 }
 
 /// A config as a file in the containers of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema, Deserialize)]
 pub struct ConfigFile {
     /// The name of the config.
     pub name: String,
@@ -486,7 +486,7 @@ pub struct UpdateStatus {
 }
 
 /// A port that is published.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema, Deserialize)]
 pub struct PublishedPort {
     /// The protocol, if it is TCP or UDP.
     pub protocol: Option<Protocol>,

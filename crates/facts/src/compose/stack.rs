@@ -427,6 +427,8 @@ pub struct StackService {
     pub start_first: Option<WithLine<()>>,
     /// The networks, secrets and configs it names.
     pub uses: Vec<(Kind, WithLine<String>)>,
+    /// The paths that it gives its configs.
+    pub config_paths: Vec<WithLine<String>>,
     /// The names of the files in `/run/secrets` of its containers.
     pub secret_files: Vec<String>,
     /// The names of its secrets that others than their owner may read.

@@ -242,6 +242,8 @@ declare! {
             ManagerConnections(Sockets, "host/manager-connections.json", RawArtifact::json);
         /// Its kernel settings.
         sysctls: Sysctls = Sysctls(Sysctls, "host/sysctls.json", RawArtifact::json);
+        /// What its files set `net.ipv4.ip_forward` to at a boot. Absent in older bundles.
+        boot_sysctls: Sysctls = BootSysctls(Sysctls, "host/boot-sysctls.json", RawArtifact::json);
         /// Counters of its kernel.
         kernel_stats: KernelStats = KernelStats(Sysctls, "host/kernel-stats.json", RawArtifact::json);
         /// Its network namespaces for load balancing.

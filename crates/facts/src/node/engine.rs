@@ -267,7 +267,7 @@ pub enum ServiceManager {
 }
 
 /// What a service manager can do with the engine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EngineAction {
     /// Start it, unless it runs.

@@ -7,7 +7,7 @@ use std::fmt;
 const MAX_REPAIRS: usize = 4;
 
 /// One repair of a text that is nearly JSON.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct JsonRepair {
     /// The line, from 1.
     pub line: u32,
@@ -16,7 +16,7 @@ pub struct JsonRepair {
 }
 
 /// What a repair changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum JsonRepairKind {
     /// Removes a comma that nothing follows.
     RemoveComma,

@@ -115,8 +115,9 @@ pub(crate) async fn agree(
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Approval> {
-    let ask =
-        async |name: Option<&str>| ask_at_terminal("Do this", name, hint, context, console).await;
+    let ask = async |name: Option<&str>| {
+        ask_at_terminal("Do this", terms.node, name, hint, context, console).await
+    };
     assessment
         .decide(terms, ask)
         .await

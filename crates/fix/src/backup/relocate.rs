@@ -9,7 +9,7 @@ use crate::decision::Approved;
 use crate::error::Expected;
 use crate::ops::{PlannedOperations, start_engine, stop_engine};
 use crate::stop_servers::{Scope, stop_servers};
-use swarm_model::remedy::Relocation;
+use std::net::IpAddr;
 use swarm_options::{Backup, Fixing, Restore, Source};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -19,7 +19,7 @@ use swarm_terminal::{Console, MessageKind};
 ///
 /// `_cleared` only proves that the user has agreed to the move, which is why the backup and the restore do not ask again.
 pub(crate) async fn relocate(
-    relocation: &Relocation,
+    [old, new]: [IpAddr; 2],
     _cleared: &Approved<PlannedOperations>,
     file: std::path::PathBuf,
     source: &Source,
@@ -45,9 +45,9 @@ pub(crate) async fn relocate(
 
     let request = Restore {
         file,
-        advertise_addr: Some(relocation.new.to_string()),
+        advertise_addr: Some(new.to_string()),
         // The old address was this manager's own, so a host that answers there now is no rival.
-        lost: vec![relocation.old.to_string()],
+        lost: vec![old.to_string()],
         key_stdin: false,
         dry_run: false,
         yes: true,

@@ -8,7 +8,7 @@ use super::{
 use crate::after_new_cluster::show_way_back;
 use crate::api::swarm_state;
 use crate::context::FixContext;
-use crate::decision::{Approval, Assessment, Change, ConsentTerms};
+use crate::decision::{Approval, Assessment, ConsentTerms, Purpose};
 use crate::error::Expected;
 use crate::journal::Receipt;
 use crate::lock::StateLock;
@@ -115,7 +115,9 @@ async fn restore_here(
         origin.host,
         origin.taken.strftime("%Y-%m-%d %H:%M UTC")
     );
-    let assessment = forecast(&planned, &context).await?.assess(&Change::Restore);
+    let assessment = forecast(&planned, &context)
+        .await?
+        .assess(&Purpose::Restore);
     show_plan(&title, &assessment, &planned, console);
     if restore.dry_run {
         console.say(MessageKind::Plain, "Nothing was changed.");
@@ -131,7 +133,9 @@ async fn restore_here(
             Ok(renewed) => renewed,
             Err(why) => {
                 show::outdated(console, &why);
-                let later = forecast(&planned, &context).await?.assess(&Change::Restore);
+                let later = forecast(&planned, &context)
+                    .await?
+                    .assess(&Purpose::Restore);
                 show_plan(&title, &later, &planned, console);
                 get_consent(later, restore, &context, console).await?
             }

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
-use crate::decision::{Approved, Change, ConsentTerms, Permission};
+use crate::decision::{Approved, ConsentTerms, Permission, Purpose};
 use crate::error::{Expected, FixError, Result};
 use crate::journal;
 use crate::lock::StateLock;
@@ -238,7 +238,7 @@ async fn plan_and_confirm_stop(
 ) -> Result<Approved<PlannedOperations>> {
     let planned = PlannedOperations::state_copy(info, context)?;
     planned.ensure_room(&lock.receipts, context)?;
-    let assessment = forecast(&planned, context).await?.assess(&Change::Stop);
+    let assessment = forecast(&planned, context).await?.assess(&Purpose::Stop);
     show_plan(STOP_TITLE, &assessment, &planned, console);
 
     // A backup also works without a stop, so a stop that is certain to cost the quorum is refused.

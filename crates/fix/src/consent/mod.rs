@@ -7,15 +7,15 @@ use swarm_model::{CheckContext, Finding, Step};
 use swarm_options::Level;
 
 /// Everything that the doctor can do to a host or a swarm.
-pub enum Change<'a> {
+pub enum Purpose<'a> {
     /// Steps of a remedy.
     Remedy(Situation<'a>),
     /// The revert of a receipt, whose operations have this level.
     Undo(Level),
     /// The move of the only manager to another address, or the rest of an unfinished one.
     Move,
-    /// A worker joins the manager that has moved, or its old entry is removed.
-    Rejoin,
+    /// A later part of a move or a rejoin, to which the user has agreed as a whole. Its operations have this level.
+    LaterPart(Level),
     /// A backup takes the place of the swarm state.
     Restore,
     /// dockerd stops for a backup.
@@ -34,7 +34,7 @@ pub struct Situation<'a> {
     pub(crate) ctx: &'a CheckContext<'a>,
 }
 
-pub(crate) enum Consent {
+pub(crate) enum RequiredConsent {
     /// The facts prove that nothing else changes. `--fix --yes` or a `y` allows it.
     Proven,
     /// It puts in the one value that the facts give, and restarts only what is broken. `--fix=disruptive --yes` or a `y` allows it.
@@ -49,35 +49,36 @@ pub(crate) enum Consent {
 }
 
 /// The consent that a change needs. Any loss or unknown in its forecast makes it a decision.
-pub(crate) fn consent_for(change: &Change<'_>, forecast: &Forecast) -> Consent {
-    let consent = match change {
-        Change::Remedy(situation) => for_remedy(situation),
+pub(crate) fn consent_for(purpose: &Purpose<'_>, forecast: &Forecast) -> RequiredConsent {
+    let consent = match purpose {
+        Purpose::Remedy(situation) => for_remedy(situation),
         // It brings a problem back, and so stops something that works.
-        Change::Undo(level) => Consent::decision(*level),
-        Change::Rejoin | Change::Stop => Consent::decision(Level::Disruptive),
-        Change::Move | Change::Restore => Consent::decision(Level::Destructive),
+        Purpose::Undo(level) => RequiredConsent::decision(*level),
+        Purpose::LaterPart(level) => RequiredConsent::decision(*level),
+        Purpose::Stop => RequiredConsent::decision(Level::Disruptive),
+        Purpose::Move | Purpose::Restore => RequiredConsent::decision(Level::Destructive),
     };
     if forecast.losses.is_empty() {
         consent
     } else {
-        consent.and(Consent::decision(Level::Safe))
+        consent.and(RequiredConsent::decision(Level::Safe))
     }
 }
 
-fn for_remedy(situation: &Situation<'_>) -> Consent {
+fn for_remedy(situation: &Situation<'_>) -> RequiredConsent {
     let least = match situation.level {
-        Level::Safe => Consent::Proven,
-        Level::Disruptive => Consent::Restoring,
+        Level::Safe => RequiredConsent::Proven,
+        Level::Disruptive => RequiredConsent::Restoring,
         // It is a decision as a whole, and its remedy says why.
-        Level::Destructive => return Consent::decision(Level::Destructive),
+        Level::Destructive => return RequiredConsent::decision(Level::Destructive),
     };
     let of_steps = situation.steps.iter();
     of_steps
         .map(|step| steps::for_step(step, situation))
-        .fold(least, Consent::and)
+        .fold(least, RequiredConsent::and)
 }
 
-impl Consent {
+impl RequiredConsent {
     fn decision(level: Level) -> Self {
         Self::Decision {
             level,

@@ -1,8 +1,9 @@
 //! The consent that one step of a remedy needs, going by what the step is.
 
-use super::{Consent, Situation};
+use super::{RequiredConsent, Situation};
 use std::net::IpAddr;
 use swarm_checks::engine::log_shows_failed_engine;
+use swarm_facts::engine::EngineAction;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, only};
 use swarm_forecast::{Loss, LossKind, denied_ports};
@@ -10,15 +11,15 @@ use swarm_model::links::reachability::{Reach, probes_by_peer};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Basis;
 use swarm_model::{
-    CheckContext, FirewallChange, FirewallPurpose, KernelEffect, Repair, ServiceChange, Step,
+    Change, CheckContext, FirewallChange, FirewallPurpose, KernelEffect, ServiceChange, Step,
     Subject,
 };
 use swarm_options::Level;
 
-pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
+pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> RequiredConsent {
     let remedy = situation.finding.remedy.as_ref();
     let basis = remedy
-        .filter(|_| !step.is_alternative())
+        .filter(|_| !step.is_alternative)
         .map(|remedy| &remedy.basis);
     match basis {
         Some(Basis::Guess { value, doubt }) => return guess(value, doubt.clone()),
@@ -28,72 +29,88 @@ pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
         _ => {}
     }
 
-    let node = step.target();
+    let node = &step.on;
     let assuming = |intent: &str| decision(node, format!("the fix assumes that {intent}"));
-    match step {
-        Step::ChangeFirewall { changes, .. } => {
+    if !step.is_automatic() {
+        return for_decision(step);
+    }
+    match &step.change {
+        Change::Firewall { changes } => {
             let host = situation.host_of(step);
             let doubted = host.map_or_default(|host| doubted_peers(host, situation.ctx));
             for_firewall(changes, &doubted, assuming)
         }
-        Step::EditJson { .. } if step.turns_live_restore_off() => Consent::Proven,
+        Change::EditJson { .. } if step.change.turns_live_restore_off() => RequiredConsent::Proven,
         // The forecast says what else a reload activates.
-        Step::RemoveLiveRestoreFlag { .. } | Step::ReloadEngine { .. } => Consent::Proven,
-        Step::CreateIngress { .. } if situation.is_error => Consent::Proven,
-        Step::CreateIngress { .. } => decision(
+        Change::RemoveLiveRestoreFlag
+        | Change::Engine {
+            action: EngineAction::Reload,
+            ..
+        } => RequiredConsent::Proven,
+        Change::CreateIngress { .. } if situation.is_error => RequiredConsent::Proven,
+        Change::RemoveNetwork { name } => decision(
+            name,
+            format!("the fix assumes that nobody needs the present network {name}"),
+        ),
+        Change::CreateIngress { .. } => decision(
             "ingress",
             "the swarm works without an ingress network, which may have been removed on purpose"
                 .into(),
         ),
 
-        Step::AddAddress {
+        Change::AddAddress {
             addr,
             as_source: true,
             ..
         } => assuming(&format!(
             "no other host expects the present address of {node}, whose packets will come from {addr}"
         )),
-        Step::CreateGatewayBridge { subnet, .. } => guess(
+        Change::CreateGatewayBridge { subnet, .. } => guess(
             subnet,
             format!(
                 "only you know whether {node} has to reach a host in {subnet}, which the bridge would hide"
             ),
         ),
-        Step::RepairJson { .. } | Step::AddAddress { .. } | Step::Unlock { .. } => {
-            Consent::Restoring
+        Change::RepairJson { .. } | Change::AddAddress { .. } | Change::Unlock => {
+            RequiredConsent::Restoring
         }
-        Step::EditJson {
+        Change::EditJson {
             pointer,
             to,
             rejected,
             ..
         } => for_option(pointer, to.as_ref(), *rejected, situation.host_of(step)),
-        Step::SetSysctl { key, .. } if KernelEffect::of_sysctl(key) == KernelEffect::Enables => {
-            Consent::Restoring
+        Change::SetSysctl { key, .. } if KernelEffect::of_sysctl(key) == KernelEffect::Enables => {
+            RequiredConsent::Restoring
         }
-        Step::LoadModule { module, .. }
+        Change::LoadModule { module, .. }
             if KernelEffect::of_module(module) == KernelEffect::Enables =>
         {
-            Consent::Restoring
+            RequiredConsent::Restoring
         }
-        Step::SetSysctl { key: name, .. } | Step::LoadModule { module: name, .. } => {
+        Change::SetSysctl { key: name, .. } | Change::LoadModule { module: name, .. } => {
             assuming(&format!("nothing relies on the present state of {name}"))
         }
-        Step::StartEngine { .. } => for_engine_start(step, situation, assuming),
-        Step::UpdateService {
+        Change::Engine {
+            action: EngineAction::Start,
+            ..
+        } => for_engine_start(step, situation, assuming),
+        Change::UpdateService {
             service, changes, ..
         } => for_update(service, changes, situation),
 
-        Step::RestartEngine { .. } => assuming(&format!("dockerd on {node} may restart now")),
-        Step::StartUnit { unit, .. } => assuming(&format!("nobody has stopped {unit} on purpose")),
-        Step::EnableUnit { unit, .. } => assuming(&format!(
+        Change::Engine { .. } => assuming(&format!("dockerd on {node} may restart now")),
+        Change::StartUnit { unit, .. } => {
+            assuming(&format!("nobody has stopped {unit} on purpose"))
+        }
+        Change::EnableUnit { unit, .. } => assuming(&format!(
             "nobody has disabled {unit} on purpose, as for a disk that is mounted by hand"
         )),
-        Step::ActivateNode { name, .. } => decision(
+        Change::SetAvailability { name, .. } => decision(
             name,
             format!("the fix assumes that {name} is ready for tasks"),
         ),
-        Step::RemoveNode { id, .. } => {
+        Change::RemoveNode { id, .. } => {
             let entry = situation.ctx.node(&id.as_str().into()).ok().flatten();
             let name = entry.map_or(id.as_str(), |entry| entry.name.as_str());
             decision(
@@ -101,27 +118,27 @@ pub(super) fn for_step(step: &Step, situation: &Situation<'_>) -> Consent {
                 format!("the fix assumes that the node {id} never comes back"),
             )
         }
-        Step::RecreateIngress { .. } => assuming("all published ports may close for a while"),
-        Step::DemoteManager { .. }
-        | Step::Leave { .. }
-        | Step::Join { .. }
-        | Step::Init { .. }
-        | Step::ForceNewCluster { .. }
-        | Step::RenewCertificate { .. } => assuming("the node may lose its place in the swarm"),
-        Step::Manual(_) | Step::Alternative(_) => for_instruction(step),
+        Change::RecreateIngress { .. } => assuming("all published ports may close for a while"),
+        Change::Demote { .. }
+        | Change::Leave { .. }
+        | Change::Join { .. }
+        | Change::Init { .. }
+        | Change::ForceNewCluster { .. }
+        | Change::RenewCertificate { .. } => assuming("the node may lose its place in the swarm"),
+        _ => for_decision(step),
     }
 }
 
-fn decision(object: impl ToString, summary: String) -> Consent {
+fn decision(object: impl ToString, summary: String) -> RequiredConsent {
     question(Loss::new(LossKind::Unproven, object, summary))
 }
 
-fn guess(value: &str, summary: String) -> Consent {
+fn guess(value: &str, summary: String) -> RequiredConsent {
     question(Loss::new(LossKind::Guess, value, summary))
 }
 
-fn question(at_stake: Loss) -> Consent {
-    Consent::Decision {
+fn question(at_stake: Loss) -> RequiredConsent {
+    RequiredConsent::Decision {
         level: Level::Disruptive,
         questions: vec![at_stake],
     }
@@ -129,13 +146,13 @@ fn question(at_stake: Loss) -> Consent {
 
 /// Whether a check has taken an automatic step back.
 fn is_demoted(step: &Step) -> bool {
-    matches!(step, Step::Manual(instruction) if instruction.original.is_some())
+    !step.is_automatic() && matches!(step.change, Change::UpdateService { .. })
 }
 
 impl<'a> Situation<'a> {
     fn host_of(&self, step: &Step) -> Option<&'a Host> {
         let hosts = self.ctx.snapshot.hosts.iter();
-        only(hosts.filter(|host| step.target().is(&host.name)))
+        only(hosts.filter(|host| step.on.is(&host.name)))
     }
 }
 
@@ -143,8 +160,8 @@ impl<'a> Situation<'a> {
 fn for_firewall(
     changes: &[FirewallChange],
     doubted_peers: &[IpAddr],
-    assuming: impl Fn(&str) -> Consent,
-) -> Consent {
+    assuming: impl Fn(&str) -> RequiredConsent,
+) -> RequiredConsent {
     for change in changes {
         match change.purpose() {
             FirewallPurpose::SwarmPort if !doubted_peers.is_empty() => {
@@ -166,7 +183,7 @@ fn for_firewall(
             FirewallPurpose::Removal => return assuming("the firewall rule is no longer wanted"),
         }
     }
-    Consent::Proven
+    RequiredConsent::Proven
 }
 
 /// The peers that may no longer be nodes. One that has left the swarm stays in the node list as down, and its engine's ports are
@@ -194,13 +211,13 @@ fn for_option(
     to: Option<&String>,
     is_rejected: bool,
     host: Option<&Host>,
-) -> Consent {
+) -> RequiredConsent {
     let key = pointer.split('/').nth(1).unwrap_or_default();
     let options = host.and_then(|host| host.daemon_options().ok()?);
     let is_written = options.is_some_and(|options| options.contains_key(key));
 
     match to {
-        Some(_) if is_rejected && is_written => Consent::Restoring,
+        Some(_) if is_rejected && is_written => RequiredConsent::Restoring,
         Some(_) if is_rejected => guess(
             key,
             format!("only you know whether \"{key}\" is the option that was meant"),
@@ -220,18 +237,18 @@ fn for_option(
 fn for_engine_start(
     step: &Step,
     situation: &Situation<'_>,
-    assuming: impl Fn(&str) -> Consent,
-) -> Consent {
+    assuming: impl Fn(&str) -> RequiredConsent,
+) -> RequiredConsent {
     let host = situation.host_of(step);
     let engine = host.and_then(|host| host.engine.peek());
     if engine.is_some_and(|engine| engine.running().is_some()) {
-        return Consent::Proven;
+        return RequiredConsent::Proven;
     }
 
     let removes_error = situation.steps.iter().any(|step| {
         matches!(
-            step,
-            Step::EditJson { .. } | Step::RepairJson { .. } | Step::RemoveLiveRestoreFlag { .. }
+            step.change,
+            Change::EditJson { .. } | Change::RepairJson { .. } | Change::RemoveLiveRestoreFlag
         )
     });
     let log = host.and_then(|host| host.log.peek());
@@ -244,15 +261,15 @@ fn for_engine_start(
             "dockerd finds its data. No state of a swarm was seen in its data root, so it may start empty",
         )
     } else {
-        Consent::Restoring
+        RequiredConsent::Restoring
     }
 }
 
 /// The callers of a published port are meant, unless a node's firewall denies them.
-fn for_bind_address(step: &Step, situation: &Situation<'_>) -> Consent {
+fn for_bind_address(step: &Step, situation: &Situation<'_>) -> RequiredConsent {
     let repairs = Vec::from_iter(situation.steps.iter().flat_map(Step::repairs));
-    let Some(service) = repairs.iter().find_map(Repair::service) else {
-        return for_instruction(step);
+    let Some(service) = repairs.into_iter().find_map(Change::service) else {
+        return for_decision(step);
     };
     let snapshot = situation.ctx.snapshot;
     if snapshot.nodes.items().len() > snapshot.hosts.len() {
@@ -276,10 +293,14 @@ fn for_bind_address(step: &Step, situation: &Situation<'_>) -> Consent {
         };
         return decision(service, summary);
     }
-    Consent::Restoring
+    RequiredConsent::Restoring
 }
 
-fn for_update(service: &str, changes: &[ServiceChange], situation: &Situation<'_>) -> Consent {
+fn for_update(
+    service: &str,
+    changes: &[ServiceChange],
+    situation: &Situation<'_>,
+) -> RequiredConsent {
     let is_broken =
         situation.is_error && situation.finding.subject == Subject::Service(service.into());
     if !is_broken {
@@ -290,7 +311,7 @@ fn for_update(service: &str, changes: &[ServiceChange], situation: &Situation<'_
         .iter()
         .all(|change| is_given_by_facts(change, service, situation.ctx))
     {
-        return Consent::Restoring;
+        return RequiredConsent::Restoring;
     }
     let summary = format!(
         "the facts leave more than one way to change {service}, and the fix assumes this one"
@@ -309,45 +330,42 @@ fn is_given_by_facts(change: &ServiceChange, service: &str, ctx: &CheckContext<'
     }
 }
 
-/// A check leaves a step to a person if the facts do not prove it.
-fn for_instruction(step: &Step) -> Consent {
-    let repairs = step.repairs();
-    let Some(repair) = repairs.first() else {
-        return decision(
-            step.target(),
-            "the fix assumes that this step is wanted".into(),
-        );
-    };
-    let node = step.target().to_string();
-    let (object, intent) = match repair {
-        Repair::RollBack { service } => (
+/// A check makes a step a decision if the facts do not prove it.
+fn for_decision(step: &Step) -> RequiredConsent {
+    let node = step.on.to_string();
+    let (object, intent) = match step.repairs().first() {
+        Some(Change::RollBack { service }) => (
             service,
             "the last update is the cause, and can be taken back",
         ),
-        Repair::Update { service, .. }
-        | Repair::SetVariable { service, .. }
-        | Repair::SetImage { service } => (service, "the new settings are the ones that you mean"),
-        Repair::ReplaceConfig { service, .. } | Repair::SetConfigProperties { service, .. } => (
+        Some(
+            Change::UpdateService { service, .. }
+            | Change::SetVariable { service, .. }
+            | Change::SetImage { service },
+        ) => (service, "the new settings are the ones that you mean"),
+        Some(Change::ReplaceConfig { service, .. }) => (
             service,
             "the config is wrong, and not the server that it names",
         ),
-        Repair::EditFile { .. } | Repair::SetProperties { .. } => {
+        Some(Change::EditFile { .. }) => {
             (&node, "the file is wrong, and not the server that it names")
         }
-        Repair::LabelNode { node, .. } => (node, "the node is what the label says"),
-        Repair::CreateFolder { .. } => (
+        Some(Change::LabelNode { node, .. }) => (node, "the node is what the label says"),
+        Some(Change::CreateFolder { .. }) => (
             &node,
             "the folder is new, and not on a disk that is missing",
         ),
-        Repair::StartContainer { name } => (name, "nobody has stopped the container on purpose"),
-        Repair::ConnectContainer { name, .. } => {
+        Some(Change::StartContainer { name }) => {
+            (name, "nobody has stopped the container on purpose")
+        }
+        Some(Change::ConnectContainer { name, .. }) => {
             (name, "the container is meant to be on that network")
         }
-        Repair::AllowPort { .. } | Repair::AcceptPort { .. } => {
+        Some(Change::AllowPort { .. } | Change::AcceptPort { .. }) => {
             (&node, "anybody may reach the port")
         }
-        Repair::AddAddress { .. } => (&node, "the node is meant to have that address"),
-        Repair::RestartEngine => (&node, "dockerd may restart now"),
+        Some(Change::AddAddress { .. }) => (&node, "the node is meant to have that address"),
+        _ => (&node, "this step is wanted"),
     };
     decision(object, format!("the fix assumes that {intent}"))
 }

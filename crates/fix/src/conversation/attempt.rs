@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use swarm_facts::{NodeName, Snapshot};
 use swarm_model::remedies::rejoin::promote_again;
-use swarm_model::{FirewallChange, FirewallPurpose, Repair, Step, Subject, Target};
+use swarm_model::{Change, FirewallChange, FirewallPurpose, Step, Subject, Target};
 use swarm_terminal::MessageKind;
 
 /// How long a service may take to notice a change.
@@ -59,12 +59,16 @@ impl Conversation<'_> {
             tally.engine_restarted_at = Some(self.context.system.uptime());
         }
 
+        // The parts before it stay, and a rollback would only take from the new member what it was given.
+        let is_kept = plan.is_later_part && apply_result.is_ok();
         let verified = match apply_result {
             // Other nodes still have to leave or join, so there is nothing to verify yet.
-            Ok(()) if plan.is_shared() => Ok(Verification::NotEnough(
-                "it is done on this node, and the other nodes still need their steps".into(),
-            )),
-            Ok(()) => self.verify(&mut goal, &proposal).await,
+            Ok(()) if plan.is_shared() || self.swarm.next_part(&plan).is_some() => {
+                Ok(Verification::NotEnough(
+                    "it is done on this node, and the other nodes still need their steps".into(),
+                ))
+            }
+            Ok(()) => self.verify(&mut goal, &proposal, &plan).await,
             Err(EarlyExit::Error(error)) => Err(error),
             Err(declined_or_quit) => {
                 let failure = Verification::Failed("a step by hand was left out".into());
@@ -75,7 +79,11 @@ impl Conversation<'_> {
             }
         };
 
-        let verification = verified.unwrap_or_else(|error| Verification::Failed(error.to_string()));
+        let verification =
+            match verified.unwrap_or_else(|error| Verification::Failed(error.to_string())) {
+                Verification::Failed(why) if is_kept => Verification::Harmed(why),
+                verification => verification,
+            };
         let mut failures = self.close_receipts(&proposal, &verification).await;
         if let Verification::Failed(why) = &verification {
             failures.insert(0, why.clone());
@@ -116,8 +124,8 @@ impl Conversation<'_> {
         let changed_services = proposal
             .jobs
             .iter()
-            .flat_map(|job| &job.work.repairs)
-            .filter_map(Repair::service);
+            .flat_map(|job| &job.work.changes)
+            .filter_map(Change::service);
         let mut goal = SuccessCriteria::new(self.cause, changed_services, &self.swarm.diagnosis);
         goal.start_from(&now.diagnosis);
         goal.comparison = StateBeforeFix::of_jobs(&proposal.jobs, facts, clearance.accepted());
@@ -126,7 +134,7 @@ impl Conversation<'_> {
         // because the problem of a task comes and goes as the task restarts.
         let is_still_found = || goal.problem.find(&now.diagnosis).is_some();
         let has_check_run = || goal.problem.why_unchecked(&now.diagnosis).is_none();
-        if proposal.cycles_engine() && !is_still_found() && has_check_run() {
+        if proposal.cycles_engine() && !plan.is_later_part && !is_still_found() && has_check_run() {
             return Ok(None);
         }
 
@@ -162,7 +170,7 @@ impl Conversation<'_> {
         self.wait_for_user(&proposal.steps_after).await
     }
 
-    async fn wait_for_user(&self, steps: &[Step]) -> Reply {
+    pub(super) async fn wait_for_user(&self, steps: &[Step]) -> Reply {
         if steps.is_empty() {
             return Ok(());
         }
@@ -177,6 +185,7 @@ impl Conversation<'_> {
         &self,
         goal: &mut SuccessCriteria,
         proposal: &Proposal,
+        plan: &Plan,
     ) -> Result<Verification> {
         let session = self.session;
         let context = self.context;
@@ -184,6 +193,10 @@ impl Conversation<'_> {
         let verification = session
             .verify(goal, session.policy, self.time_limit(proposal), context)
             .await?;
+
+        if verification == Verification::Fixed {
+            self.say("The problem is gone.");
+        }
 
         let is_change_kept = verification.outcome().is_ok();
         if is_change_kept && goal.comparison.stops_anything() {
@@ -198,6 +211,7 @@ impl Conversation<'_> {
         }
         if let Verification::Harmed(why) = &verification
             && !proposal.cycles_engine()
+            && !plan.is_later_part
             && self.wants_rollback(why).await
         {
             return Ok(Verification::Failed(why.clone()));
@@ -331,7 +345,7 @@ impl Conversation<'_> {
 
 fn writes_nat(step: &Step) -> bool {
     let is_nat = |change: &FirewallChange| change.purpose() == FirewallPurpose::EngineNat;
-    matches!(step, Step::ChangeFirewall { changes, .. } if changes.iter().any(is_nat))
+    matches!(&step.change, Change::Firewall { changes } if changes.iter().any(is_nat))
 }
 
 /// The node whose job has reported an expiry, or else the node of the first job.
@@ -382,10 +396,9 @@ fn receipt_heading(
 /// If a manager has joined with a worker's token, adds its promotion to the steps that are left.
 async fn add_missing_promotion(plan: &Plan, context: &FixContext<'_>) -> Plan {
     let mut plan = plan.clone();
-    let was_to_join_as_manager = plan
-        .here
-        .iter()
-        .any(|step| matches!(step, Step::Join { manager: true, .. }));
+    let was_to_join_as_manager = plan.here.iter().any(|step| {
+        step.on.is(&context.here) && matches!(step.change, Change::Join { manager: true, .. })
+    });
     if was_to_join_as_manager
         && let Ok(info) = context.get("/info").await
         && info["Swarm"]["ControlAvailable"] == false

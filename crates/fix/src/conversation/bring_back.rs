@@ -17,7 +17,7 @@ use swarm_facts::{Snapshot, TaskState};
 use swarm_forecast::LossKind;
 use swarm_model::tasks::ending::{EndedBy, ended_by};
 use swarm_model::tasks::task_slots::not_replaced;
-use swarm_model::{CheckContext, Repair, ServiceChange};
+use swarm_model::{Change, CheckContext, ServiceChange};
 use swarm_terminal::MessageKind;
 
 /// How long the managers may take to learn that the old tasks have ended.
@@ -80,7 +80,7 @@ impl Conversation<'_> {
         let on_manager = proposal.jobs.iter().filter(|job| job.is_at(manager));
         let work = NodeChanges {
             earlier_receipts: on_manager.filter_map(|job| job.receipt.clone()).collect(),
-            repairs: vec![Repair::Update {
+            changes: vec![Change::UpdateService {
                 service: service.to_owned(),
                 changes: vec![ServiceChange::Force],
             }],

@@ -5,11 +5,12 @@
 
 mod attempt;
 mod bring_back;
+mod later_parts;
 mod proposal;
 mod questions;
 mod stack_edits;
 
-use crate::consent::{Change, Situation};
+use crate::consent::{Purpose, Situation};
 use crate::context::FixContext;
 use crate::decision::{Approval, Assessment, ConsentTerms, PlanForecast};
 use crate::error::{Expected, FixError};
@@ -23,12 +24,11 @@ use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::Cause;
-use swarm_examine::fleet::Reach;
 use swarm_facts::Snapshot;
 use swarm_forecast::{Loss, LossKind};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
-use swarm_model::{Effect, Remedy, Repair, Severity, Step};
+use swarm_model::{Change, Effect, Remedy, Severity, Step};
 use swarm_options::Level;
 use swarm_report::risk_line;
 use swarm_terminal::MessageKind;
@@ -51,8 +51,12 @@ pub(crate) struct Conversation<'a> {
 pub(crate) enum ConversationEnd {
     /// The swarm may have changed.
     Tried,
+    /// Likewise, and the user wants the other nodes to confirm the fix.
+    ConfirmOnOtherNodes,
     /// The user wants the other nodes to be examined.
     ExamineOtherNodes,
+    /// The user does not, and now has to be asked for what a manager would have given.
+    NeedsSecret,
     /// The problem was left as it is.
     Left,
     Quit,
@@ -137,9 +141,14 @@ impl Conversation<'_> {
         };
 
         show::problem(console, &plan.finding, problem_number);
-        // If no step can be applied from here, the remedy may begin on a node that was not examined.
-        if plan.here.is_empty() && self.wants_other_nodes().await? {
-            return Ok(ConversationEnd::ExamineOtherNodes);
+        if let Some(question) = self.question_of_ssh(&plan) {
+            if self.says_yes(&question, "Type y to log in there").await? {
+                return Ok(ConversationEnd::ExamineOtherNodes);
+            }
+            self.session.has_declined_ssh.set(true);
+            if plan.needs_secret() {
+                return Ok(ConversationEnd::NeedsSecret);
+            }
         }
 
         show::title(console, &plan, &remedy);
@@ -150,13 +159,14 @@ impl Conversation<'_> {
         }
 
         loop {
-            let value = match Box::pin(self.offer(plan.clone(), tally)).await {
+            let earlier_count = tally.applied.len();
+            let value = match self.offer_until_answered(&plan, tally).await {
                 Err(EarlyExit::Chosen(value)) => value,
-                Err(EarlyExit::Outdated(why)) => {
-                    show::outdated(console, &why);
-                    continue;
+                Err(exit) => return Err(exit),
+                Ok(()) if tally.applied.len() == earlier_count => {
+                    return Ok(ConversationEnd::Tried);
                 }
-                ended => return ended.map(|()| ConversationEnd::Tried),
+                Ok(()) => return self.apply_later_parts(tally).await,
             };
             let chosen = with_choice(&self.cause.finding, &value).ok_or(EarlyExit::Declined)?;
             plan = self.swarm.plan(&chosen, self.session.permission.limit());
@@ -164,7 +174,16 @@ impl Conversation<'_> {
                 plan.here = main_steps(&plan);
                 plan.rest.clear();
             }
-            plan.choice = Some(value);
+        }
+    }
+
+    /// Asks again if a further loss appears while the question is open.
+    async fn offer_until_answered(&self, plan: &Plan, tally: &mut Tally) -> Reply {
+        loop {
+            match Box::pin(self.offer(plan.clone(), tally)).await {
+                Err(EarlyExit::Outdated(why)) => show::outdated(self.session.console, &why),
+                answered => return answered,
+            }
         }
     }
 
@@ -191,14 +210,14 @@ impl Conversation<'_> {
             return;
         }
 
-        let needs_value = |repair: &Repair| {
+        let needs_value = |repair: &Change| {
             matches!(
                 repair,
-                Repair::SetVariable { .. } | Repair::SetImage { .. } | Repair::LabelNode { .. }
+                Change::SetVariable { .. } | Change::SetImage { .. } | Change::LabelNode { .. }
             )
         };
         let mut steps = main_steps(plan);
-        steps.retain(|step| step.effect() != Effect::Reads);
+        steps.retain(|step| step.effect != Effect::Reads);
         let is_complete = |step: &Step| {
             self.node_for_repairs(step).is_some() && !step.repairs().iter().any(needs_value)
         };
@@ -241,13 +260,6 @@ impl Conversation<'_> {
             None => plan
                 .too_weak
                 .map(|reason| self.refuse_destructive_plan(reason.to_owned())),
-            Some((node, Reach::Ssh(_)))
-                if plan.level() == Level::Destructive
-                    && self.worker_to_bring_in(plan).is_none() =>
-            {
-                let why = format!("it is destructive, so run `swarm-doctor run --fix` on {node}");
-                Some(self.refuse_destructive_plan(why))
-            }
             Some(_) => self.terms(plan).ensure_level(plan.level()).err(),
         }
     }
@@ -270,19 +282,13 @@ impl Conversation<'_> {
             .map_or(&self.context.here, |(node, _)| node);
         // A node has one place in the swarm to lose, and a swarm has one ingress network.
         let is_unique = |step: &Step| {
-            matches!(
-                step,
-                Step::DemoteManager { .. }
-                    | Step::Leave { .. }
-                    | Step::Join { .. }
-                    | Step::Init { .. }
-                    | Step::ForceNewCluster { .. }
-                    | Step::RenewCertificate { .. }
-                    | Step::RecreateIngress { .. }
-            )
+            let change = &step.change;
+            step.is_automatic()
+                && (change.is_of_membership() || matches!(change, Change::RecreateIngress { .. }))
         };
         ConsentTerms {
             node,
+            is_asked_for: plan.is_later_part,
             is_ambiguous: !plan.here.iter().any(is_unique),
             ..ConsentTerms::new(self.session.permission, &plan.finding.check, self.context)
         }
@@ -301,7 +307,8 @@ impl Conversation<'_> {
         let is_choice = |loss: &Loss| matches!(loss.kind, LossKind::Unproven | LossKind::Guess);
         // A recurring job must not fail for ever over a warning that is somebody's choice, or over advice for a person.
         let is_optional = losses.iter().any(is_choice)
-            && (self.cause.severity() < Severity::Error || plan.here.iter().any(Step::is_manual));
+            && (self.cause.severity() < Severity::Error
+                || plan.here.iter().any(|step| !step.is_automatic()));
         match assessment.decide(&self.terms(plan), ask).await {
             Err(EarlyExit::Error(FixError::Refused(why))) if is_optional => {
                 Err(FixError::AboveLevel(why).into())
@@ -312,6 +319,10 @@ impl Conversation<'_> {
 
     /// A safeguard needs no consent of its own, because it only keeps what is there.
     fn assess(&self, plan: &Plan, proposal: &Proposal, facts: &Snapshot) -> Assessment {
+        if plan.is_later_part {
+            let purpose = Purpose::LaterPart(proposal.level);
+            return PlanForecast::of_jobs(&proposal.jobs, facts).assess(&purpose);
+        }
         let mut steps = plan.here.clone();
         if self.node_for_host_steps(plan).is_none() {
             steps.retain(|step| self.node_for_repairs(step).is_some());
@@ -323,7 +334,7 @@ impl Conversation<'_> {
             is_error: self.cause.severity() == Severity::Error,
             ctx: &CheckContext::new(facts),
         };
-        PlanForecast::of_jobs(&proposal.jobs, facts).assess(&Change::Remedy(situation))
+        PlanForecast::of_jobs(&proposal.jobs, facts).assess(&Purpose::Remedy(situation))
     }
 
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.
@@ -379,6 +390,6 @@ impl Conversation<'_> {
 }
 
 fn main_steps(plan: &Plan) -> Vec<Step> {
-    let main = plan.steps().iter().filter(|step| !step.is_alternative());
+    let main = plan.steps().iter().filter(|step| !step.is_alternative);
     main.cloned().collect()
 }

@@ -1,20 +1,19 @@
 //! Turns the steps that `--fix` applies (`plan.here`) into jobs, each for one node, and shows them to the user.
 //!
-//! Steps come in two kinds. Host steps change one host or its membership, and form a single job. Repairs, such as the update of
-//! a service, are assigned step by step, and may alternate with manual steps.
+//! Steps that change one host or its membership are applied together or not at all. Repairs, such as the update of a service, are
+//! assigned step by step, and may alternate with manual steps.
 
 use super::{Conversation, Reply};
 use crate::lasting::RevertReason;
-use crate::node_changes::{HostSteps, NodeChanges};
+use crate::node_changes::NodeChanges;
 use crate::plan::Plan;
-use crate::session::{Job, ReachableNode, rejoin_work};
+use crate::session::{Job, ReachableNode};
 use crate::show;
-use swarm_facts::{NodeId, Snapshot};
-use swarm_forecast::Forecast;
-use swarm_model::members::stranded::successor_of_lost_swarm;
+use swarm_facts::Snapshot;
+use swarm_forecast::{Forecast, Impact};
 use swarm_model::remedies::trade_offs::trade_offs;
 use swarm_model::remedy::Basis;
-use swarm_model::{CheckContext, Effect, Remedy, Risk, Step, Target};
+use swarm_model::{Change, CheckContext, Effect, Remedy, Risk, Step, Target};
 use swarm_options::Level;
 use swarm_terminal::text::sentence;
 
@@ -37,13 +36,11 @@ impl Proposal {
         self.jobs.iter().any(|job| job.preview.cycles_engine)
     }
 
-    /// Adds work as a new job. Repairs and edits join the last job instead, if it is on the same node and no manual step lies between.
+    /// Adds work as a new job. It joins the last job instead, if it is on the same node and no manual step lies between.
     pub(super) fn add(&mut self, place: &ReachableNode, work: NodeChanges) {
         match self.jobs.last_mut() {
-            Some(last)
-                if last.is_at(place) && work.host.is_none() && self.steps_after.is_empty() =>
-            {
-                last.work.repairs.extend(work.repairs);
+            Some(last) if last.is_at(place) && self.steps_after.is_empty() => {
+                last.work.changes.extend(work.changes);
                 last.work.stack_edits.extend(work.stack_edits);
             }
             _ => {
@@ -61,7 +58,7 @@ impl Conversation<'_> {
     pub(super) fn node_for_repairs(&self, step: &Step) -> Option<&ReachableNode> {
         let repairs = step.repairs();
         let remedy = self.cause.finding.remedy.as_ref()?;
-        let is_destructive = remedy.risk().max(step.effect().risk()) == Risk::Destructive;
+        let is_destructive = remedy.risk().max(step.effect.risk()) == Risk::Destructive;
         if is_destructive {
             return None;
         }
@@ -71,21 +68,21 @@ impl Conversation<'_> {
         let target = if changes_service {
             &Target::AnyManager
         } else {
-            step.target()
+            &step.on
         };
         self.swarm
             .find(target)
-            .or_else(|| self.swarm.find(step.target()))
+            .or_else(|| self.swarm.find(&step.on))
     }
 
     /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
     pub(super) fn node_for_host_steps(&self, plan: &Plan) -> Option<&ReachableNode> {
-        let node = plan.here.first()?.target();
+        let node = &plan.here.first()?.on;
         let is_automatic_on_one_node = matches!(node, Target::Node(_))
             && plan
                 .here
                 .iter()
-                .all(|step| !step.is_manual() && step.target() == node);
+                .all(|step| step.is_automatic() && &step.on == node);
         if !is_automatic_on_one_node {
             return None;
         }
@@ -110,48 +107,22 @@ impl Conversation<'_> {
             averted_expiries: Vec::new(),
             notes: Vec::new(),
         };
-        match (
-            self.node_for_host_steps(plan),
-            self.worker_to_bring_in(plan),
-        ) {
-            (Some(place), Some(id)) => {
+        match self.node_for_host_steps(plan) {
+            Some(place) => {
                 proposal.level = plan.level();
-                proposal.add(place, rejoin_work(&id, "active", self.context).await?);
+                let changes = plan.here.iter().map(|step| step.change.clone()).collect();
+                let mut work = NodeChanges::of(changes);
+                // The removal of the old entry gives its labels to the new one.
+                let next = self.swarm.next_part(plan);
+                let mut next_steps = next.iter().flat_map(|part| &part.here);
+                if next_steps.any(|step| matches!(step.change, Change::RemoveNode { .. })) {
+                    work.further_impacts.push(Impact::HandOver);
+                }
+                proposal.add(place, work);
             }
-            (Some(place), None) => self.add_host_steps(&mut proposal, plan, place),
-            (None, _) => self.add_repairs(&mut proposal, &plan.here).await?,
+            None => self.add_repairs(&mut proposal, &plan.here).await?,
         }
         Ok(proposal)
-    }
-
-    /// The ID of a worker of another swarm that the plan lets join the one of this manager. That needs a user at the terminal,
-    /// because the worker is sent the token.
-    pub(super) fn worker_to_bring_in(&self, plan: &Plan) -> Option<NodeId> {
-        let [
-            Step::Leave { .. },
-            Step::Join {
-                node,
-                manager: false,
-                through: Some(through),
-                ..
-            },
-        ] = plan.here.as_slice()
-        else {
-            return None;
-        };
-        let snapshot = &self.swarm.snapshot;
-        let worker = swarm_facts::only(snapshot.hosts.iter().filter(|host| node.is(&host.name)))?;
-        let here = snapshot
-            .hosts
-            .iter()
-            .find(|host| Some(&host.name) == self.swarm.here())?;
-
-        let joins_this_swarm = successor_of_lost_swarm(worker, &CheckContext::new(snapshot))
-            .is_some_and(|(manager, addr)| {
-                addr == *through && manager.swarm_id() == here.swarm_id()
-            });
-        let is_possible = !self.session.permission.yes && here.is_manager() == Ok(true);
-        worker.own_id().filter(|_| joins_this_swarm && is_possible)
     }
 
     /// Plans the jobs, with their safeguards and the edits of the stack file. Returns the facts for the forecast.
@@ -172,52 +143,23 @@ impl Conversation<'_> {
         Ok(facts)
     }
 
-    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &ReachableNode) {
-        proposal.level = plan.level();
-        let host = HostSteps {
-            check: plan.finding.check.to_string(),
-            object: plan.finding.object.clone(),
-            may_disrupt: plan.level() > Level::Safe,
-            choice: plan.choice.clone(),
-            kinds: plan
-                .here
-                .iter()
-                .map(|step| step.kind().to_owned())
-                .collect(),
-            steps: plan.here.clone(),
-        };
-        proposal.add(
-            place,
-            NodeChanges {
-                host: Some(host),
-                ..NodeChanges::default()
-            },
-        );
-    }
-
     async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
         for step in steps {
             let Some(place) = self.node_for_repairs(step) else {
                 // A read-only step right after a job only checks the result, and our verification does that.
                 let follows_job = !proposal.jobs.is_empty() && proposal.steps_after.is_empty();
-                let only_checks_result = follows_job && step.effect() == Effect::Reads;
+                let only_checks_result = follows_job && step.effect == Effect::Reads;
                 if !only_checks_result {
                     proposal.steps_after.push(step.clone());
                 }
                 continue;
             };
 
-            let mut repairs = Vec::new();
-            for repair in step.repairs() {
-                repairs.push(self.complete_repair(repair).await?);
+            let mut changes = Vec::new();
+            for change in step.repairs() {
+                changes.push(self.complete(change.clone()).await?);
             }
-            proposal.add(
-                place,
-                NodeChanges {
-                    repairs,
-                    ..NodeChanges::default()
-                },
-            );
+            proposal.add(place, NodeChanges::of(changes));
             proposal.level = proposal.level.max(Level::of(step));
         }
         Ok(())
@@ -250,7 +192,8 @@ impl Conversation<'_> {
 
         let manual_steps = plan.open_steps();
         if !manual_steps.is_empty() {
-            self.say_indented("Then, by hand:");
+            let goes_on = self.swarm.next_part(plan).is_some();
+            self.say_indented(if goes_on { "Then:" } else { "Then, by hand:" });
             console.write(|writer| swarm_report::steps(writer, 0, &manual_steps));
         }
 
@@ -272,7 +215,7 @@ impl Conversation<'_> {
 
     fn show_manual_steps(&self, steps: &[Step]) {
         for step in steps {
-            self.say_indented(&format!("By hand: {}", step.text()));
+            self.say_indented(&format!("By hand: {}", step.text));
         }
     }
 
@@ -327,7 +270,7 @@ impl Conversation<'_> {
 
         let ctx = CheckContext::new(&self.swarm.snapshot);
         let mut sentences = Vec::new();
-        let worst_effect = plan.here.iter().map(Step::effect).max();
+        let worst_effect = plan.here.iter().map(|step| step.effect).max();
         if let Some(warning) = worst_effect.and_then(Effect::warning) {
             sentences.push(warning.to_owned());
         }

@@ -2,12 +2,13 @@
 
 use super::{Conversation, EarlyExit, Reply};
 use crate::plan::Plan;
-use crate::session::Mode;
+use crate::session::{Applied, Mode};
 use crate::show;
+use crate::success_criteria::Verification;
 use swarm_facts::Availability;
 use swarm_facts::swarm::NodeState;
 use swarm_model::phrase::join_names;
-use swarm_model::{Remedy, Repair, ServiceChange, Step};
+use swarm_model::{Change, Remedy, ServiceChange, Step, Subject};
 use swarm_terminal::MessageKind;
 
 impl Conversation<'_> {
@@ -73,6 +74,9 @@ impl Conversation<'_> {
             }
         };
 
+        if plan.is_later_part && name.is_none() {
+            return Ok(());
+        }
         // The replay of a recorded repair can answer by itself, and prints the answer that a user would type.
         if matches!(self.session.mode, Mode::Recorded(replay) if replay.agrees) {
             self.say(&format!("{question} {}", name.unwrap_or("y")));
@@ -106,31 +110,49 @@ impl Conversation<'_> {
         self.choose(&question, &help, parse).await?
     }
 
-    /// Offers to go on with all nodes if the remedy begins on another node.
-    pub(super) async fn wants_other_nodes(&self) -> Reply<bool> {
+    /// The question whether to go on with all nodes, if the plan needs another node and the user has not been asked yet.
+    pub(crate) fn question_of_ssh(&self, plan: &Plan) -> Option<String> {
+        let session = self.session;
+        if !session.may_ask_about_ssh() {
+            return None;
+        }
+        let place = self.swarm.unreached_place(plan)?;
         let mut unlisted = self.swarm.unlisted_hosts(&self.cause.finding);
-        unlisted.retain(|addr| !self.session.further_hosts.contains(addr));
-        let is_live = matches!(self.session.mode, Mode::Live);
+        unlisted.retain(|addr| !session.further_hosts.contains(addr));
+        if !unlisted.is_empty() {
+            let hosts = join_names(&unlisted);
+            return Some(format!(
+                "The next step is on {hosts}. Go on there and on all nodes, over ssh?"
+            ));
+        }
+        let question = format!("The fix needs {place}. Go on with all nodes, over ssh?");
+        session.may_offer_ssh.then_some(question)
+    }
 
-        let question = match self.swarm.unexamined_node(&self.cause.finding) {
-            Some(_) if is_live && !unlisted.is_empty() => {
-                format!(
-                    "The next step is on {}. Go on there and on all nodes, over ssh?",
-                    join_names(&unlisted)
-                )
-            }
-            Some(node) if self.session.may_offer_ssh => {
-                format!("The next step is on {node}. Go on with all nodes, over ssh?")
-            }
-            _ => return Ok(false),
-        };
-        self.says_yes(&question, "Type y to log in there").await
+    /// Whether the user wants to look at the nodes whose tasks would confirm a fix.
+    pub(super) async fn wants_confirmation(&self, fix: &Applied) -> Reply<bool> {
+        let session = self.session;
+        let nodes = &self.swarm.diagnosis.header.other_task_node_names;
+        let is_unseen = matches!(fix.verification, Verification::Unknown(_))
+            && matches!(fix.goal.problem.subject, Subject::Service(_));
+        if !is_unseen || nodes.is_empty() || !session.may_offer_ssh || !session.may_ask_about_ssh()
+        {
+            return Ok(false);
+        }
+        let question =
+            "Only the nodes of the tasks can confirm the fix. Go on with all nodes, over ssh?";
+        let agrees = self.says_yes(question, "Type y to log in there").await?;
+        session.has_declined_ssh.set(!agrees);
+        Ok(agrees)
     }
 
     /// Lets the user choose between the main steps of the remedy and each alternative that `--fix` can apply.
     pub(super) async fn choose_way(&self, remedy: &Remedy) -> Reply<Vec<Step>> {
-        let (alternatives, main): (Vec<Step>, _) =
-            remedy.steps.iter().cloned().partition(Step::is_alternative);
+        let (alternatives, main): (Vec<Step>, _) = remedy
+            .steps
+            .iter()
+            .cloned()
+            .partition(|step| step.is_alternative);
         // `asked_way` is a further alternative that reports leave out, because it begins with a question.
         let others = alternatives
             .into_iter()
@@ -150,7 +172,7 @@ impl Conversation<'_> {
             } else {
                 "by hand: "
             };
-            self.say_indented(&format!("{number}) {prefix}{}", way[0].text()));
+            self.say_indented(&format!("{number}) {prefix}{}", way[0].text));
         }
 
         let numbers: Vec<String> = (1..=ways.len()).map(|number| number.to_string()).collect();
@@ -166,26 +188,26 @@ impl Conversation<'_> {
         .await
     }
 
-    /// Asks the user for the values that a repair lacks.
-    pub(super) async fn complete_repair(&self, repair: Repair) -> Reply<Repair> {
-        Ok(match repair {
-            Repair::SetVariable { service, name } => {
+    /// Asks the user for the values that a change lacks.
+    pub(super) async fn complete(&self, change: Change) -> Reply<Change> {
+        Ok(match change {
+            Change::SetVariable { service, name } => {
                 let value = self.ask_for_value(&name).await?;
-                Repair::Update {
+                Change::UpdateService {
                     service,
                     changes: vec![ServiceChange::Environment { name, value }],
                 }
             }
-            Repair::SetImage { service } => {
+            Change::SetImage { service } => {
                 let image = self.ask_for_image(&service).await?;
-                Repair::Update {
+                Change::UpdateService {
                     service,
                     changes: vec![ServiceChange::Image(image)],
                 }
             }
-            Repair::LabelNode { node, label, value } => {
+            Change::LabelNode { node, label, value } => {
                 let node = self.ask_for_node(&node, &label, &value).await?;
-                Repair::LabelNode { node, label, value }
+                Change::LabelNode { node, label, value }
             }
             complete => complete,
         })

@@ -1,6 +1,6 @@
 //! Adding an address to an interface.
 
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::RevertReason;
@@ -126,7 +126,7 @@ impl AddressAdd {
     }
 }
 
-impl Change for AddressAdd {
+impl Procedure for AddressAdd {
     fn describe(&self) -> String {
         self.commands()
             .iter()

@@ -1,7 +1,7 @@
 //! Attaching a plain container to a network.
 
 use super::container::inspect;
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -60,7 +60,7 @@ impl Attachment {
     }
 }
 
-impl Change for Attachment {
+impl Procedure for Attachment {
     fn describe(&self) -> String {
         format!("connect the container {} to {}", self.name, self.network)
     }

@@ -3,7 +3,7 @@
 //! The configuration is only saved. Neither program is asked to reload it, because that can cut the operator's connection.
 
 use super::address::AddressAdd;
-use super::{Change, Operation, PlannedOperations, command_line, file, folder, to_argv};
+use super::{Operation, PlannedOperations, Procedure, command_line, file, folder, to_argv};
 use crate::context::FixContext;
 use crate::error::Result;
 use serde::{Deserialize, Serialize};
@@ -188,7 +188,7 @@ impl ProfileAddress {
     }
 }
 
-impl Change for ProfileAddress {
+impl Procedure for ProfileAddress {
     fn describe(&self) -> String {
         command_line(&self.command('+'))
     }

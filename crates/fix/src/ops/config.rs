@@ -3,7 +3,7 @@
 use super::rollout::wait_for_rollout;
 use super::saved::SavedFile;
 use super::service;
-use super::{Change, Operation, PlannedOperations, file};
+use super::{Operation, PlannedOperations, Procedure, file};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -120,7 +120,7 @@ async fn replace_config(
     service::update(service, &spec, context).await
 }
 
-impl Change for ConfigSwap {
+impl Procedure for ConfigSwap {
     fn describe(&self) -> String {
         format!("config of {}: {} → {}", self.service, self.old, self.new)
     }

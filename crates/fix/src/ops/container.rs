@@ -1,6 +1,6 @@
 //! Starting a plain container.
 
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::api::{path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -60,7 +60,7 @@ impl ContainerStart {
     }
 }
 
-impl Change for ContainerStart {
+impl Procedure for ContainerStart {
     fn describe(&self) -> String {
         format!("start the container {}", self.name)
     }

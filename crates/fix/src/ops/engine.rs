@@ -1,6 +1,6 @@
 //! Starting, stopping and reloading dockerd through the service manager of the host.
 
-use super::{Change, Operation, PlannedOperations, Reversal};
+use super::{Operation, PlannedOperations, Procedure, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::stop_servers::{Scope, stop_servers};
@@ -173,7 +173,7 @@ async fn wait_until_answering(context: &FixContext<'_>) -> Result<()> {
     }
 }
 
-impl Change for EngineAction {
+impl Procedure for EngineAction {
     fn describe(&self) -> String {
         let verb = self.action.verb();
         if self.action == Action::Reload {

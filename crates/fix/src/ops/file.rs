@@ -2,7 +2,7 @@
 
 use super::daemon_json::Validation;
 use super::saved::SavedFile;
-use super::{Change, Operation, PlannedOperations, json};
+use super::{Operation, PlannedOperations, Procedure, json};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
@@ -187,7 +187,7 @@ pub(super) fn replace(
     context.system.replace(path, now.as_deref(), content)
 }
 
-impl Change for FileEdit {
+impl Procedure for FileEdit {
     fn describe(&self) -> String {
         format!("write {}", self.path.display())
     }

@@ -3,7 +3,7 @@
 use super::firewall_program::{run, ufw_list_command};
 use super::nft::NftRule;
 use super::rule_store::RuleStore;
-use super::{Change, Operation, PlannedOperations, boot_rules, command_line, to_argv};
+use super::{Operation, PlannedOperations, Procedure, boot_rules, command_line, to_argv};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde::{Deserialize, Serialize};
@@ -243,7 +243,7 @@ fn swap_flag(argv: &[String], from: &str, to: &str) -> Vec<String> {
     argv.iter().map(|word| word.replacen(from, to, 1)).collect()
 }
 
-impl Change for FirewallEdit {
+impl Procedure for FirewallEdit {
     fn describe(&self) -> String {
         command_line(&self.argv)
     }
@@ -324,7 +324,7 @@ fn with_listed_spelling(change: &FirewallChange, context: &FixContext<'_>) -> Fi
         rule.clone()
     };
     FirewallChange::IptablesDelete {
-        program,
+        program: program.clone(),
         table: table.clone(),
         chain: chain.clone(),
         rule,

@@ -1,6 +1,6 @@
 //! Creating a folder.
 
-use super::{Change, Operation, PlannedOperations, to_argv};
+use super::{Operation, PlannedOperations, Procedure, to_argv};
 use crate::context::FixContext;
 use crate::error::Result;
 use crate::lasting::RevertReason;
@@ -64,7 +64,7 @@ impl FolderCreate {
     }
 }
 
-impl Change for FolderCreate {
+impl Procedure for FolderCreate {
     fn describe(&self) -> String {
         format!("create the folder {}", self.path.display())
     }

@@ -1,6 +1,6 @@
 //! Creating docker_gwbridge with a subnet of its own.
 
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -41,7 +41,7 @@ fn api_path() -> String {
     format!("/networks/{GATEWAY}")
 }
 
-impl Change for GatewayBridge {
+impl Procedure for GatewayBridge {
     fn describe(&self) -> String {
         format!(
             "create the network {GATEWAY} with the subnet {}",

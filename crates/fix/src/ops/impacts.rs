@@ -44,7 +44,7 @@ impl Operation {
             | Self::ProfileAddress(_)
             | Self::StateCopy(_) => vec![Impact::Configure],
             // No service uses the network by then, because `MeshPorts` has come first.
-            Self::IngressRemove(_) => vec![Impact::Configure],
+            Self::NetworkRemove(_) | Self::IngressRemove(_) => vec![Impact::Configure],
             Self::IngressCreate(create) if create.subnet().is_empty() => {
                 vec![Impact::CreateIngress]
             }
@@ -120,6 +120,7 @@ impl Operation {
             | Self::Folder(_)
             | Self::Attachment(_)
             | Self::GatewayBridge(_)
+            | Self::NetworkRemove(_)
             | Self::IngressRemove(_)
             | Self::IngressCreate(_) => vec![Impact::Configure],
             Self::File(edit) => {

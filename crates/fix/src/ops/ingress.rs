@@ -1,15 +1,16 @@
 //! Removing and creating the ingress network. No service may publish through it while it is absent.
 
 use super::mesh_ports::MeshPorts;
+use super::network::{creation_request, find};
 use super::nodes::update_node;
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 use swarm_options::Level;
@@ -60,14 +61,7 @@ pub(crate) struct IngressCreate {
     network: Value,
 }
 
-impl Default for IngressCreate {
-    fn default() -> Self {
-        let network = json!({"Name": "ingress", "Driver": "overlay", "Ingress": true, "CheckDuplicate": true});
-        Self { network }
-    }
-}
-
-impl Change for IngressRemove {
+impl Procedure for IngressRemove {
     fn describe(&self) -> String {
         format!("remove the network {}", text(&self.network["Name"]))
     }
@@ -114,22 +108,38 @@ impl Change for IngressRemove {
 }
 
 impl IngressCreate {
+    pub(super) fn new(
+        name: &str,
+        subnet: Option<&str>,
+        options: &BTreeMap<String, String>,
+    ) -> Self {
+        let mut network =
+            json!({"Name": name, "Driver": "overlay", "Ingress": true, "CheckDuplicate": true});
+        if let Some(subnet) = subnet {
+            network["IPAM"] = json!({"Driver": "default", "Config": [{"Subnet": subnet}]});
+        }
+        if !options.is_empty() {
+            network["Options"] = json!(options);
+        }
+        Self { network }
+    }
+
     /// Empty if swarm chooses it.
     pub(super) fn subnet(&self) -> &str {
         text(&self.network["IPAM"]["Config"][0]["Subnet"])
     }
 }
 
-impl Change for IngressCreate {
+impl Procedure for IngressCreate {
     fn describe(&self) -> String {
-        let subnet = self.subnet();
-        let subnet = if subnet.is_empty() {
-            String::new()
-        } else {
-            format!(" with the subnet {subnet}")
-        };
+        let subnet = Some(self.subnet()).filter(|subnet| !subnet.is_empty());
+        let mtu = self.network["Options"]["com.docker.network.driver.mtu"].as_str();
+        let settings = [("the subnet", subnet), ("the MTU", mtu)];
+        let given = settings.map(|(name, value)| Some(format!("{name} {}", value?)));
+        let given = Vec::from_iter(given.into_iter().flatten()).join(" and ");
+        let with = if given.is_empty() { "" } else { " with " };
         format!(
-            "create the ingress network {}{subnet}",
+            "create the ingress network {}{with}{given}",
             text(&self.network["Name"])
         )
     }
@@ -245,26 +255,7 @@ async fn attach_nodes(context: &FixContext<'_>) -> Result<()> {
 }
 
 async fn find_ingress(context: &FixContext<'_>) -> Result<Option<Value>> {
-    let networks = context.get("/networks").await?;
-    let ingress = items(&networks).find(|network| network["Ingress"] == true);
-    Ok(ingress.cloned())
-}
-
-/// The request that creates a network with the same settings.
-fn creation_request(network: &Value) -> Value {
-    let mut options = network["Options"].as_object().cloned().unwrap_or_default();
-    // The managers assign the VXLAN id.
-    options.remove("com.docker.network.driver.overlay.vxlanid_list");
-    json!({
-        "Name": network["Name"],
-        "Driver": network["Driver"],
-        "Ingress": true,
-        "CheckDuplicate": true,
-        "EnableIPv6": network["EnableIPv6"],
-        "Labels": network["Labels"],
-        "Options": options,
-        "IPAM": {"Driver": network["IPAM"]["Driver"], "Config": network["IPAM"]["Config"]},
-    })
+    find(|network| network["Ingress"] == true, context).await
 }
 
 /// Refuses while a service publishes a port through the network. The services whose IDs are in `except` do not count.

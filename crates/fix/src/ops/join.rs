@@ -5,7 +5,7 @@ use super::membership::{
     CERTIFICATE, SETTLE_TIMEOUT, address_if_held, address_of, ensure_advertisable, known_managers,
     local_state, recorded_settings,
 };
-use super::{Change, Operation, PlannedOperations, Reversal};
+use super::{Operation, PlannedOperations, Procedure, Reversal};
 use crate::api::{swarm_state, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -66,11 +66,22 @@ pub(super) async fn plan_join(
     let old = recorded_settings(&info, context);
     let listen = listen_address(&old["ListenAddr"], advertise, context);
     let advertise = advertise.or_else(|| address_if_held(&old["AdvertiseAddr"], context));
+    let data_path = address_if_held(&old["DataPathAddr"], context);
+    // A data path of its own is on another network, which the advertised address does not reach.
+    let separate = old["DataPathAddr"].as_str().filter(|addr| {
+        !addr.is_empty() && address_of(addr) != old["AdvertiseAddr"].as_str().and_then(address_of)
+    });
+    if let (Some(lost), None) = (separate, &data_path) {
+        return Err(FixError::Refused(format!(
+            "{} no longer has {lost}, the address of its data path. Give it that address back, or join by hand with another --data-path-addr",
+            context.here
+        )));
+    }
     let request = json!({
         "RemoteAddrs": [manager],
         "ListenAddr": listen,
         "AdvertiseAddr": advertise.unwrap_or_default(),
-        "DataPathAddr": address_if_held(&old["DataPathAddr"], context).unwrap_or_default(),
+        "DataPathAddr": data_path.unwrap_or_default(),
         "Availability": availability,
     });
     planned.push(Operation::Join(Join { request }));
@@ -193,7 +204,7 @@ async fn find_manager_for_token(
     Err(FixError::Refused(why))
 }
 
-impl Change for Join {
+impl Procedure for Join {
     fn describe(&self) -> String {
         format!(
             "docker swarm join{} {} (with the given token)",
@@ -243,7 +254,7 @@ impl Change for Join {
     }
 }
 
-impl Change for Init {
+impl Procedure for Init {
     fn describe(&self) -> String {
         if self.request["ForceNewCluster"] == true {
             "docker swarm init --force-new-cluster (accepts the expired certificate)".into()

@@ -2,7 +2,7 @@
 
 use super::membership::{CERTIFICATE, DOCKER_STATE, SETTLE_TIMEOUT, local_state};
 use super::state_copy::{live_state_copy, plan_backup, restore};
-use super::{Change, Operation, PlannedOperations, engine};
+use super::{Operation, PlannedOperations, Procedure, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -111,7 +111,7 @@ impl Leave {
     }
 }
 
-impl Change for Leave {
+impl Procedure for Leave {
     fn describe(&self) -> String {
         if self.force {
             "docker swarm leave --force".into()
@@ -158,7 +158,7 @@ impl Change for Leave {
     }
 }
 
-impl Change for Forget {
+impl Procedure for Forget {
     fn describe(&self) -> String {
         format!("remove {}", self.state.join(DOCKER_STATE).display())
     }

@@ -57,6 +57,12 @@ pub(super) fn known_managers(info: &Value, context: &FixContext<'_>) -> Vec<Stri
 pub(super) fn ensure_advertisable(advertise: &str, context: &FixContext<'_>) -> Result<()> {
     // The name of an interface is left for the engine to resolve.
     let Some(addr) = address_of(advertise) else {
+        let name = advertise.split(':').next().unwrap_or_default();
+        if context.system.interface_addresses(name).is_empty() {
+            return Err(FixError::Refused(format!(
+                "{advertise} is neither an address nor an interface of this host"
+            )));
+        }
         return Ok(());
     };
     if is_local_only(addr) {

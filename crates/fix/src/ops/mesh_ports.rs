@@ -2,7 +2,7 @@
 //!
 //! Only these ports are compared and written, so they can be given back even if a deploy has changed the service meanwhile.
 
-use super::Change;
+use super::Procedure;
 use super::rollout::wait_for_rollout;
 use super::service::{UpdatePurpose, find, side_effects, update};
 use crate::api::text;
@@ -164,7 +164,7 @@ impl MeshPorts {
     }
 }
 
-impl Change for MeshPorts {
+impl Procedure for MeshPorts {
     fn describe(&self) -> String {
         let name = &self.name;
         let ports = self.port_names().join(", ");

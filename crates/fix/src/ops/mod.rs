@@ -1,4 +1,4 @@
-//! The operations of a fix. Each has a file that plans it and implements [`Change`] for it.
+//! The operations of a fix. Each has a file that plans it and implements [`Procedure`] for it.
 
 mod address;
 mod attachment;
@@ -25,14 +25,15 @@ mod lost_managers;
 mod membership;
 mod mesh_ports;
 mod module;
+mod network;
 mod new_cluster;
 mod nft;
 mod node_label;
 mod nodes;
+mod of_change;
 mod opening;
 mod planned;
 mod raft_compare;
-mod repairs;
 mod restore;
 mod restored_swarm;
 mod revival;
@@ -66,18 +67,18 @@ use swarm_options::Level;
 /// How an operation is rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reversal {
-    /// [`Change::revert`] does it.
+    /// [`Procedure::revert`] does it.
     Revert,
-    /// [`Change::revert`] does it once all others are rolled back.
+    /// [`Procedure::revert`] does it once all others are rolled back.
     RevertLast,
     /// Nothing has to be rolled back.
     Unneeded,
-    /// The operation is final once it has taken effect, for this reason. [`Change::revert`] is called only if it has not.
+    /// The operation is final once it has taken effect, for this reason. [`Procedure::revert`] is called only if it has not.
     Impossible(&'static str),
 }
 
 /// One change of the host or of the swarm.
-pub(super) trait Change {
+pub(super) trait Procedure {
     /// Says exactly what is run or changed.
     fn describe(&self) -> String;
 
@@ -112,7 +113,7 @@ pub(super) trait Change {
     async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()>;
 }
 
-/// Defines [`Operation`], which forwards each method of [`Change`] to its variant.
+/// Defines [`Operation`], which forwards each method of [`Procedure`] to its variant.
 macro_rules! operations {
     ($($kind:ident($type:ty)),+ $(,)?) => {
         /// One operation, as it is planned and as the journal records it.
@@ -186,6 +187,7 @@ operations! {
     NodeLabel(node_label::NodeLabel),
     MeshPorts(mesh_ports::MeshPorts),
     GatewayBridge(gateway_bridge::GatewayBridge),
+    NetworkRemove(network::NetworkRemove),
     IngressRemove(ingress::IngressRemove),
     IngressCreate(ingress::IngressCreate),
     Availability(nodes::Availability),

@@ -1,6 +1,6 @@
 //! Loading a kernel module, now and at every boot.
 
-use super::{Change, Operation, PlannedOperations, file};
+use super::{Operation, PlannedOperations, Procedure, file};
 use crate::context::FixContext;
 use crate::error::Result;
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,7 @@ fn is_loaded(module: &str, context: &FixContext<'_>) -> bool {
     context.system.module_users(module).is_some()
 }
 
-impl Change for ModuleLoad {
+impl Procedure for ModuleLoad {
     fn describe(&self) -> String {
         format!("modprobe {}", self.name)
     }

@@ -6,7 +6,7 @@ use super::lost_managers::ensure_all_lost;
 use super::membership::{ensure_advertisable, known_managers, recorded_settings};
 use super::state_copy::{self, live_state_copy, plan_backup};
 use super::unlock::Unlock;
-use super::{Change, Operation, PlannedOperations, Reversal, engine, gossip, raft_compare};
+use super::{Operation, PlannedOperations, Procedure, Reversal, engine, gossip, raft_compare};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -179,7 +179,7 @@ impl NewCluster {
     }
 }
 
-impl Change for NewCluster {
+impl Procedure for NewCluster {
     fn describe(&self) -> String {
         "docker swarm init --force-new-cluster, which stops the tasks here until there is a leader"
             .into()

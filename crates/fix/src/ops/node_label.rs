@@ -1,7 +1,7 @@
 //! Giving a node a label.
 
 use super::nodes::{inspect_node, update_node};
-use super::{Change, Operation, PlannedOperations};
+use super::{Operation, PlannedOperations, Procedure};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -72,7 +72,7 @@ impl NodeLabel {
     }
 }
 
-impl Change for NodeLabel {
+impl Procedure for NodeLabel {
     fn describe(&self) -> String {
         format!(
             "label {} of {}: {} → {}",

@@ -1,6 +1,6 @@
 //! Changing entries of the node list.
 
-use super::{Change, Operation, PlannedOperations, Reversal};
+use super::{Operation, PlannedOperations, Procedure, Reversal};
 use crate::api::{items, path_segment, text};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
@@ -112,7 +112,7 @@ impl Availability {
     }
 }
 
-impl Change for Availability {
+impl Procedure for Availability {
     fn describe(&self) -> String {
         format!(
             "set the availability of the node {} to {} (now {})",
@@ -152,7 +152,7 @@ impl Change for Availability {
     }
 }
 
-impl Change for Demote {
+impl Procedure for Demote {
     fn describe(&self) -> String {
         format!("demote the manager {} to worker", self.id)
     }
@@ -193,7 +193,7 @@ impl NodeRemove {
     }
 }
 
-impl Change for NodeRemove {
+impl Procedure for NodeRemove {
     fn describe(&self) -> String {
         let demote = if self.manager {
             "demote the manager and "

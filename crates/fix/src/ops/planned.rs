@@ -1,17 +1,17 @@
-//! Turns the steps of a remedy into the operations that this host needs for them.
+//! The operations that this host needs for a plan.
 
 use super::service_plan::ServiceRequest;
-use super::{
-    Operation, address, engine, file, firewall, gateway_bridge, ingress, join, leave, module,
-    new_cluster, nodes, sysctl, unit, unlock,
-};
+use super::{Operation, file};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::RevertReason;
+use crate::spec::Owner;
 use crate::spec::diff::ServiceDiff;
+use crate::stack_file;
 use std::path::Path;
 use swarm_forecast::{Impact, Pin};
 use swarm_model::Step;
+use swarm_model::paths::Platform;
 
 /// The operations of a plan, in order.
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl PlannedOperations {
     pub(crate) async fn new(steps: &[Step], context: &FixContext<'_>) -> Result<Self> {
         let mut planned = Self::default();
         for step in steps {
-            planned.add_step(step, context).await?;
+            planned.add(&step.change, context).await?;
         }
         planned.add_service_updates(context).await?;
         Ok(planned)
@@ -138,89 +138,34 @@ impl PlannedOperations {
             })
     }
 
-    /// Adds the operations for one step of a remedy.
-    pub(crate) async fn add_step(&mut self, step: &Step, context: &FixContext<'_>) -> Result<()> {
-        match step {
-            Step::EditJson {
-                file,
-                pointer,
-                to,
-                rejected,
-                ..
-            } => file::plan_edit(
-                self,
-                Path::new(file),
-                pointer,
-                to.as_deref(),
-                *rejected,
-                context,
-            ),
-            Step::RepairJson { file, repairs, .. } => {
-                file::plan_repair(self, Path::new(file), repairs, context)
-            }
-            Step::RemoveLiveRestoreFlag { .. } => super::engine_flag::plan(self, context),
-            Step::SetSysctl { key, to, .. } => sysctl::plan(self, key, to, context),
-            Step::LoadModule { module, .. } => module::plan(self, module, context),
-            Step::ChangeFirewall { changes, .. } => firewall::plan(self, changes, context),
-            Step::ReloadEngine { .. } => engine::plan(self, engine::Action::Reload, context),
-            Step::StartEngine { .. } => engine::plan(self, engine::Action::Start, context),
-            Step::RestartEngine { .. } => engine::plan(self, engine::Action::Restart, context),
-            Step::StartUnit { unit, .. } => unit::plan(self, unit::Action::Start, unit, context),
-            Step::EnableUnit { unit, .. } => unit::plan(self, unit::Action::Enable, unit, context),
-            Step::AddAddress {
-                device,
-                addr,
-                prefix,
-                as_source,
-                ..
-            } => {
-                let add = address::AddressAdd {
-                    device: device.clone(),
-                    addr: *addr,
-                    prefix: *prefix,
-                    as_source: *as_source,
-                };
-                address::plan(self, add, context).await
-            }
-            Step::UpdateService {
-                service, changes, ..
-            } => self.request_update(service, changes, context).await,
-            Step::CreateIngress { .. } => {
-                self.push(Operation::IngressCreate(ingress::IngressCreate::default()));
-                Ok(())
-            }
-            Step::CreateGatewayBridge { subnet, .. } => {
-                gateway_bridge::plan(self, subnet, context).await
-            }
-            Step::RecreateIngress { subnet, .. } => ingress::plan(self, subnet, context).await,
-            Step::ActivateNode { id, .. } => nodes::plan_activate(self, id, context).await,
-            Step::RemoveNode { id, manager, .. } => nodes::plan_remove(self, id, *manager),
-            Step::DemoteManager { id: Some(id), .. } => nodes::plan_demote(self, id),
-            Step::Unlock { .. } => unlock::plan_unlock(self, context),
-            Step::Leave { force, .. } => leave::plan_leave(self, *force, context).await,
-            Step::Join {
-                advertise, manager, ..
-            } => {
-                let availability = "active";
-                join::plan_join(self, advertise.as_deref(), *manager, availability, context).await
-            }
-            Step::Init { advertise, .. } => join::plan_init(self, advertise, context).await,
-            Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
-            Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,
-            // A step for the user can come with repairs, which are the changes that a fix can make in the user's place.
-            Step::Manual(_) | Step::Alternative(_) if !step.repairs().is_empty() => {
-                for repair in step.repairs() {
-                    self.add_repair(&repair, context).await?;
-                }
-                Ok(())
-            }
-            Step::DemoteManager { id: None, .. }
-            | Step::Manual { .. }
-            | Step::Alternative { .. } => Err(FixError::Refused(format!(
-                "only a person can do this: {}",
-                step.text()
-            ))),
+    /// Plans the edit of a stack file that makes these changes last. Nothing is written yet.
+    ///
+    /// # Errors
+    /// If the file has to be left alone.
+    pub fn write_stack_file(
+        &mut self,
+        path: &Path,
+        diff: &ServiceDiff,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        let refused = |reason: String| FixError::Protected {
+            path: path.to_owned(),
+            reason,
+        };
+        if Platform::generates(&path.to_string_lossy()) {
+            return Err(refused("a platform generates it".into()));
         }
+        let Owner::Stack { name, .. } = &diff.owner else {
+            return Err(refused(format!(
+                "{} is not deployed from a stack file",
+                diff.service
+            )));
+        };
+
+        file::edit(self, path, context, |text| {
+            stack_file::apply_diff(text, diff, name)
+                .map_err(|obstacle| refused(obstacle.to_string()))
+        })
     }
 
     pub(super) fn push(&mut self, operation: Operation) {

@@ -2,7 +2,7 @@
 
 use super::restored_swarm::RestoredSwarm;
 use super::state_copy::{STATE_COPY_DIR, plan_backup};
-use super::{Change, PlannedOperations, Reversal, engine, new_cluster};
+use super::{PlannedOperations, Procedure, Reversal, engine, new_cluster};
 use crate::api::text;
 use crate::context::FixContext;
 use crate::error::Result;
@@ -55,7 +55,7 @@ impl Revive {
     }
 }
 
-impl Change for StateInstall {
+impl Procedure for StateInstall {
     fn describe(&self) -> String {
         format!("replace {} with the backup", self.place.display())
     }
@@ -93,7 +93,7 @@ impl Change for StateInstall {
     }
 }
 
-impl Change for Revive {
+impl Procedure for Revive {
     fn describe(&self) -> String {
         format!(
             "docker swarm init --force-new-cluster --advertise-addr {}",

@@ -2,7 +2,7 @@
 //!
 //! A pin is a placement constraint that a fix adds, so that a restarted task stays on the node that has its data.
 
-use super::Change;
+use super::Procedure;
 use super::rollout::{
     Rollout, outdated_tasks, wait_for_rollout, wait_for_tasks, was_task_cancelled,
 };
@@ -266,7 +266,7 @@ pub(super) fn side_effects(name: &str, is_job: bool, purpose: UpdatePurpose) -> 
     )
 }
 
-impl Change for ServiceEdit {
+impl Procedure for ServiceEdit {
     fn describe(&self) -> String {
         format!("update the service {}", self.name)
     }

@@ -1,7 +1,7 @@
 //! Copying the swarm state beside a receipt, and restoring it from there in a rollback.
 
 use super::membership::{CERTIFICATE, DOCKER_STATE, local_state};
-use super::{Change, Operation, PlannedOperations, Reversal, engine};
+use super::{Operation, PlannedOperations, Procedure, Reversal, engine};
 use crate::api::swarm_state;
 use crate::context::FixContext;
 use crate::error::Result;
@@ -90,7 +90,7 @@ async fn is_same_member(state: &Path, copy: &Path, context: &FixContext<'_>) -> 
     Ok(has_same_certificate && has_settings && !has_left)
 }
 
-impl Change for StateCopy {
+impl Procedure for StateCopy {
     fn describe(&self) -> String {
         format!("copy {} beside the receipt", self.from.display())
     }

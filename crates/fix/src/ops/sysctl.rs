@@ -1,6 +1,6 @@
 //! Setting a kernel parameter, now and at every boot.
 
-use super::{Change, Operation, PlannedOperations, file};
+use super::{Operation, PlannedOperations, Procedure, file};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::RevertReason;
@@ -113,7 +113,7 @@ impl SysctlEdit {
     }
 }
 
-impl Change for SysctlEdit {
+impl Procedure for SysctlEdit {
     fn describe(&self) -> String {
         format!("set {} to {} (now {})", self.key, self.after, self.before)
     }

@@ -1,6 +1,6 @@
 //! Starting a systemd unit, and enabling it for the next boot.
 
-use super::{Change, Operation, PlannedOperations, Reversal};
+use super::{Operation, PlannedOperations, Procedure, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
@@ -71,7 +71,7 @@ impl UnitChange {
     }
 }
 
-impl Change for UnitChange {
+impl Procedure for UnitChange {
     fn describe(&self) -> String {
         match self.action {
             Action::ReadFiles => "systemctl daemon-reload".to_owned(),

@@ -1,7 +1,7 @@
 //! Unlocking a manager.
 
 use super::membership::{SETTLE_TIMEOUT, local_state};
-use super::{Change, Operation, PlannedOperations, Reversal};
+use super::{Operation, PlannedOperations, Procedure, Reversal};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::RevertReason;
@@ -30,7 +30,7 @@ pub(super) fn plan_unlock(planned: &mut PlannedOperations, context: &FixContext<
     Ok(())
 }
 
-impl Change for Unlock {
+impl Procedure for Unlock {
     fn describe(&self) -> String {
         "unlock the manager".into()
     }

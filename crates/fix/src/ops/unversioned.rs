@@ -8,7 +8,7 @@ use super::nodes::{Availability, Demote};
 use super::rule_store::RuleStore;
 use super::saved::SavedFile;
 use super::service::ServiceEdit;
-use super::{Change, Reversal, engine, file, impacts, ingress, state_copy};
+use super::{Procedure, Reversal, engine, file, impacts, ingress, state_copy};
 use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::spec::ServiceSpec;
@@ -186,7 +186,7 @@ impl Unversioned {
     }
 }
 
-impl Change for Unversioned {
+impl Procedure for Unversioned {
     fn describe(&self) -> String {
         self.text.clone()
     }

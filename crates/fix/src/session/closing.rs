@@ -105,7 +105,7 @@ impl Session<'_> {
     }
 
     fn why_left(&self, finding: &Finding, swarm: &Swarm, tally: &Tally) -> String {
-        if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
+        if tally.has_forced_a_cluster() && swarm.is_of_absent_manager(finding) {
             return "it is a former manager; see above".to_owned();
         }
 

@@ -8,7 +8,7 @@ use crate::plan::Plan;
 use crate::script;
 use crate::show;
 use swarm_diagnosis::judge::Diagnosis;
-use swarm_model::Step;
+use swarm_model::Change;
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
 use swarm_terminal::error::ExpectedError;
@@ -47,7 +47,12 @@ impl Session<'_> {
     async fn show_plan(&self, plan: &Plan, number: usize, context: &FixContext<'_>) {
         // Only file changes are prepared, because preparing the others runs programs, and a dry run must not.
         let mut steps = plan.here.clone();
-        steps.retain(|step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. }));
+        steps.retain(|step| {
+            matches!(
+                step.change,
+                Change::EditJson { .. } | Change::RepairJson { .. }
+            )
+        });
 
         match PlannedOperations::new(&steps, context).await {
             Ok(planned) => show::plan(

@@ -2,12 +2,13 @@
 
 use super::Swarm;
 use crate::error::{FixError, Result};
+use crate::plan::forces_cluster_on;
 use std::net::IpAddr;
 use swarm_catalogue::{ErrorClass, has_error};
 use swarm_diagnosis::judge::Cause;
 use swarm_facts::Host;
 use swarm_model::remedies::new_cluster::on_request;
-use swarm_model::{CheckContext, Confidence, Finding, Step};
+use swarm_model::{CheckContext, Confidence, Finding};
 
 /// The check whose remedy is a new cluster.
 pub(crate) const LOST_QUORUM: &str = "swarm/lost-quorum";
@@ -69,7 +70,7 @@ impl Swarm {
         remedy
             .steps
             .iter()
-            .any(|step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here)))
+            .any(|step| forces_cluster_on(step, here))
     }
 
     /// A manager without a leader knows the others only by their addresses. This adds the names of those that were examined.
@@ -84,7 +85,7 @@ impl Swarm {
         names
     }
 
-    fn own_host(&self) -> Option<&Host> {
+    pub(super) fn own_host(&self) -> Option<&Host> {
         let here = self.here()?;
         self.snapshot.hosts.iter().find(|host| host.name == *here)
     }

@@ -2,9 +2,11 @@
 //! The node is either this host or reached over ssh.
 
 use super::{Mode, ReachableNode, Session};
+use crate::after_new_cluster::show_advice;
+use crate::backup::relocate;
 use crate::context::FixContext;
 use crate::decision::Approval;
-use crate::error::Result;
+use crate::error::{Expected, Result};
 use crate::journal::Outcome;
 use crate::node_changes::NodeChanges;
 use crate::ops::PlannedOperations;
@@ -13,9 +15,12 @@ use crate::preview::{Preview, Undo};
 use crate::restart;
 use crate::run;
 use crate::sequence::FixDescription;
+use std::path::Path;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
+use swarm_model::Change;
 use swarm_model::Step;
+use swarm_model::remedy::Relocation;
 use swarm_terminal::MessageKind;
 
 pub(crate) struct Job {
@@ -61,7 +66,10 @@ impl Job {
                 self.planned = session.plan_here(&self.work, context).await?;
                 Preview::new(&self.planned, context).await?
             }
-            Reach::Ssh(login) => Order::Preview(self.work.clone()).send(login).await?,
+            Reach::Ssh(login) => {
+                self.work.inputs.take_from(context, &self.work.changes)?;
+                Order::Preview(self.work.clone()).send(login).await?
+            }
         };
         Ok(())
     }
@@ -107,6 +115,45 @@ impl Job {
         Ok(())
     }
 
+    /// Moves the swarm of this job's manager to another address. The backup stays on that node.
+    pub(crate) async fn relocate(
+        self,
+        relocation: &Relocation,
+        backup: &Path,
+        clearance: &Approval,
+        session: &Session<'_>,
+        context: &FixContext<'_>,
+    ) -> Expected<()> {
+        let (addresses, backup) = ([relocation.old, relocation.new], backup.to_owned());
+        match self.reach {
+            Reach::Here => {
+                let cleared = clearance.admit(self.planned)?;
+                let (source, fixing) = (&session.run_options.source, session.fix_options);
+                relocate(
+                    addresses,
+                    &cleared,
+                    backup,
+                    source,
+                    fixing,
+                    context,
+                    session.console,
+                )
+                .await
+            }
+            Reach::Ssh(login) => {
+                let doing = format!("... moving the swarm on {}", self.node);
+                session.console.say(MessageKind::Plain, &doing);
+                let order = Order::Move {
+                    work: self.work,
+                    clearance: clearance.clone(),
+                    addresses,
+                    backup,
+                };
+                Ok(order.send(&login).await?)
+            }
+        }
+    }
+
     /// Closes the receipt, or rolls it back. `None` if the receipt stays open, or there is none.
     pub(crate) async fn close(
         &self,
@@ -127,13 +174,21 @@ impl Job {
             }
             Reach::Ssh(login) => {
                 let is_interrupted = context.interrupts.caught().is_some();
-                Order::Close {
+                let order = Order::Close {
                     receipt: id.clone(),
                     outcome: verified.ok(),
                     is_interrupted,
+                };
+                let closed = order.send(login).await?;
+                let mut changes = self.work.changes.iter();
+                if changes.any(|change| matches!(change, Change::ForceNewCluster { .. })) {
+                    let receipt = id.clone();
+                    show_advice(
+                        Order::WayBack { receipt }.send(login).await,
+                        session.console,
+                    );
                 }
-                .send(login)
-                .await
+                Ok(closed)
             }
         }
     }

@@ -1,30 +1,33 @@
 //! Decides when the only manager is moved to another address.
 
-use super::Session;
+use super::{ReachableNode, Session, Swarm};
 use crate::context::FixContext;
+use crate::decision::ConsentTerms;
 use crate::ops::is_held_by_other_host;
 use swarm_model::Finding;
 use swarm_model::remedy::Relocation;
 use swarm_options::Level;
 use swarm_terminal::MessageKind;
 
-/// A move of this manager that a remedy offers.
+/// A move of a manager that a remedy offers.
 #[derive(Clone)]
 pub(crate) struct Move {
     pub(crate) check: String,
     pub(crate) relocation: Relocation,
+    pub(crate) manager: ReachableNode,
     /// Whether the remedy has no gentler way.
     is_only_way: bool,
 }
 
 impl Move {
-    fn offered_by(finding: &Finding, context: &FixContext<'_>) -> Option<Self> {
+    fn offered_by(finding: &Finding, swarm: &Swarm) -> Option<Self> {
         let remedy = finding.remedy.as_ref()?;
         let relocation = remedy.relocation.as_ref()?;
-        (relocation.manager == context.here).then(|| Self {
+        Some(Self {
+            manager: swarm.find(&(&relocation.manager).into())?.clone(),
             check: finding.check.to_string(),
             relocation: relocation.clone(),
-            is_only_way: !remedy.steps.iter().any(swarm_model::Step::is_alternative),
+            is_only_way: !remedy.steps.iter().any(|step| step.is_alternative),
         })
     }
 }
@@ -34,14 +37,14 @@ impl Session<'_> {
     pub(crate) fn requested_move<'f>(
         &self,
         findings: impl Iterator<Item = &'f Finding>,
-        context: &FixContext<'_>,
+        swarm: &Swarm,
     ) -> Option<Move> {
         // A run with `--emit-script` only writes a script, so it starts no move.
         if self.fix_options.emit_script.is_some() {
             return None;
         }
         let asked: std::net::IpAddr = self.fix_options.advertise_addr.as_ref()?.parse().ok()?;
-        let mut offers = findings.filter_map(|finding| Move::offered_by(finding, context));
+        let mut offers = findings.filter_map(|finding| Move::offered_by(finding, swarm));
         offers.find(|offer| offer.relocation.new == asked)
     }
 
@@ -49,9 +52,10 @@ impl Session<'_> {
     pub(crate) async fn needed_move<'f>(
         &self,
         mut findings: impl Iterator<Item = &'f Finding>,
+        swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Option<Move> {
-        let offer = findings.find_map(|finding| Move::offered_by(finding, context))?;
+        let offer = findings.find_map(|finding| Move::offered_by(finding, swarm))?;
         if !self.may_move(&offer, context) || self.fix_options.emit_script.is_some() {
             return None;
         }
@@ -61,7 +65,8 @@ impl Session<'_> {
 
         // `--confirm` with this check may mean to add the old address, so a script has to ask with `--advertise-addr`.
         let old = offer.relocation.old;
-        if self.permission.yes || !is_held_by_other_host(old, context).await {
+        let is_here = offer.relocation.manager == context.here;
+        if self.permission.yes || !is_here || !is_held_by_other_host(old, context).await {
             return None;
         }
         let reason =
@@ -71,12 +76,12 @@ impl Session<'_> {
     }
 
     /// A forced cluster leaves the old address in raft, so one on a new address is complete only after a move.
-    pub(crate) fn move_after_forced_cluster<'f>(
+    pub(crate) fn move_after_forced_cluster(
         &self,
-        findings: impl Iterator<Item = &'f Finding>,
+        swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Option<Move> {
-        let offer = self.requested_move(findings, context)?;
+        let offer = self.requested_move(swarm.diagnosis.all_findings(), swarm)?;
         if !self.may_move(&offer, context) {
             return None;
         }
@@ -89,6 +94,18 @@ impl Session<'_> {
     }
 
     fn may_move(&self, offer: &Move, context: &FixContext<'_>) -> bool {
-        self.may_apply(Level::Destructive, &offer.check, context)
+        let terms = self.terms_of_move(offer, context);
+        terms.ensure_level(Level::Destructive).is_ok()
+    }
+
+    pub(super) fn terms_of_move<'t>(
+        &'t self,
+        offer: &'t Move,
+        context: &'t FixContext<'_>,
+    ) -> ConsentTerms<'t> {
+        ConsentTerms {
+            node: &offer.relocation.manager,
+            ..ConsentTerms::new(self.permission, &offer.check, context)
+        }
     }
 }

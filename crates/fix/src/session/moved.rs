@@ -5,30 +5,33 @@
 //! 2. `finish_move` lets each worker leave and join again over ssh, and stops at the first failure.
 //! 3. `judge_move` checks that nothing was lost on the way.
 
-use super::{Job, Move, Session, Swarm};
+use super::{Job, Move, ReachableNode, Session, Swarm};
 use crate::api::{items, text};
-use crate::backup::{agree, relocate};
+use crate::backup::agree;
 use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::{Approval, Assessment, Change, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, Assessment, ConsentTerms, PlanForecast, Purpose};
 use crate::error::{Expected, FixError, Result};
 use crate::fix_result::FixResult;
 use crate::journal::{self, Outcome};
 use crate::node_changes::NodeChanges;
 use crate::permission::{ask_at_terminal, ask_yes_or_no};
 use crate::show;
+use crate::waiting::PollTimer;
 use serde_json::Value;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::State;
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Snapshot, Timestamp};
+use swarm_facts::{NodeName, Snapshot, Timestamp};
 use swarm_forecast::{Impact, LossKind};
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::Relocation;
 use swarm_model::tasks::local_data::rejoined_entry;
 use swarm_model::{CheckContext, Effect, Step};
+use swarm_options::Receipts;
 use swarm_terminal::MessageKind;
 use swarm_terminal::exit::ExitCode;
 
@@ -45,6 +48,16 @@ struct Rejoined {
     /// One line for each worker that has not.
     still_to_join: Vec<String>,
     has_failed: bool,
+}
+
+/// A manager that is at its new address, while its workers are not yet back.
+pub(crate) struct MovedManager {
+    check: String,
+    place: ReachableNode,
+    old_addr: Option<IpAddr>,
+    /// The workers that have to join again. `None` for all that are absent.
+    workers: Option<Vec<Node>>,
+    comparison: StateBeforeFix,
 }
 
 /// A move that the user has agreed to.
@@ -99,18 +112,18 @@ impl Session<'_> {
             further_impacts: vec![Impact::RestartEngine, Impact::Move],
             ..NodeChanges::default()
         };
-        let mut jobs = vec![Job::new((context.here.clone(), Reach::Here), work)];
+        let mut jobs = vec![Job::new(offer.manager.clone(), work)];
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = PlanForecast::of_jobs(&jobs, &facts).assess(&Change::Move);
+        let assessment = PlanForecast::of_jobs(&jobs, &facts).assess(&Purpose::Move);
 
         let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
-        let backup = self
-            .fix_options
-            .receipts
-            .state_dir
-            .join(format!("before-move-{time}.tar.zst"));
+        let state_dir = match offer.manager {
+            (_, Reach::Here) => &self.fix_options.receipts.state_dir,
+            (_, Reach::Ssh(_)) => &Receipts::default().state_dir,
+        };
+        let backup = state_dir.join(format!("before-move-{time}.tar.zst"));
         self.show_move(&offer.relocation, &backup, &assessment);
         self.show_safeguards(&jobs);
         if self.fix_options.dry_run {
@@ -126,7 +139,7 @@ impl Session<'_> {
             ));
         }
 
-        let terms = ConsentTerms::new(self.permission, &offer.check, context);
+        let terms = self.terms_of_move(&offer, context);
         let clearance = agree(assessment, &terms, SCRIPT_HINT, context, self.console).await?;
         Ok(Some(AgreedMove {
             offer,
@@ -167,27 +180,24 @@ impl Session<'_> {
                 )
                 .await?;
             } else {
-                let cleared = clearance.admit(job.planned)?;
                 // The backup and the restore take the lock themselves.
                 drop(self.state_lock.take());
                 self.interrupts
                     .add_duty("finish the move, or put the old state back".into());
-                Box::pin(relocate(
-                    relocation,
-                    &cleared,
-                    backup.clone(),
-                    &self.run_options.source,
-                    self.fix_options,
-                    context,
-                    self.console,
-                ))
-                .await?;
+                Box::pin(job.relocate(relocation, &backup, &clearance, self, context)).await?;
                 self.interrupts.clear_duties();
             }
         }
 
         context.identity = context.system.identity().await;
-        Box::pin(self.finish_move(check, comparison, context)).await
+        let moved = MovedManager {
+            check: offer.check,
+            place: offer.manager,
+            old_addr: Some(offer.relocation.old),
+            workers: None,
+            comparison,
+        };
+        Box::pin(self.finish_move(moved, context)).await
     }
 
     fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &Assessment) {
@@ -202,12 +212,12 @@ impl Session<'_> {
         ]);
     }
 
-    /// Reports an earlier move that has left workers behind. If this run is to resume it, returns the ID of its check.
+    /// Reports an earlier move that has left workers behind. Returns it if this run is to resume it.
     pub(crate) async fn unfinished_move(
         &self,
         swarm: &Swarm,
         context: &FixContext<'_>,
-    ) -> Result<Option<&'static str>> {
+    ) -> Result<Option<MovedManager>> {
         if swarm.here().is_none() {
             return Ok(None);
         }
@@ -219,7 +229,7 @@ impl Session<'_> {
             .say(MessageKind::Bad, &describe_unfinished_move(&workers, swarm));
 
         let terms = ConsentTerms::new(self.permission, STALE_ADDRESS, context);
-        let assessment = PlanForecast::of_jobs(&[], &swarm.snapshot).assess(&Change::Move);
+        let assessment = PlanForecast::of_jobs(&[], &swarm.snapshot).assess(&Purpose::Move);
         let is_asked_for = self.fix_options.advertise_addr.is_some();
         if !is_asked_for && (self.permission.yes || terms.ensure_level(assessment.level()).is_err())
         {
@@ -231,10 +241,24 @@ impl Session<'_> {
         }
 
         let ask = async |name: Option<&str>| {
-            ask_at_terminal("Finish the move", name, SCRIPT_HINT, context, self.console).await
+            ask_at_terminal(
+                "Finish the move",
+                &context.here,
+                name,
+                SCRIPT_HINT,
+                context,
+                self.console,
+            )
+            .await
         };
         match assessment.decide(&terms, ask).await {
-            Ok(_) => Ok(Some(STALE_ADDRESS)),
+            Ok(_) => Ok(Some(MovedManager {
+                check: STALE_ADDRESS.into(),
+                place: (context.here.clone(), Reach::Here),
+                old_addr: None,
+                workers: Some(workers),
+                comparison: StateBeforeFix::default(),
+            })),
             Err(FixError::Declined) => Ok(None),
             Err(error) => Err(error),
         }
@@ -256,16 +280,9 @@ impl Session<'_> {
             .map(|entry| text(&entry["ID"]))
             .collect();
 
-        let absent_workers = swarm
-            .snapshot
-            .nodes
-            .items()
-            .iter()
-            .filter(|node| !node.wants_manager && node.state != NodeState::Ready);
-        Ok(absent_workers
-            .filter(|node| ids_from_before_move.contains(&node.id.as_str()))
-            .cloned()
-            .collect())
+        let mut workers = absent_workers(swarm);
+        workers.retain(|node| ids_from_before_move.contains(&node.id.as_str()));
+        Ok(workers)
     }
 
     fn time_of_last_move(&self, context: &FixContext<'_>) -> Result<Option<Timestamp>> {
@@ -282,17 +299,18 @@ impl Session<'_> {
     /// Lets the workers join again over ssh, and gives the verdict on the move.
     pub(crate) async fn finish_move(
         &mut self,
-        check: &str,
-        comparison: StateBeforeFix,
-        context: &FixContext<'_>,
+        moved: MovedManager,
+        context: &mut FixContext<'_>,
     ) -> Expected<FixResult> {
+        let (check, manager) = (&moved.check, &moved.place);
         let mut swarm = self.examine().await?;
+        let lost = swarm.nodes_in_lost_subnet(&manager.0, moved.old_addr);
         swarm.snapshot = self.survey(context).await?;
-        let workers = self.workers_left_behind(&swarm, context).await?;
+        let workers = moved.workers.unwrap_or_else(|| absent_workers(&swarm));
 
         let needs_login = workers.iter().any(|worker| !has_rejoined(worker, &swarm));
-        let may_log_in = needs_login && self.may_log_in(context).await?;
-        if may_log_in && !self.run_options.fleet.all_nodes {
+        let may_log_in = needs_login && self.may_log_in(&manager.0).await?;
+        if may_log_in && (self.locate(lost, &swarm).await? || !self.run_options.fleet.all_nodes) {
             self.extend_to_all_nodes(&mut swarm).await;
         }
 
@@ -302,7 +320,7 @@ impl Session<'_> {
             let is_reachable = may_log_in && swarm.find(&(&worker.name).into()).is_some();
             // After one failure, no further worker is changed.
             if (is_reachable || has_rejoined(worker, &swarm)) && !rejoined.has_failed {
-                let result = Box::pin(self.rejoin(worker, check, &swarm, context)).await;
+                let result = Box::pin(self.rejoin(worker, manager, check, &swarm, context)).await;
                 self.note_rejoin(worker, result, &mut rejoined);
             } else {
                 rejoined.still_to_join.push(describe_left_worker(worker));
@@ -320,7 +338,7 @@ impl Session<'_> {
         }
 
         let mut ended = self
-            .judge_move(comparison, rejoined, &swarm, context)
+            .judge_move(moved.comparison, rejoined, &swarm, context)
             .await?;
         if let (Some(diagnosis), Some(first)) = (&mut ended.diagnosis, former_managers.first()) {
             let text =
@@ -336,9 +354,9 @@ impl Session<'_> {
         Ok(ended)
     }
 
-    /// Asks whether to log in to the workers. With `--yes`, `--all-nodes` decides instead.
-    async fn may_log_in(&self, context: &FixContext<'_>) -> Result<bool> {
-        if self.permission.yes {
+    /// Asks whether to log in to the workers, unless this run has the leave already.
+    async fn may_log_in(&self, manager: &NodeName) -> Result<bool> {
+        if self.permission.yes || self.run_options.fleet.all_nodes {
             return Ok(self.run_options.fleet.all_nodes);
         }
 
@@ -348,7 +366,7 @@ impl Session<'_> {
             self.console,
             &self.interrupts,
             question,
-            &context.here,
+            manager,
             name_to_type,
         )
         .await
@@ -378,7 +396,10 @@ impl Session<'_> {
     ) -> Expected<FixResult> {
         // The verdict says whether all works only if each worker has joined. Only then is it worth waiting for the tasks.
         let diagnosis = if rejoined.still_to_join.is_empty() {
-            self.examine_after_start(context).await?.diagnosis
+            let mut waiting = PollTimer::watching(context, self.console);
+            self.examine_after_start(&mut waiting, context)
+                .await?
+                .diagnosis
         } else {
             self.examine().await?.diagnosis
         };
@@ -408,6 +429,12 @@ impl Session<'_> {
             ..FixResult::default()
         })
     }
+}
+
+fn absent_workers(swarm: &Swarm) -> Vec<Node> {
+    let nodes = swarm.snapshot.nodes.items().iter();
+    let absent = nodes.filter(|node| !node.wants_manager && node.state != NodeState::Ready);
+    absent.cloned().collect()
 }
 
 fn has_rejoined(old: &Node, swarm: &Swarm) -> bool {

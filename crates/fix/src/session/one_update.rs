@@ -3,7 +3,7 @@
 
 use super::Job;
 use crate::error::{FixError, Result};
-use swarm_model::Repair;
+use swarm_model::Change;
 
 /// The later job gets the updates, because the work between them may prepare its tasks.
 ///
@@ -11,14 +11,14 @@ use swarm_model::Repair;
 /// If a manual step lies between two updates, and so may need the state after the first.
 pub(super) fn join_service_updates(jobs: &mut Vec<Job>) -> Result<()> {
     for first in (0..jobs.len()).rev() {
-        let repairs = &jobs[first].work.repairs;
+        let repairs = &jobs[first].work.changes;
         let services = repairs.iter().filter_map(updated_service);
         for service in services.map(str::to_owned).collect::<Vec<_>>() {
             move_updates(&service, &mut jobs[first..])?;
         }
 
         let work = &jobs[first].work;
-        let has_work = !work.repairs.is_empty() || work.host.is_some() || work.rejoin.is_some();
+        let has_work = !work.changes.is_empty() || work.rejoin.is_some();
         if !has_work && work.stack_edits.is_empty() && first + 1 < jobs.len() {
             let emptied = jobs.remove(first);
             jobs[first].steps_before.splice(0..0, emptied.steps_before);
@@ -29,13 +29,13 @@ pub(super) fn join_service_updates(jobs: &mut Vec<Job>) -> Result<()> {
 
 /// Moves the updates of a service from the first job to the next one that has any.
 fn move_updates(service: &str, jobs: &mut [Job]) -> Result<()> {
-    let is_update = |repair: &Repair| updated_service(repair) == Some(service);
+    let is_update = |repair: &Change| updated_service(repair) == Some(service);
     let [first, later @ ..] = jobs else {
         return Ok(());
     };
     let Some(next) = later
         .iter()
-        .position(|job| job.work.repairs.iter().any(is_update))
+        .position(|job| job.work.changes.iter().any(is_update))
     else {
         return Ok(());
     };
@@ -50,15 +50,15 @@ fn move_updates(service: &str, jobs: &mut [Job]) -> Result<()> {
     }
     let updates = first
         .work
-        .repairs
+        .changes
         .extract_if(.., |repair| is_update(repair));
-    later[next].work.repairs.splice(0..0, updates);
+    later[next].work.changes.splice(0..0, updates);
     Ok(())
 }
 
-fn updated_service(repair: &Repair) -> Option<&str> {
+fn updated_service(repair: &Change) -> Option<&str> {
     match repair {
-        Repair::Update { service, .. } | Repair::RollBack { service } => Some(service),
+        Change::UpdateService { service, .. } | Change::RollBack { service } => Some(service),
         _ => None,
     }
 }
@@ -70,16 +70,16 @@ mod tests {
     use swarm_examine::fleet::Reach;
     use swarm_model::{Effect, ServiceChange, Step, Target};
 
-    fn job(repair: Repair) -> Job {
+    fn job(repair: Change) -> Job {
         let work = NodeChanges {
-            repairs: vec![repair],
+            changes: vec![repair],
             ..NodeChanges::default()
         };
         Job::new(("node1".into(), Reach::Here), work)
     }
 
-    fn update(change: ServiceChange) -> Repair {
-        Repair::Update {
+    fn update(change: ServiceChange) -> Change {
+        Change::UpdateService {
             service: "db".into(),
             changes: vec![change],
         }
@@ -87,14 +87,14 @@ mod tests {
 
     #[test]
     fn the_updates_around_the_work_on_another_node_come_after_it() {
-        let folder = Repair::CreateFolder {
+        let folder = Change::CreateFolder {
             path: "/srv/db".into(),
         };
         let [first, second] = [ServiceChange::StopFirst, ServiceChange::Force].map(update);
         let mut jobs = Vec::from([&first, &folder, &second].map(|repair| job(repair.clone())));
 
         join_service_updates(&mut jobs).unwrap();
-        let repairs = Vec::from_iter(jobs.into_iter().map(|job| job.work.repairs));
+        let repairs = Vec::from_iter(jobs.into_iter().map(|job| job.work.changes));
         assert_eq!(repairs, [vec![folder], vec![first, second]]);
     }
 

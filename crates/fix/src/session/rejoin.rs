@@ -4,39 +4,39 @@
 //! and the constraints that name its ID over to that entry.
 
 use super::moved::SCRIPT_HINT;
-use super::{Job, Session, Swarm};
-use crate::api::{items, text};
+use super::secrets::invitation_from;
+use super::{Job, ReachableNode, Session, Swarm};
 use crate::comparison::StateBeforeFix;
 use crate::context::FixContext;
-use crate::decision::{Approval, Change, ConsentTerms, PlanForecast};
+use crate::decision::{Approval, ConsentTerms, PlanForecast, Purpose};
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
 use crate::lasting::RevertReason;
-use crate::node_changes::{HostSteps, NodeChanges, Rejoin};
+use crate::node_changes::{Inputs, NodeChanges, Rejoin};
 use crate::permission::ask_at_terminal;
 use crate::sequence::{FixDescription, ShownChanges};
 use crate::show;
 use crate::waiting::PollTimer;
-use serde_json::Value;
 use std::time::Duration;
-use swarm_examine::fleet::Reach;
-use swarm_facts::NodeId;
-use swarm_facts::swarm::Node;
+use swarm_facts::NodeName;
+use swarm_facts::swarm::{Node, NodeState};
 use swarm_forecast::Impact;
 use swarm_model::tasks::local_data::rejoined_entry;
-use swarm_model::{CheckContext, Step};
-use swarm_terminal::{Console, MessageKind};
+use swarm_model::{Change, CheckContext, Step};
+use swarm_options::Level;
+use swarm_terminal::MessageKind;
 
-/// How long a worker that has joined may take to become Ready.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the managers may take to notice that a node has left or joined.
+const TURN_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Session<'_> {
     pub(super) async fn rejoin(
         &self,
         old: &Node,
+        manager: &ReachableNode,
         check: &str,
         swarm: &Swarm,
-        context: &FixContext<'_>,
+        context: &mut FixContext<'_>,
     ) -> Result<StateBeforeFix> {
         let title = format!("Let {} join again", old.name);
         let mut comparison = StateBeforeFix::default();
@@ -48,19 +48,59 @@ impl Session<'_> {
                 MessageKind::Plain,
                 &format!("... {} leaves and joins again", old.name),
             );
+            let inputs = Inputs::from(invitation_from(manager, false, context).await?);
+            // This host may be the worker.
+            inputs.clone().give_to(context);
             let work = NodeChanges {
                 further_impacts: vec![Impact::HandOver],
-                ..rejoin_work(&old.id, &old.availability.to_string(), context).await?
+                rejoin: Some(Rejoin {
+                    id: old.id.to_string(),
+                    availability: old.availability.to_string(),
+                }),
+                inputs,
+                ..NodeChanges::default()
             };
             let job = Job::new(place.clone(), work);
             comparison = self.carry_out(job, check, &title, swarm, context).await?;
         }
-        wait_for_new_entry(old, context, self.console).await?;
+
+        let removal = Change::RemoveNode {
+            id: old.id.to_string(),
+            manager: false,
+            waits: true,
+        };
+        let steps = [Step::new(&manager.0, removal.clone())];
+        if !self.wait_for_turn(&steps, context).await? {
+            let why = "it has joined, but the manager does not list it as Ready";
+            return Err(FixError::Failed(why.into()));
+        }
 
         // The safeguards of the removal move the labels and the constraints to the new entry.
-        let job = removal_job(old, check, context);
+        let job = Job::new(manager.clone(), NodeChanges::of(vec![removal]));
         self.carry_out(job, check, &title, swarm, context).await?;
         Ok(comparison)
+    }
+
+    /// Waits until the node list shows what these steps rely on. Returns whether it does.
+    pub(crate) async fn wait_for_turn(
+        &self,
+        steps: &[Step],
+        context: &FixContext<'_>,
+    ) -> Result<bool> {
+        let deadline = context.system.uptime() + TURN_TIMEOUT;
+        let mut waiting = PollTimer::begin(context, self.console);
+        while context.system.uptime() < deadline {
+            let facts = self.survey(context).await?;
+            let why = match facts.nodes.peek() {
+                Some(nodes) => steps.iter().find_map(|step| awaited(step, nodes)),
+                None => Some("no manager lists the nodes".into()),
+            };
+            let Some(why) = why else {
+                return Ok(true);
+            };
+            waiting.pause(Duration::from_millis(500), &why).await?;
+        }
+        Ok(false)
     }
 
     /// Applies a part of a move. The user has agreed to the move, so only a further loss needs an answer.
@@ -72,15 +112,17 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Result<StateBeforeFix> {
+        let node = job.node.clone();
         let mut jobs = vec![job];
         let facts = self
             .prepare_with_safeguards(&mut jobs, swarm, context)
             .await?;
-        let assessment = PlanForecast::of_jobs(&jobs, &facts).assess(&Change::Rejoin);
+        let assessment =
+            PlanForecast::of_jobs(&jobs, &facts).assess(&Purpose::LaterPart(Level::Disruptive));
         show::forecast(self.console, assessment.forecast());
         self.show_safeguards(&jobs);
 
-        let ask = async |name: Option<&str>| self.confirm_loss(name, context).await;
+        let ask = async |name: Option<&str>| self.confirm_loss(&node, name, context).await;
         let terms = ConsentTerms {
             is_asked_for: true,
             ..ConsentTerms::new(self.permission, check, context)
@@ -95,12 +137,18 @@ impl Session<'_> {
     }
 
     /// Asks the user to accept a loss by typing the `name` of the object at risk. `None` means that no loss is forecast.
-    async fn confirm_loss(&self, name: Option<&str>, context: &FixContext<'_>) -> Result<()> {
+    async fn confirm_loss(
+        &self,
+        node: &NodeName,
+        name: Option<&str>,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
         if name.is_none() {
             return Ok(());
         }
         ask_at_terminal(
             "Go on with the move",
+            node,
             name,
             SCRIPT_HINT,
             context,
@@ -155,73 +203,23 @@ impl Session<'_> {
     }
 }
 
-fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
-    let removal = Step::RemoveNode {
-        node: (&context.here).into(),
-        id: old.id.to_string(),
-        manager: false,
-    };
-    let host = HostSteps {
-        check: check.to_owned(),
-        object: None,
-        may_disrupt: true,
-        choice: None,
-        kinds: vec![removal.kind().to_owned()],
-        steps: vec![removal],
-    };
-    let work = NodeChanges {
-        host: Some(host),
-        ..NodeChanges::default()
-    };
-    Job::new((context.here.clone(), Reach::Here), work)
-}
-
-/// Lets the worker with this ID leave its swarm, and join the one that this host manages.
-pub(crate) async fn rejoin_work(
-    id: &NodeId,
-    availability: &str,
-    context: &FixContext<'_>,
-) -> Result<NodeChanges> {
-    let nodes = context.get("/nodes").await?;
-    let leader = items(&nodes).find(|node| node["ManagerStatus"]["Leader"] == true);
-    let rejoin = Rejoin {
-        id: id.to_string(),
-        availability: availability.to_owned(),
-        manager: leader
-            .map_or("", |node| text(&node["ManagerStatus"]["Addr"]))
-            .to_owned(),
-        token: text(&context.get("/swarm").await?["JoinTokens"]["Worker"]).to_owned(),
-    };
-    Ok(NodeChanges {
-        rejoin: Some(rejoin),
-        ..NodeChanges::default()
-    })
-}
-
-/// Waits until the worker is Ready, and its old entry is down.
-async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>, console: &Console) -> Result<()> {
-    let mut waiting = PollTimer::begin(context, console);
-    let why = format!(
-        "{} is not yet listed as Ready in place of its old entry",
-        old.name
-    );
-    let deadline = context.system.uptime() + READY_TIMEOUT;
-    while context.system.uptime() < deadline {
-        let nodes = context.get("/nodes").await?;
-        if has_only_new_entry(&nodes, old) {
-            return Ok(());
+/// What the node list has yet to show before this step.
+fn awaited(step: &Step, nodes: &[Node]) -> Option<String> {
+    match &step.change {
+        Change::Leave { .. } => {
+            let mut entries = nodes.iter().filter(|node| step.on.is(&node.name));
+            let is_in_raft = entries.any(|node| node.manager.is_some());
+            is_in_raft.then(|| format!("{} is still listed as a manager", step.on))
         }
-        waiting.pause(Duration::from_secs(1), &why).await?;
+        // The labels of the old entry can only be handed over once the new one is there.
+        Change::RemoveNode { id, .. } => {
+            let old = nodes.iter().find(|node| node.id.as_str() == id)?;
+            let has_new_entry = nodes.iter().any(|node| {
+                node.name == old.name && node.id != old.id && node.state == NodeState::Ready
+            });
+            let is_replaced = has_new_entry && old.state == NodeState::Down;
+            (!is_replaced).then(|| format!("the old entry of {} is not yet Down", old.name))
+        }
+        _ => None,
     }
-    Err(FixError::Failed(
-        "it has joined, but the manager does not list it as Ready".into(),
-    ))
-}
-
-fn has_only_new_entry(nodes: &Value, old: &Node) -> bool {
-    let live_entries = items(nodes)
-        .filter(|node| node["Description"]["Hostname"] == old.name.as_str())
-        .filter(|node| node["Status"]["State"] != "down");
-    swarm_facts::only(live_entries)
-        .is_some_and(|new| new["ID"] != old.id.as_str() && new["Status"]["State"] == "ready")
 }

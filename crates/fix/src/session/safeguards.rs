@@ -102,9 +102,9 @@ impl Session<'_> {
                 let work = work_for_pin(&pin.service, jobs, swarm);
                 Ok(work.is_some_and(|work| add_once(&mut work.pins, pin)))
             }
-            Some(Prevention::Repair(repair)) => {
+            Some(Prevention::Change(repair)) => {
                 let work = safeguard_work(jobs, swarm);
-                Ok(work.is_some_and(|work| add_once(&mut work.repairs, repair)))
+                Ok(work.is_some_and(|work| add_once(&mut work.changes, repair)))
             }
             None => Ok(false),
         }

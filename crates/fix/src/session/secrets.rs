@@ -1,38 +1,86 @@
-//! Asks for the unlock key and the join token.
+//! Gets the unlock key and the join token.
 
-use super::{Mode, Session};
+use super::{Mode, ReachableNode, Session, Swarm};
 use crate::context::FixContext;
 use crate::error::Result;
+use crate::node_changes::Invitation;
+use crate::order::Order;
 use crate::plan::Plan;
 use std::io::IsTerminal as _;
 use swarm_collect::Secret;
-use swarm_model::Step;
+use swarm_examine::fleet::Reach;
 use swarm_model::remedies::rejoin::role_name;
+use swarm_model::{Change, Target};
 use swarm_terminal::MessageKind;
 
+pub(super) async fn invitation_from(
+    manager: &ReachableNode,
+    as_manager: bool,
+    context: &FixContext<'_>,
+) -> Result<Invitation> {
+    match manager {
+        (_, Reach::Here) => Invitation::of_this_swarm(as_manager, context).await,
+        (_, Reach::Ssh(login)) => Order::Invite { as_manager }.send(login).await,
+    }
+}
+
 impl Session<'_> {
-    /// Asks for the secrets that a plan needs.
-    pub(crate) async fn ask_for_secrets(&self, plan: &Plan, context: &mut FixContext<'_>) {
-        for step in &plan.here {
-            match step {
-                Step::Unlock { .. } => {
+    /// Gets the secrets that a plan needs. A manager that this run reaches gives the token, and the user is asked for the rest.
+    pub(crate) async fn get_secrets(
+        &self,
+        plan: &Plan,
+        swarm: &Swarm,
+        context: &mut FixContext<'_>,
+    ) {
+        let check = &plan.finding.check;
+        if plan.here.is_empty() || plan.level() > self.permission.limit_for(check) {
+            return;
+        }
+        for step in plan.here.iter().chain(&plan.rest) {
+            // With `--yes`, another node's part is confirmed by that node's name.
+            let is_confirmed =
+                !step.on.is(&context.here) || self.may_apply(plan.level(), check, context);
+            let may_ask = plan.here.contains(step) && is_confirmed;
+            match step.change {
+                Change::Unlock if may_ask => {
                     context.key = self
                         .read_secret("Unlock key:", self.fix_options.key_stdin)
                         .await
                 }
-                Step::Join { manager, .. } => {
-                    let here = &context.here;
-                    let role = role_name(*manager);
-                    let question = format!(
-                        "{here} has to join again. Token from `docker swarm join-token -q {role}`:"
-                    );
-                    context.token = self
-                        .read_secret(&question, self.fix_options.token_stdin)
-                        .await
+                Change::Join { manager, .. } if step.is_automatic() => {
+                    if let Some(invitation) = self.invite(&step.on, manager, swarm, context).await {
+                        context.token = Some(Secret(invitation.token));
+                        let named = self.fix_options.manager.clone();
+                        context.manager_addr = named.or(Some(invitation.manager));
+                    } else if may_ask {
+                        let question = format!(
+                            "{} has to join again. Token from `docker swarm join-token -q {}`:",
+                            step.on,
+                            role_name(manager)
+                        );
+                        context.token = self
+                            .read_secret(&question, self.fix_options.token_stdin)
+                            .await
+                    }
                 }
                 _ => {}
             }
         }
+    }
+
+    /// `None` if the user gives a token, or no other manager answers.
+    async fn invite(
+        &self,
+        node: &Target,
+        as_manager: bool,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Option<Invitation> {
+        if self.fix_options.token_stdin || matches!(self.mode, Mode::Recorded(_)) {
+            return None;
+        }
+        let manager = swarm.manager_other_than(node)?;
+        invitation_from(manager, as_manager, context).await.ok()
     }
 
     /// The unlock key for a manager that a fix will restart. A run asks for it once, and a dry run never does.

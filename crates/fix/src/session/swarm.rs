@@ -7,7 +7,7 @@ use swarm_diagnosis::judge::{Diagnosis, MapNode, Role};
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeName, Snapshot};
-use swarm_model::{Finding, Severity, Subject, Target};
+use swarm_model::{Consent, Finding, Look, Severity, Step, Subject, Target};
 use swarm_options::Level;
 
 const UNEXPLAINED_ERRORS: &str = "engine/unexplained-errors";
@@ -38,9 +38,13 @@ impl Swarm {
 
     /// The node on which a step for this target is applied. Among several managers, this host is preferred.
     pub(crate) fn find(&self, target: &Target) -> Option<&ReachableNode> {
+        self.find_by(|name| self.matches_target(name, target))
+    }
+
+    fn find_by(&self, fits: impl Fn(&NodeName) -> bool) -> Option<&ReachableNode> {
         self.reachable_nodes
             .iter()
-            .filter(|(name, _)| self.matches_target(name, target) && self.is_unique(name))
+            .filter(|(name, _)| fits(name) && self.is_unique(name))
             .min_by_key(|(name, reach)| {
                 let is_remote = !matches!(reach, Reach::Here);
                 (is_remote, name)
@@ -71,7 +75,7 @@ impl Swarm {
     /// The plan of the first reachable node that has automatic steps in the remedy, limited to `level`.
     pub(crate) fn plan(&self, finding: &Finding, level: Level) -> Plan {
         for step in finding.remedy.iter().flat_map(|remedy| &remedy.steps) {
-            if let Some((node, _)) = self.find(step.target()) {
+            if let Some((node, _)) = self.find(&step.on) {
                 let plan = Plan::of(finding, node).within(level);
                 // A plan that was withheld for weak evidence is returned too, because it carries the reason.
                 let has_automatic_steps = !plan.here.is_empty();
@@ -104,20 +108,85 @@ impl Swarm {
         });
     }
 
-    /// A node that the remedy sends the user to, and that was not examined.
-    pub(crate) fn unexamined_node<'f>(&self, finding: &'f Finding) -> Option<&'f Target> {
-        let first_target = finding.remedy.as_ref()?.steps.first()?.target();
-        let is_elsewhere = matches!(
-            first_target,
-            Target::Node(_) | Target::Peer(_) | Target::EachOtherNode
-        );
-        (is_elsewhere && self.find(first_target).is_none()).then_some(first_target)
+    /// A Ready manager that is not this node.
+    pub(crate) fn manager_other_than(&self, node: &Target) -> Option<&ReachableNode> {
+        self.find_by(|name| !node.is(name) && self.matches_target(name, &Target::AnyManager))
+    }
+
+    /// The next node's part of a plan that changes the members of the swarm. Each part is planned only in its turn, because what it
+    /// finds depends on the one before. `None` if the next step is for a person, or on a node that this run does not reach.
+    pub(crate) fn next_part(&self, plan: &Plan) -> Option<Plan> {
+        if !plan.here.iter().any(|step| step.change.is_of_membership()) {
+            return None;
+        }
+        let mut rest = plan.open_steps();
+        let node_of = |step: &Step| {
+            let place = self
+                .find(&step.on)
+                .filter(|_| step.consent != Consent::Manual);
+            place.map(|(name, _)| name)
+        };
+        let node = node_of(rest.first()?)?;
+        let count = rest
+            .iter()
+            .take_while(|step| node_of(step) == Some(node))
+            .count();
+        let here = rest.drain(..count).map(|step| Step {
+            on: node.into(),
+            consent: Consent::ByFacts,
+            ..step
+        });
+        Some(Plan {
+            here: here.collect(),
+            rest,
+            is_later_part: true,
+            ..plan.clone()
+        })
+    }
+
+    /// A place that a plan needs, and that this run does not reach: for a change that `--fix` can make there, or to see more.
+    pub(crate) fn unreached_place(&self, plan: &Plan) -> Option<Target> {
+        let is_unreached = |step: &&Step| match &step.on {
+            Target::AnyManager => self.manager().is_none(),
+            Target::Node(_) | Target::Peer(_) | Target::OtherManager | Target::EachOtherNode => {
+                self.find(&step.on).is_none()
+            }
+            _ => false,
+        };
+        let open = plan.open_steps();
+        let mut changes = open.iter().filter(|step| step.consent != Consent::Manual);
+        if let Some(step) = changes.clone().find(is_unreached) {
+            return Some(step.on.clone());
+        }
+        // What a remedy needs from a host that has moved is known only once that host is found.
+        let mut moved = plan
+            .finding
+            .moved
+            .iter()
+            .map(|host| Target::from(&host.name));
+        if let Some(host) = moved.find(|host| self.find(host).is_none()) {
+            return Some(host);
+        }
+        if !plan.here.is_empty() {
+            return None;
+        }
+        if let Some(step) = plan.steps().first().filter(is_unreached) {
+            return Some(step.on.clone());
+        }
+
+        // Without a change to offer, the facts of another node may give one.
+        let mut wanted = self.diagnosis.wanted.iter();
+        let node = wanted.find_map(|wanted| match &wanted.look {
+            Look::Node(node) if wanted.check.as_ref() == Some(&plan.finding.check) => Some(node),
+            _ => None,
+        });
+        node.filter(|_| changes.next().is_none()).map(Target::from)
     }
 
     /// The addresses that the remedy sends the user to, and that no known node has.
     pub(crate) fn unlisted_hosts(&self, finding: &Finding) -> Vec<IpAddr> {
         let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
-        let mut addresses = Vec::from_iter(steps.filter_map(|step| match step.target() {
+        let mut addresses = Vec::from_iter(steps.filter_map(|step| match &step.on {
             Target::Peer(label) => label.parse().ok(),
             _ => None,
         }));
@@ -127,11 +196,21 @@ impl Swarm {
         addresses
     }
 
-    /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft.
-    pub(crate) fn is_of_former_manager(&self, finding: &Finding) -> bool {
+    /// Whether a node is connected to the managers from this address.
+    pub(crate) fn lists_address(&self, addr: IpAddr) -> bool {
+        let mut nodes = self.snapshot.nodes.items().iter();
+        nodes.any(|node| node.state == NodeState::Ready && node.addr == Some(addr))
+    }
+
+    /// Whether a finding is about a node that has the role of a manager, and no longer a place in raft. One that this run
+    /// reaches can be dealt with, so it does not count.
+    pub(crate) fn is_of_absent_manager(&self, finding: &Finding) -> bool {
         let (Subject::Node(name) | Subject::Link { to: name, .. }) = &finding.subject else {
             return false;
         };
+        if self.find(&name.into()).is_some() {
+            return false;
+        }
         // `wants_manager` is the node's `Spec.Role`, and `manager` is its `ManagerStatus`.
         self.snapshot
             .nodes

@@ -46,6 +46,23 @@ impl Tally {
         self.applied.push(applied);
     }
 
+    pub(crate) fn last_success(&self) -> Option<&Applied> {
+        self.applied.last().filter(|fix| !fix.has_failed())
+    }
+
+    /// Makes one fix of the last two, which are parts of one remedy. The later one has the verdict.
+    pub(crate) fn join_last_parts(&mut self) {
+        let [.., earlier, later] = &mut self.applied[..] else {
+            return;
+        };
+        // Once a part cannot be undone, undoing an earlier one would break the node.
+        if !later.plan.is_final() {
+            later.remarks.append(&mut earlier.remarks);
+        }
+        later.plan.here.splice(0..0, earlier.plan.here.clone());
+        self.applied.remove(self.applied.len() - 2);
+    }
+
     /// The problems that were seen to be gone.
     pub(crate) fn resolved(&self) -> BTreeSet<Problem> {
         let gone = self.applied.iter().filter(|fix| {

@@ -69,6 +69,9 @@ pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<(
                 change.flag()
             )));
         }
+        ServiceChange::Hostname(name) if name.is_empty() => {
+            remove_key(&mut task["ContainerSpec"], "Hostname")
+        }
         ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
         // Swarm replaces the tasks whenever this counter changes.
         ServiceChange::Force => {

@@ -1,12 +1,10 @@
-//! Translates the step of a printed remedy into its impacts.
+//! What a change does to the swarm.
 
 use crate::{Impact, ServiceUpdate, Site};
 use serde_json::Value;
-use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_facts::engine::EngineAction;
 use swarm_facts::{NodeId, only};
-use swarm_model::FirewallChange;
-use swarm_model::{CheckContext, Command, Effect, Instruction, Repair, ServiceChange, Step};
+use swarm_model::{Change, CheckContext, Effect, FirewallChange, ServiceChange, Step};
 
 /// `earlier` are the impacts of the steps before this one.
 pub(crate) fn impacts_of_step(
@@ -15,19 +13,59 @@ pub(crate) fn impacts_of_step(
     earlier: &[&Impact],
     ctx: &CheckContext<'_>,
 ) -> Vec<Impact> {
-    match step {
-        Step::SetSysctl { key, to, .. } => Impact::of_sysctl(key, to),
-        Step::LoadModule { .. }
-        | Step::StartUnit { .. }
-        | Step::EnableUnit { .. }
-        | Step::CreateGatewayBridge { .. } => vec![Impact::Configure],
-        Step::CreateIngress { .. } => vec![Impact::CreateIngress],
-        Step::StartEngine { .. } => vec![Impact::StartEngine],
-        Step::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
-        Step::ReloadEngine { .. } => vec![Impact::ReloadEngine],
-        Step::RemoveLiveRestoreFlag { .. } => vec![Impact::RemoveLiveRestoreFlag],
-        Step::Init { .. } => Vec::new(),
-        Step::EditJson {
+    let mut impacts = Vec::new();
+    for change in step.change.parts().iter().flat_map(Change::meaning) {
+        // `NODE` is a placeholder that the user has yet to fill in, so the rest cannot be predicted.
+        if matches!(change, Change::LabelNode { node, .. } | Change::SetAvailability { id: node, .. } if node == "NODE")
+        {
+            break;
+        }
+        impacts.extend(impacts_of(change, site, earlier, ctx));
+    }
+
+    // Only the step can say that a written command restarts dockerd. Advice without a command has no impact.
+    let restarts_engine = step.effect == Effect::RestartsEngine && step.change != Change::NONE;
+    if restarts_engine && !impacts.contains(&Impact::RestartEngine) {
+        impacts.insert(0, Impact::RestartEngine);
+    }
+    impacts
+}
+
+fn impacts_of(
+    change: &Change,
+    site: &Site<'_>,
+    earlier: &[&Impact],
+    ctx: &CheckContext<'_>,
+) -> Vec<Impact> {
+    let on_node = |node: &str, impact: &dyn Fn(NodeId) -> Impact| {
+        Vec::from_iter(node_id(node, ctx).map(impact))
+    };
+    let label_node = |node: &str, label: &String, value: Option<&String>| {
+        on_node(node, &|node| Impact::LabelNode {
+            node,
+            label: label.clone(),
+            value: value.cloned(),
+        })
+    };
+    match change {
+        Change::SetSysctl { key, to } => Impact::of_sysctl(key, to),
+        Change::LoadModule { .. }
+        | Change::StartUnit { .. }
+        | Change::EnableUnit { .. }
+        | Change::CreateGatewayBridge { .. }
+        | Change::CreateFolder { .. }
+        | Change::EditFile { .. }
+        | Change::StartContainer { .. }
+        | Change::ConnectContainer { .. } => vec![Impact::Configure],
+        Change::Engine { action, .. } => match action {
+            EngineAction::Start => vec![Impact::StartEngine],
+            EngineAction::Reload => vec![Impact::ReloadEngine],
+            EngineAction::Restart | EngineAction::Stop => vec![Impact::RestartEngine],
+            EngineAction::Status => Vec::new(),
+        },
+        Change::RepairJson { .. } => Vec::from_iter(repair_daemon_json(site)),
+        Change::RemoveLiveRestoreFlag => vec![Impact::RemoveLiveRestoreFlag],
+        Change::EditJson {
             pointer,
             to,
             rejected,
@@ -38,41 +76,56 @@ pub(crate) fn impacts_of_step(
                 .chain(rejected.then_some(Impact::CorrectOption))
                 .collect()
         }
-        Step::ChangeFirewall { changes, .. } => changes.iter().map(firewall_edit).collect(),
-        Step::AddAddress {
+        Change::Firewall { .. } | Change::AllowPort { .. } | Change::AcceptPort { .. } => {
+            let changes = change.firewall_changes();
+            changes.iter().map(firewall_edit).collect()
+        }
+        Change::AddAddress {
             device,
             addr,
             prefix,
             ..
         } => vec![Impact::of_new_address(device, *addr, *prefix)],
-        Step::RestartEngine { .. } => vec![Impact::RestartEngine],
-        Step::Unlock { .. } => vec![Impact::Unlock],
-        Step::UpdateService {
-            service, changes, ..
-        } => vec![service_update(service, changes.clone())],
+
+        Change::UpdateService { service, .. }
+        | Change::SetVariable { service, .. }
+        | Change::SetImage { service }
+        | Change::ReplaceConfig { service, .. } => {
+            update_impacts(service, change.service_changes())
+        }
+        Change::RollBack { service } => vec![service_update(service, vec![ServiceChange::Force])],
+        Change::RemoveService { service } => {
+            vec![service_update(service, vec![ServiceChange::Replicas(0)])]
+        }
+        Change::CreateIngress { subnet: None, .. } => vec![Impact::CreateIngress],
+        Change::CreateIngress { .. } | Change::RemoveNetwork { .. } => vec![Impact::Configure],
         // Each service with a published port is updated, which replaces its tasks.
-        Step::RecreateIngress { published, .. } => published
+        Change::RecreateIngress { published, .. } => published
             .iter()
             .map(|(service, _)| service_update(service, vec![ServiceChange::Force]))
             .collect(),
-        Step::ActivateNode { id, .. } => vec![Impact::SetAvailability {
-            node: id.as_str().into(),
-            to: "active".into(),
+
+        Change::SetAvailability { id, to, .. } => on_node(id, &|node| Impact::SetAvailability {
+            node,
+            to: to.clone(),
+        }),
+        Change::LabelNode { node, label, value } => label_node(node, label, Some(value)),
+        Change::UnlabelNode { node, label } => label_node(node, label, None),
+        Change::Promote { node } => on_node(node, &Impact::Promote),
+        Change::Demote { name, id } => on_node(id.as_ref().unwrap_or(name), &Impact::Demote),
+        Change::RemoveNode { id, .. } => {
+            let node = node_id(id, ctx).unwrap_or_else(|| id.as_str().into());
+            vec![Impact::Demote(node.clone()), Impact::RemoveNode(node)]
+        }
+
+        Change::Unlock => vec![Impact::Unlock],
+        Change::Leave { .. } => vec![Impact::Leave],
+        Change::Join { .. } => vec![Impact::Join {
+            availability: "active".into(),
         }],
-        Step::RemoveNode { id, .. } => vec![
-            Impact::Demote(id.as_str().into()),
-            Impact::RemoveNode(id.as_str().into()),
-        ],
-        Step::DemoteManager { name, id, .. } => {
-            Vec::from_iter(node_id(id.as_deref().unwrap_or(name.as_str()), ctx).map(Impact::Demote))
-        }
-        Step::Leave { .. } => vec![Impact::Leave],
-        Step::Join { .. } => impacts_of_change(SwarmChange::Join, ctx),
-        Step::ForceNewCluster { .. } => vec![Impact::ForceCluster(Vec::new())],
-        Step::RenewCertificate { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
-        Step::Manual(instruction) | Step::Alternative(instruction) => {
-            impacts_of_instruction(instruction, site, earlier, ctx)
-        }
+        Change::ForceNewCluster { .. } => vec![Impact::ForceCluster(Vec::new())],
+        Change::RenewCertificate { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
+        Change::Init { .. } | Change::Several(_) | Change::Written { .. } => Vec::new(),
     }
 }
 
@@ -120,117 +173,6 @@ fn edit_daemon_json(
     Some(Impact::WriteDaemonJson(options.to_string()))
 }
 
-fn impacts_of_instruction(
-    instruction: &Instruction,
-    site: &Site<'_>,
-    earlier: &[&Impact],
-    ctx: &CheckContext<'_>,
-) -> Vec<Impact> {
-    // Only commands can be pasted, so advice in words has no impact.
-    if instruction.commands.is_empty() {
-        return Vec::new();
-    }
-
-    let mut impacts = match &instruction.original {
-        Some(step) => impacts_of_step(step, site, earlier, ctx),
-        None => instruction
-            .repairs
-            .iter()
-            .filter_map(impact_on_host)
-            .collect(),
-    };
-    let restarts_engine = instruction.effect == Effect::RestartsEngine
-        || instruction.commands.iter().any(stops_engine);
-    if restarts_engine && !impacts.contains(&Impact::RestartEngine) {
-        impacts.push(Impact::RestartEngine);
-    }
-    for change in instruction.commands.iter().flat_map(changes_of) {
-        // `NODE` is a placeholder that the user has yet to fill in, so the rest cannot be predicted.
-        if matches!(&change, SwarmChange::UpdateNode { node, .. } if node == "NODE") {
-            break;
-        }
-        impacts.extend(impacts_of_change(change, ctx));
-    }
-    impacts
-}
-
-/// What a repair does to its host. Its changes of the swarm are in its command.
-fn impact_on_host(repair: &Repair) -> Option<Impact> {
-    match repair {
-        Repair::AcceptPort { chain, rule, .. } => Some(firewall_edit(&chain.insert(rule.clone()))),
-        Repair::AllowPort { protocol, port } => {
-            Some(firewall_edit(&FirewallChange::UfwRoutePort {
-                port: format!("{port}/{protocol}"),
-            }))
-        }
-        Repair::AddAddress {
-            device,
-            addr,
-            prefix,
-        } => Some(Impact::of_new_address(device, *addr, *prefix)),
-        Repair::RestartEngine => Some(Impact::RestartEngine),
-        Repair::CreateFolder { .. }
-        | Repair::StartContainer { .. }
-        | Repair::ConnectContainer { .. }
-        | Repair::EditFile { .. }
-        | Repair::SetProperties { .. } => Some(Impact::Configure),
-        Repair::Update { .. }
-        | Repair::RollBack { .. }
-        | Repair::SetVariable { .. }
-        | Repair::SetImage { .. }
-        | Repair::LabelNode { .. }
-        | Repair::ReplaceConfig { .. }
-        | Repair::SetConfigProperties { .. } => None,
-    }
-}
-
-fn changes_of(command: &Command) -> Vec<SwarmChange> {
-    match command {
-        Command::Changing { changes, .. } => changes.clone(),
-        Command::Rollback { service } => vec![SwarmChange::RollBack(service.clone())],
-        _ => Vec::new(),
-    }
-}
-
-fn stops_engine(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Engine {
-            action: EngineAction::Restart | EngineAction::Stop,
-            ..
-        }
-    )
-}
-
-fn impacts_of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact> {
-    let impact = match change {
-        SwarmChange::UpdateService { service, changes } => {
-            return update_impacts(&service, changes);
-        }
-        SwarmChange::RollBack(service) => {
-            Some(service_update(&service, vec![ServiceChange::Force]))
-        }
-        SwarmChange::RemoveService(service) => {
-            Some(service_update(&service, vec![ServiceChange::Replicas(0)]))
-        }
-        SwarmChange::UpdateNode { node, options } => {
-            return options
-                .into_iter()
-                .filter_map(|option| node_change(node_id(&node, ctx)?, option))
-                .collect();
-        }
-        SwarmChange::Demote(node) => node_id(&node, ctx).map(Impact::Demote),
-        SwarmChange::Promote(node) => node_id(&node, ctx).map(Impact::Promote),
-        SwarmChange::RemoveNode(node) => node_id(&node, ctx).map(Impact::RemoveNode),
-        SwarmChange::Leave => Some(Impact::Leave),
-        SwarmChange::Join => Some(Impact::Join {
-            availability: "active".into(),
-        }),
-        SwarmChange::Init { is_forced } => is_forced.then(|| Impact::ForceCluster(Vec::new())),
-    };
-    Vec::from_iter(impact)
-}
-
 fn update_impacts(service: &str, changes: Vec<ServiceChange>) -> Vec<Impact> {
     let mut impacts = Vec::new();
     for change in &changes {
@@ -245,26 +187,6 @@ fn update_impacts(service: &str, changes: Vec<ServiceChange>) -> Vec<Impact> {
     }
     impacts.push(service_update(service, changes));
     impacts
-}
-
-fn node_change(node: NodeId, (option, value): (String, String)) -> Option<Impact> {
-    match option.as_str() {
-        "--availability" => Some(Impact::SetAvailability { node, to: value }),
-        "--label-rm" => Some(Impact::LabelNode {
-            node,
-            label: value,
-            value: None,
-        }),
-        "--label-add" => {
-            let (label, value) = value.split_once('=').unwrap_or((&value, ""));
-            Some(Impact::LabelNode {
-                node,
-                label: label.into(),
-                value: Some(value.into()),
-            })
-        }
-        _ => None,
-    }
 }
 
 fn node_id(name_or_id: &str, ctx: &CheckContext<'_>) -> Option<NodeId> {

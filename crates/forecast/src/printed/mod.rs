@@ -8,7 +8,7 @@ pub use order::{Blocker, first_blocked_step};
 use super::{Forecast, Impact, Loss, LossKind, Prevention, Site};
 use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
-use swarm_model::{BuiltIn, CheckContext, Remedy, Repair, Step, Target};
+use swarm_model::{BuiltIn, Change, CheckContext, Remedy, Step, Target};
 
 /// Adds the losses to each remedy, and removes the commands of any steps that cannot run or would cause a new error.
 pub fn reviewed(
@@ -45,8 +45,8 @@ fn review_steps(
     checks: &[&BuiltIn],
 ) {
     let steps = step_indexes.iter().map(|index| &remedy.steps[*index]);
-    let in_alternative = steps.clone().all(Step::is_alternative);
-    let repairs: Vec<Repair> = steps.clone().flat_map(Step::repairs).collect();
+    let in_alternative = steps.clone().all(|step| step.is_alternative);
+    let repairs = Vec::from_iter(steps.clone().flat_map(Step::repairs).cloned());
     let mut losses = forecast_steps(steps, ctx, checks).losses;
     losses.retain(|loss| is_worth_printing(loss, check));
 
@@ -68,7 +68,7 @@ fn review_steps(
 
     for mut loss in losses {
         let service = loss.object.clone();
-        if repairs.contains(&Repair::RollBack { service }) {
+        if repairs.contains(&Change::RollBack { service }) {
             withhold_update_before_rollback(&mut loss);
         }
         let is_stated = remedy
@@ -108,7 +108,7 @@ fn is_worth_printing(loss: &Loss, remedied_check: &str) -> bool {
 /// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.
 pub fn step_indexes_by_alternative(remedy: &Remedy) -> Vec<Vec<usize>> {
     let (alternatives, main): (Vec<usize>, _) =
-        (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative());
+        (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative);
     let mut ways = vec![main];
     ways.extend(alternatives.into_iter().map(|index| vec![index]));
     ways
@@ -135,7 +135,7 @@ pub fn impacts_of_steps<'s, 'a>(
 ) -> Vec<(Site<'a>, Impact)> {
     let mut plan = Vec::new();
     for step in steps {
-        let site = match step.target() {
+        let site = match &step.on {
             Target::Node(name) => Site::named(name, ctx),
             // A target such as "any manager" names no single machine, so it has no facts.
             other => Site {

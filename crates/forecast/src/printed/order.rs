@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::swarm::NodeState;
 use swarm_model::members::managers::lacks_leader;
-use swarm_model::{CheckContext, Effect, Step, Target};
+use swarm_model::{Change, CheckContext, Effect, Step, Target};
 
 /// Why a step cannot run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +34,8 @@ impl Blocker {
 pub fn first_blocked_step(steps: &[&Step], ctx: &CheckContext<'_>) -> Option<(usize, Blocker)> {
     let mut is_leaderless = lacks_leader(ctx);
     for (position, step) in steps.iter().enumerate() {
-        if step.effect() == Effect::ResetsMembership
-            && let Some(addr) = shared_address(step.target(), ctx)
+        if step.effect == Effect::ResetsMembership
+            && let Some(addr) = shared_address(&step.on, ctx)
         {
             return Some((position, Blocker::SharedAddress(addr)));
         }
@@ -44,13 +44,13 @@ pub fn first_blocked_step(steps: &[&Step], ctx: &CheckContext<'_>) -> Option<(us
         }
 
         let impacts = impacts_of_steps([*step], ctx);
-        let is_demotion = matches!(step, Step::DemoteManager { .. });
+        let is_demotion = matches!(step.change, Change::Demote { .. });
         if is_demotion || impacts.iter().any(|(_, impact)| needs_leader(impact)) {
             return Some((position, Blocker::NoLeader));
         }
         // Almost any change of a host may bring a leader back, but leaving only takes a vote away.
         let only_leaves = matches!(impacts.as_slice(), [(_, Impact::Leave)]);
-        is_leaderless = only_leaves || step.effect() == Effect::Reads;
+        is_leaderless = only_leaves || step.effect == Effect::Reads;
     }
     None
 }

@@ -131,6 +131,10 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
         };
     }
 
+    let is_of_listed_node = member
+        .spec
+        .and_then(|spec| ctx.node_hidden_from(spec, addr))
+        .is_some();
     let container_addresses = member
         .app
         .map(|app| app.addresses.as_slice())
@@ -140,7 +144,9 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
         .any(|address| address.addr == addr)
     {
         HostScope::Own
-    } else if container_addresses.is_empty() && is_only_on_node(addr, member, ctx) {
+    } else if container_addresses.is_empty()
+        && (is_of_listed_node || is_only_on_node(addr, member, ctx))
+    {
         HostScope::Foreign {
             what: format!("{addr}, an address of the node and not of its container"),
             addrs: vec![addr],

@@ -52,6 +52,7 @@ impl<'a> Findings<'a> {
             on_nodes: Vec::new(),
             peers: Vec::new(),
             flows: Vec::new(),
+            moved: Vec::new(),
             links: self.meta.links,
             rests_on: Vec::new(),
             needs: None,

@@ -64,7 +64,7 @@ impl Sentence {
                 Clause::Because(cause) => causes.push(cause.as_str()),
                 Clause::Tally(text) => tally = format!(" ({text})"),
                 Clause::Quote { source, line } => {
-                    rest.push(headline!("; {source}: {}", quote(line)))
+                    rest.push(headline!("; {source}: {}", quote(innermost_cause(line))))
                 }
                 Clause::Change { text, .. } | Clause::Also(text) => {
                     rest.push(headline!("; {text}"))
@@ -94,6 +94,16 @@ impl Sentence {
             mask(text);
         }
     }
+}
+
+/// The last cause in a chain of Java's exceptions, or else the whole line.
+fn innermost_cause(line: &str) -> &str {
+    let links = ["Caused by: ", "; nested exception is "];
+    let causes = links.iter().filter_map(|link| line.rsplit_once(link));
+    causes
+        .map(|(_, cause)| cause)
+        .min_by_key(|cause| cause.len())
+        .unwrap_or(line)
 }
 
 #[doc(hidden)]
@@ -176,6 +186,18 @@ impl Finding {
 mod tests {
     use super::*;
     use Clause::{Also, Aside, Because, Tally};
+
+    #[test]
+    fn a_chain_of_exceptions_is_quoted_by_its_innermost_cause() {
+        for line in [
+            "a.Bean: failed; nested exception is b.Io: no key",
+            "a.Bean: failed; nested exception is c.X: y Caused by: b.Io: no key",
+            "Caused by: a.Bean: failed; nested exception is b.Io: no key",
+            "b.Io: no key",
+        ] {
+            assert_eq!(innermost_cause(line), "b.Io: no key");
+        }
+    }
 
     #[test]
     fn causes_come_first_whenever_they_were_added() {

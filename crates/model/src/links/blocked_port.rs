@@ -1,7 +1,7 @@
 //! Reports a TCP port that is blocked on one peer, or on every peer that was probed.
 
 use super::extent::{group_paths, subject_and_peers};
-use super::open_port::{Direction, open_on_the_way, open_port};
+use super::open_port::{Direction, open_in_network, open_on_the_way, open_port};
 use super::reachability::{Reach, describe_outcome};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
 use swarm_facts::Host;
@@ -72,8 +72,16 @@ pub fn report_blocked_port(
         // any that block the port.
         let suspects_this_host =
             is_stopped_by_own_kernel || (affects_all_peers && host.firewall.get().is_err());
+        // A refusal may come from the host itself, where nothing listens.
+        let is_on_the_way = ctx.knows_firewall_of(here)
+            && group.iter().all(|(reach, outcome)| {
+                !matches!(outcome, Outcome::Refused { .. })
+                    && ctx.knows_firewall_of(&ctx.name_of_peer(reach.peer))
+            });
         let remedy = if suspects_this_host {
             open_port(here.clone(), port, Direction::Out, host)
+        } else if is_on_the_way {
+            open_in_network(port)
         } else if affects_all_peers {
             open_on_the_way(here, port)
         } else {

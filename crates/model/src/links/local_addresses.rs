@@ -97,11 +97,24 @@ pub fn uplink_address(interfaces: &[Interface]) -> Option<(&str, &Address)> {
 /// The address that has taken the place of `old`, with its interface. Among several uplinks that is the one in the old subnet,
 /// or else the one in the subnet of a manager, or else the first that is as private as `old` was.
 pub fn address_in_place_of(old: IpAddr, host: &Host) -> Option<(&str, &Address)> {
+    nearest_address(old, &other_managers(host), host.interfaces.items())
+}
+
+/// An address of the host in the subnet of a manager, if `chosen` is in none.
+pub fn rival_address<'a>(chosen: &Address, host: &'a Host) -> Option<&'a Address> {
+    let managers = other_managers(host);
+    let has_manager = |address: &Address| managers.iter().any(|it| address.covers(*it));
+    let mut addresses = uplinks(host.interfaces.items()).filter_map(routable_address);
+    addresses.find(|address| has_manager(address) && !has_manager(chosen))
+}
+
+fn other_managers(host: &Host) -> Vec<IpAddr> {
     let reported = host.info.peek().into_iter();
     let reported = reported.flat_map(|info| &info.swarm.managers);
     let managers = reported.chain(host.remembered_managers.items());
-    let managers = Vec::from_iter(managers.map(|manager| manager.addr.ip()));
-    nearest_address(old, &managers, host.interfaces.items())
+    let own_id = host.own_id();
+    let others = managers.filter(|manager| Some(&manager.node_id) != own_id.as_ref());
+    others.map(|manager| manager.addr.ip()).collect()
 }
 
 fn nearest_address<'a>(
@@ -122,6 +135,17 @@ fn nearest_address<'a>(
             is_private(address.addr) == is_private(old),
         ))
     })
+}
+
+/// Where a host that had `addr` probably is, if this host has kept its own number in a move from `old` to the subnet of `new`.
+pub fn carried_over(addr: IpAddr, old: IpAddr, new: &Address) -> Option<IpAddr> {
+    let (IpAddr::V4(addr), IpAddr::V4(old), IpAddr::V4(own)) = (addr, old, new.addr) else {
+        return None;
+    };
+    let number = u32::MAX.checked_shr(new.prefix.into())?;
+    let has_kept_number = old.to_bits() & number == own.to_bits() & number;
+    let bits = own.to_bits() & !number | addr.to_bits() & number;
+    has_kept_number.then(|| std::net::Ipv4Addr::from_bits(bits).into())
 }
 
 /// The address of an interface that other hosts can reach, IPv4 before IPv6.
@@ -214,7 +238,7 @@ fn leads_out(interface: &Interface) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{nearest_address, uplink_address, uplink_without_address};
+    use super::{carried_over, nearest_address, uplink_address, uplink_without_address};
     use swarm_facts::host::{Address, Interface};
 
     fn interface(name: &str, kind: &str, addresses: &[&str]) -> Interface {
@@ -270,6 +294,17 @@ mod tests {
             chosen("10.2.0.4/24", "198.51.100.4", "198.51.100.1"),
             "eth0"
         );
+    }
+
+    #[test]
+    fn other_hosts_keep_their_numbers_only_if_this_one_has() {
+        let guess = |own: &str| {
+            let [other, old] = ["192.0.2.7", "192.0.2.1"].map(|addr| addr.parse().unwrap());
+            carried_over(other, old, &own.parse().unwrap())
+        };
+        assert_eq!(guess("203.0.113.1/24"), "203.0.113.7".parse().ok());
+        assert_eq!(guess("203.0.113.121/24"), None);
+        assert_eq!(guess("203.0.113.1/32"), None);
     }
 
     #[test]

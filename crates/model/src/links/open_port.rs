@@ -142,6 +142,11 @@ pub fn open_on_the_way(here: &NodeName, port: impl ToString) -> Remedy {
     )
 }
 
+/// For packets that are lost between hosts whose firewalls were read. A rule of theirs that blocks has its own finding.
+pub fn open_in_network(port: impl ToString) -> Remedy {
+    remedy!("network/open-port-in-network", Target::EachNode, port)
+}
+
 /// The first step if another node is the suspect, because only a run on that node sees its firewall rules.
 pub fn run_on_peer(node: NodeName) -> Step {
     step!("shared/examine-peer", node)

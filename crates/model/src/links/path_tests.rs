@@ -1,5 +1,6 @@
 //! Turns the probes of a peer into one row of the connectivity matrix, with a cell for each layer.
 
+use super::overlay_echo::data_path_addr;
 use super::reachability::tcp_connect;
 use super::tested::State::{self, Proven, Refuted, Unknown};
 use super::tested::{Layer, Path, Row};
@@ -59,7 +60,7 @@ enum OverlayKind {
 
 /// The other nodes that a host knows, each with its probes and its paths.
 pub fn tested_rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
-    let paths = super::table::paths(host).unwrap_or_default();
+    let paths = super::table::paths_with_data_path(host).unwrap_or_default();
     paths
         .into_iter()
         .map(move |path| (path.reach.probes, test_path(host, &path, thresholds)))
@@ -231,6 +232,9 @@ fn shared_echoes<'a>(
 
     Err(match kind {
         OverlayKind::Plain if overlays.is_empty() => absent("this node has no overlay"),
+        OverlayKind::Plain if data_path_addr(host).is_ok_and(|addr| addr.is_some()) => {
+            unknown("its address on the data path is not known")
+        }
         OverlayKind::Plain => unknown("no forwarding entry for that node"),
         OverlayKind::Encrypted if overlays.is_empty() => {
             absent("this node has no encrypted overlay")

@@ -1,7 +1,9 @@
 //! Joins the underlay probes and the overlay echoes of each peer. The checks, `matrix` and the reports all read these paths.
 
-use super::overlay_echo::{NodeEchoes, echoes_by_node};
+use super::overlay_echo::{NodeEchoes, data_path_addr, echoes_by_node};
 use super::reachability::{Reach, probes_by_peer};
+use crate::Thresholds;
+use std::collections::BTreeSet;
 use swarm_facts::link::Burst;
 use swarm_facts::{Gap, Host};
 
@@ -33,6 +35,28 @@ pub fn paths(host: &Host) -> Result<Vec<Path<'_>>, Gap> {
             reach,
             echoes: NodeEchoes { node, echoes },
         });
+    }
+    Ok(paths)
+}
+
+/// The same, for a proof that the paths work. On a separate data path, nothing says which address is which node's. But if as many
+/// answer without a loss as nodes are left, each node does.
+pub fn paths_with_data_path(host: &Host) -> Result<Vec<Path<'_>>, Gap> {
+    let mut paths = paths(host)?;
+    let (Ok(Some(_)), Ok(overlays)) = (data_path_addr(host), host.overlays.get()) else {
+        return Ok(paths);
+    };
+
+    let probed = BTreeSet::from_iter(paths.iter().map(|path| path.reach.peer.addr));
+    let mut unlisted = echoes_by_node(overlays);
+    unlisted.retain(|node| !probed.contains(&node.node));
+    let mut echoes = unlisted.iter().flat_map(|node| &node.echoes);
+    let all_work = echoes.all(|echo| echo.peer.answers() && !echo.is_lossy(Thresholds::default()));
+    let left = Vec::from_iter(paths.iter_mut().filter(|it| it.echoes.echoes.is_empty()));
+    if all_work && left.len() == unlisted.len() {
+        for (path, node) in left.into_iter().zip(unlisted) {
+            path.echoes.echoes = node.echoes;
+        }
     }
     Ok(paths)
 }

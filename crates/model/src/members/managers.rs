@@ -2,7 +2,7 @@
 
 use crate::links::reachability::{ensure_tested, tcp_connect};
 use crate::phrase::join_names;
-use crate::{CheckContext, Command, Effect, Headline, Step, Target};
+use crate::{Change, CheckContext, Effect, Headline, Step, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_catalogue::{ErrorClass, has_error};
@@ -19,6 +19,7 @@ pub fn lacks_leader(ctx: &CheckContext<'_>) -> bool {
         .iter()
         .filter_map(|host| host.info.peek());
     ctx.snapshot.nodes.peek().is_none()
+        && ctx.working_manager.is_none()
         && infos.any(|info| has_error(ErrorClass::Leaderless, &info.swarm.error))
 }
 
@@ -79,7 +80,7 @@ impl ManagerStatus {
 
     /// The step that examines a manager in this state, and brings it back.
     pub fn advice(self, node: impl Into<Target>) -> Step {
-        let (effect, text, commands): (_, _, Vec<Command>) = match self {
+        let (effect, text, commands): (_, _, Vec<Change>) = match self {
             Self::Answers => (
                 Effect::Varies,
                 "run swarm-doctor to see whether dockerd hangs or cannot reach the other managers on 2377/tcp",

@@ -5,6 +5,7 @@ pub mod identity;
 pub mod join_evidence;
 pub mod join_failure;
 pub mod managers;
+pub mod moved_host;
 pub mod moved_manager;
 pub mod moved_worker;
 pub mod node_entries;

@@ -78,6 +78,13 @@ pub fn uses_nftables(host: &Host) -> Result<bool, Gap> {
     }
 }
 
+/// Whether the next dockerd has the backend nftables, and so needs forwarding that nothing turns on at a boot.
+pub fn lacks_forwarding_after_boot(host: &Host) -> Result<bool, Gap> {
+    let has_nftables = option(host, "firewall-backend")?.as_deref() == Some("nftables");
+    let needs_forwarding = has_nftables && option(host, "ip-forward")?.as_deref() != Some("false");
+    Ok(needs_forwarding && host.boot_sysctls.get()?.value("net.ipv4.ip_forward") != Some("1"))
+}
+
 /// Whether the engine is configured to write no firewall rules (`"iptables": false`). That holds for both backends.
 pub fn writes_no_rules(host: &Host) -> Result<bool, Gap> {
     // These are the spellings of false in a flag of a Go program.

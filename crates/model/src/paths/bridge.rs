@@ -2,7 +2,7 @@
 
 use super::{PathFailure, Trace};
 use crate::networks::free_subnet::free_subnet;
-use crate::{CheckContext, Remedy, Step};
+use crate::{Change, CheckContext, Remedy, Step};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::connection::Origin;
@@ -92,13 +92,15 @@ pub(super) fn move_bridge(
     // The network called "bridge" is docker0, whose address is set by `bip` in daemon.json. That is the bridge's own address,
     // such as `10.201.0.1/24` for the subnet `10.201.0.0/24`.
     let bip = subnet.replace(".0/", ".1/");
-    let edit = Step::EditJson {
-        node: host.into(),
-        file: host.daemon_json_path(),
-        pointer: "/bip".into(),
-        to: Some(format!("\"{bip}\"")),
-        rejected: false,
-    };
+    let edit = Step::new(
+        host,
+        Change::EditJson {
+            file: host.daemon_json_path(),
+            pointer: "/bip".into(),
+            to: Some(format!("\"{bip}\"")),
+            rejected: false,
+        },
+    );
     // Only a person knows whether the address is right, and whether the new subnet is free in the network.
     Some(
         remedy!("paths/move-docker0", host, bip, addr)

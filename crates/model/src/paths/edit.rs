@@ -3,8 +3,8 @@
 use super::{Platform, RunningWorkload};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{add_config, create_config, edit_config, next_name};
-use crate::{CheckContext, Effect, LineEdit, Repair, ServiceChange, Step, Target};
+use crate::service_edit::{add_config, create_config, next_name};
+use crate::{Change, CheckContext, Effect, FileEdit, LineEdit, ServiceChange, Step, Target};
 use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
@@ -48,26 +48,27 @@ fn edit_mounted_file(
     source: &str,
     new: &str,
 ) -> Vec<Step> {
-    let edit = line_edit(location, new);
-    let script = edit.sed_script();
     let write = step!(
         "paths/edit-mounted-file",
         workload.node(),
         new,
         line = location.line,
-        source,
-        script
+        source
     );
 
     // A platform such as Dokploy would overwrite the change, so its files get no automatic repair.
     let is_hand_written =
         Platform::with_proxy(workload.name).is_none() && !Platform::generates(source);
-    let repair = is_hand_written.then(|| Repair::EditFile {
+    let edit = [Change::EditFile {
         path: source.to_owned(),
-        edit,
-    });
+        edit: FileEdit::Word(line_edit(location, new)),
+    }];
 
-    let mut steps = vec![write.with_offered_repairs(repair)];
+    let mut steps = vec![if is_hand_written {
+        write.deciding(edit)
+    } else {
+        write.with_commands(edit)
+    }];
     // A proxy that watches its folder loads the change by itself.
     if !workload.routing().is_some_and(RouteTable::watches_folder) {
         steps.push(restart_workload(
@@ -86,13 +87,12 @@ fn replace_config(
     new: &str,
 ) -> Step {
     let FileLine { path, line, .. } = location;
-    let edit = line_edit(location, new);
-    let commands = edit_config(workload.name, config, &edit.sed_script());
-    let repair = Repair::ReplaceConfig {
+    let change = Change::ReplaceConfig {
         service: workload.name.to_owned(),
-        config: config.name.clone(),
+        config: config.clone(),
         copy: next_name(&config.name),
-        edit,
+        edit: FileEdit::Word(line_edit(location, new)),
+        changes: Vec::new(),
     };
 
     step!(
@@ -103,8 +103,7 @@ fn replace_config(
         path,
         config = config.name
     )
-    .with_commands(commands)
-    .with_offered_repairs([repair])
+    .deciding([change])
 }
 
 /// Mounts an edited copy over a file of the image. The commands need a container on a manager to copy the file from.

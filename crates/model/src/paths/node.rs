@@ -6,7 +6,7 @@ use super::listening::{
     listening_program,
 };
 use crate::links::open_port::Frontend;
-use crate::{CheckContext, Remedy, Step};
+use crate::{Change, CheckContext, Remedy, Step};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
@@ -100,13 +100,15 @@ impl<'a> NodePort<'a> {
                 remedy!("paths/admit-containers", host, port).with_commands([self.allow_command()])
             }
             Some(_) if port == METRICS_PORT => {
-                let edit = Step::EditJson {
-                    node: host.into(),
-                    file: host.daemon_json_path(),
-                    pointer: "/metrics-addr".into(),
-                    to: Some(format!("\"0.0.0.0:{METRICS_PORT}\"")),
-                    rejected: false,
-                };
+                let edit = Step::new(
+                    host,
+                    Change::EditJson {
+                        file: host.daemon_json_path(),
+                        pointer: "/metrics-addr".into(),
+                        to: Some(format!("\"0.0.0.0:{METRICS_PORT}\"")),
+                        rejected: false,
+                    },
+                );
                 remedy!("paths/serve-metrics", host).then([edit, Step::restart_engine(host)])
             }
             Some(ListenerMismatch::Elsewhere(_)) => {

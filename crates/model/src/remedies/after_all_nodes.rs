@@ -24,7 +24,7 @@ pub fn without_hint(mut remedy: Remedy, on_nodes: &[NodeName], unreached: &[Node
 
     let hint = remedy.steps.remove(index);
     if let Some(step) = replacement {
-        let step = if hint.is_alternative() {
+        let step = if hint.is_alternative {
             step.instead()
         } else {
             step
@@ -36,10 +36,8 @@ pub fn without_hint(mut remedy: Remedy, on_nodes: &[NodeName], unreached: &[Node
 }
 
 pub fn examines_all_nodes(step: &Step) -> bool {
-    let (Step::Manual(instruction) | Step::Alternative(instruction)) = step else {
-        return false;
-    };
-    instruction.commands.contains(&Command::Examine {
-        nodes: Examined::AllNodes,
-    })
+    let nodes = Examined::AllNodes;
+    step.change
+        .parts()
+        .contains(&Command::Examine { nodes }.into())
 }

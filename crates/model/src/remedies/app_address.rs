@@ -1,8 +1,9 @@
 //! The remedy for an application that advertises the wrong address.
 
 use crate::apps::app_member::Member;
-use crate::remedy::shell_quote;
-use crate::{CheckContext, Effect, LineEdit, Remedy, Repair, ServiceChange, Step, Target};
+use crate::{
+    Change, CheckContext, Effect, FileEdit, LineEdit, Remedy, ServiceChange, Step, Target,
+};
 use swarm_facts::app::{Origin, Setting};
 
 /// Corrects the address in an application's settings.
@@ -57,27 +58,25 @@ pub fn edit_mounted(
         return None;
     }
 
-    let command = format!(
-        "sed -i.bak '{line}s/=.*/={host}/' {}",
-        shell_quote(&mount.source)
-    );
     let text = format!(
         "in {}, line {line}, set {}={host}",
         mount.source, setting.name
     );
-    // The edit has to know the whole line that it replaces.
-    if setting.value.contains("***") {
-        return Some(Step::manual(node, Effect::Configures, text, [command]));
-    }
-    let repair = Repair::EditFile {
+    let edit = [Change::EditFile {
         path: mount.source.clone(),
-        edit: LineEdit {
+        edit: FileEdit::Setting(LineEdit {
             line: *line,
             old: format!("{}={}", setting.name, setting.value),
             new: format!("{}={host}", setting.name),
-        },
-    };
-    Some(Step::manual(node, Effect::Configures, text, [command]).with_offered_repairs([repair]))
+        }),
+    }];
+    let step = Step::manual(node, Effect::Configures, text, None);
+    // `--fix` has to know the whole line that it replaces.
+    Some(if setting.value.contains("***") {
+        step.with_commands(edit)
+    } else {
+        step.deciding(edit)
+    })
 }
 
 /// Restarts the tasks, so that they read their files again.

@@ -3,7 +3,8 @@
 use crate::engine_history::has_unit_failed;
 use crate::shell_quote;
 use crate::{
-    CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target,
+    Change, CheckContext, Command, Consent, Effect, Finding, Remedy, Risk, ServiceChange, Step,
+    Subject, Target,
 };
 use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
@@ -59,7 +60,7 @@ fn add_impact_warnings(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     let grants_access = remedy
         .steps
         .iter()
-        .any(|step| step.effect() == Effect::GrantsAccess);
+        .any(|step| step.effect == Effect::GrantsAccess);
     if grants_access && warnings.is_empty() {
         warnings.extend(Effect::GrantsAccess.warning().map(str::to_owned));
     }
@@ -67,7 +68,7 @@ fn add_impact_warnings(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     if remedy
         .steps
         .iter()
-        .any(|step| matches!(step, Step::ForceNewCluster { .. }))
+        .any(|step| step.is_automatic() && matches!(step.change, Change::ForceNewCluster { .. }))
     {
         // The docker CLI cannot send the setting that preserves a rotated CA.
         warnings.push(
@@ -89,16 +90,15 @@ fn add_impact_warnings(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
 
 /// The risk of the most serious alternative, if it exceeds both `main_risk` and that of a mere manual step.
 fn higher_risk_of_alternative(remedy: &Remedy, main_risk: Risk) -> Option<Risk> {
-    let alternatives = remedy.steps.iter().filter(|step| step.is_alternative());
-    let risk = alternatives.map(Step::effect).max()?.risk();
+    let alternatives = remedy.steps.iter().filter(|step| step.is_alternative);
+    let risk = alternatives.map(|step| step.effect).max()?.risk();
     (risk > main_risk.max(Risk::Manual)).then_some(risk)
 }
 
 /// Returns a warning for each network that the step attaches a service to. Makes the step manual if one of them is internal.
 fn review_new_networks(step: &mut Step, is_internal: impl Fn(&str) -> bool) -> Vec<String> {
-    let Step::UpdateService {
-        service, changes, ..
-    } = step
+    let (Consent::ByFacts, Change::UpdateService { service, changes }) =
+        (step.consent, &step.change)
     else {
         return Vec::new();
     };
@@ -121,7 +121,7 @@ fn review_new_networks(step: &mut Step, is_internal: impl Fn(&str) -> bool) -> V
 
     // Someone closed that network on purpose, so a person has to open it.
     if opens_internal {
-        *step = step.needs_consent();
+        *step = step.clone().needs_consent();
     }
     warnings
 }
@@ -143,7 +143,7 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
         .snapshot
         .hosts
         .iter()
-        .find(|host| step.target().is(&host.name))
+        .find(|host| step.on.is(&host.name))
     else {
         return;
     };
@@ -157,35 +157,27 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
         return;
     }
 
-    match step {
-        Step::ReloadEngine { service, .. }
-        | Step::StartEngine { service, .. }
-        | Step::RestartEngine { service, .. } => *service = host_service,
-        Step::Manual(instruction) | Step::Alternative(instruction) => {
-            for command in &mut instruction.commands {
-                if let Command::Engine { service, .. } = command {
-                    service.clone_from(&host_service);
-                }
-            }
+    for part in step.change.parts_mut() {
+        if let Change::Engine { service, .. } = part {
+            service.clone_from(&host_service);
         }
-        _ => {}
     }
 }
 
 fn fit_packages_and_log(step: &mut Step, ctx: &CheckContext<'_>) {
     // A step that may be taken on any manager is taken on the examined one.
-    let node = match step.target() {
+    let node = match &step.on {
         Target::AnyManager => Target::manager(ctx.manager()),
         other => other.clone(),
     };
     let Some(host) = ctx.snapshot.hosts.iter().find(|host| node.is(&host.name)) else {
         return;
     };
-    let (Step::Manual(instruction) | Step::Alternative(instruction)) = step else {
-        return;
-    };
 
-    for command in &mut instruction.commands {
+    for part in step.change.parts_mut() {
+        let Change::Written { command, .. } = part else {
+            continue;
+        };
         match command {
             Command::Log { reader, .. } => *reader = log_reader(host, &host.engine_service()),
             Command::Install { manager, .. } => {
@@ -225,19 +217,12 @@ fn log_reader(host: &Host, service: &EngineService) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::review_new_networks;
-    use crate::{ServiceChange, Step, Target};
+    use crate::{ServiceChange, Step};
 
     #[test]
     fn only_an_internal_network_is_called_internal() {
-        let mut step = Step::UpdateService {
-            node: Target::AnyManager,
-            service: "web".into(),
-            text: "Attach web to both networks".into(),
-            changes: vec![
-                ServiceChange::Network("back".into()),
-                ServiceChange::Network("front".into()),
-            ],
-        };
+        let networks = ["back", "front"].map(|name| ServiceChange::Network(name.into()));
+        let mut step = Step::update("web", "Attach web to both networks", networks);
 
         assert_eq!(
             review_new_networks(&mut step, |name| name == "back"),
@@ -246,6 +231,6 @@ mod tests {
                 "web can then reach everything on the network front.",
             ]
         );
-        assert!(matches!(step, Step::Manual(_)));
+        assert!(!step.is_automatic());
     }
 }

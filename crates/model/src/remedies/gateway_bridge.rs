@@ -1,5 +1,6 @@
 //! Creates docker_gwbridge if the engine finds no free subnet for it. Without the bridge, a node has no ingress network.
 
+use crate::Change;
 use crate::Step;
 use crate::networks::free_subnet::{PLACEHOLDER, find_free_subnet};
 use crate::networks::gateway_bridge::GATEWAY;
@@ -29,10 +30,7 @@ pub fn create_step(host: &Host) -> Option<Step> {
     }
 
     let subnet = free_subnet(host)?;
-    Some(Step::CreateGatewayBridge {
-        node: host.into(),
-        subnet,
-    })
+    Some(Step::new(host, Change::CreateGatewayBridge { subnet }))
 }
 
 /// The subnet for a printed command, or a placeholder if none is known to be free.
@@ -42,8 +40,13 @@ pub fn subnet_to_print(host: &Host) -> String {
 
 /// A subnet that no network, address or route of the node overlaps.
 fn free_subnet(host: &Host) -> Option<String> {
-    let networks = host.networks.peek()?;
-    let mut taken: Vec<Address> = Vec::new();
+    find_free_subnet(&[], &subnets_in_use(host)?, PREFIX_LENGTH)
+}
+
+/// The subnets of the node's networks, addresses and routes.
+pub(super) fn subnets_in_use(host: &Host) -> Option<Vec<Address>> {
+    let networks = host.networks.peek()?.iter();
+    let mut taken = Vec::from_iter(networks.flat_map(|network| network.cidrs()));
     for interface in host.interfaces.peek()? {
         taken.extend(&interface.addresses);
     }
@@ -54,8 +57,7 @@ fn free_subnet(host: &Host) -> Option<String> {
             prefix: route.prefix,
         });
     }
-
-    find_free_subnet(networks, &taken, PREFIX_LENGTH)
+    Some(taken)
 }
 
 pub(crate) fn create_command(subnet: &str) -> String {

@@ -1,6 +1,6 @@
 //! Publishing a port on the nodes that run a task, without the routing mesh.
 
-use crate::Command;
+use crate::Change;
 use crate::port_option;
 use std::fmt::Display;
 use swarm_facts::service::PublishedPort;
@@ -12,7 +12,7 @@ pub fn publish_in_host_mode(
     published: impl Display,
     target: u16,
     kept: &[PublishedPort],
-) -> Vec<Command> {
+) -> Vec<Change> {
     let new = PublishedPort {
         ingress: false,
         target,

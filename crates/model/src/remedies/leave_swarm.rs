@@ -1,9 +1,7 @@
 //! How a member of a swarm leaves it to join another.
 
-use crate::Command;
 use crate::remedies::BACKUP;
-use crate::{Remedy, Target};
-use swarm_catalogue::swarm_change::SwarmChange;
+use crate::{Change, Remedy, Target};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 
@@ -26,9 +24,9 @@ pub fn leave_first(host: &Host) -> Remedy {
     }
 
     // The engine needs `--force` if its swarm component is not running. A demoted manager refuses until it has become a worker.
-    let leave = Command::from(SwarmChange::Leave);
+    let leave = Change::Leave { force: false };
     let leave = if swarm.is_some_and(|swarm| swarm.state != LocalState::Active) {
-        leave.wrapped(|line| format!("{line} --force"))
+        Change::Leave { force: true }
     } else if is_manager {
         leave.wrapped(super::with_retries)
     } else {

@@ -6,6 +6,7 @@ pub mod tables;
 pub mod after_all_nodes;
 pub mod app_address;
 pub mod app_naming;
+pub mod default_bridge;
 pub mod fit;
 pub mod forget_flows;
 pub mod gateway_bridge;

@@ -2,7 +2,7 @@
 
 use super::init_flags::init_flags;
 use crate::members::managers::Managers;
-use crate::{Remedy, Step};
+use crate::{Change, Remedy, Step};
 use swarm_facts::{Host, NodeName};
 
 /// The title and the impact of forcing a new cluster on a manager.
@@ -18,14 +18,16 @@ pub fn on_request(host: &Host) -> Option<Remedy> {
 
     let own_votes = 1;
     let managers = Managers::seen_from(host, own_votes).ok()?;
-    let step = Step::ForceNewCluster {
-        node: host.into(),
-        lost: managers
-            .others
-            .iter()
-            .map(|manager| manager.label.to_string())
-            .collect(),
-        flags: init_flags(host),
-    };
+    let step = Step::new(
+        host,
+        Change::ForceNewCluster {
+            lost: managers
+                .others
+                .iter()
+                .map(|manager| manager.label.to_string())
+                .collect(),
+            flags: init_flags(host),
+        },
+    );
     Some(forced_cluster(&host.name).then([step]))
 }

@@ -4,14 +4,12 @@
 
 use super::init_flags::init_flags;
 use super::with_retries;
-use crate::Command;
 use crate::data_root::data_root_of;
 use crate::members::managers::lacks_leader;
 use crate::remedy::shell_quote;
-use crate::{CheckContext, Remedy, Step, Target};
+use crate::{Change, CheckContext, Command, Remedy, Step, Target};
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
-use swarm_catalogue::swarm_change::SwarmChange;
+use std::net::{IpAddr, SocketAddr};
 use swarm_facts::only;
 use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{Host, NodeId, NodeName};
@@ -51,10 +49,15 @@ pub fn rejoin(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) -> Remedy
             .hosts
             .iter()
             .any(|host| host.name == *node && was_manager(host));
-    if is_manager {
+    let remedy = if is_manager {
         rejoin_manager(node, new_addr, ctx)
     } else {
         rejoin_worker(node, new_addr, ctx)
+    };
+    // Only a person can fill in a placeholder.
+    match new_addr.parse::<IpAddr>() {
+        Ok(_) => remedy,
+        Err(_) => remedy.needs_consent(),
     }
 }
 
@@ -124,29 +127,27 @@ fn rejoin_one_of_two(node: &NodeName, new_addr: &str, ctx: &CheckContext<'_>) ->
         .and_then(|host| host.info.peek()?.swarm.node_addr)
         .map(|addr| SocketAddr::new(addr, MANAGER_PORT))
         .or_else(|| join_target(node, ctx));
-    let mut force = Step::ForceNewCluster {
-        node: place.clone(),
-        lost: vec![node.to_string()],
-        flags: survivor.map(init_flags).unwrap_or_default(),
-    }
-    .needs_consent();
-    if let Step::Manual(instruction) = &mut force {
-        instruction.text =
-            format!("once {node} has left: back up, then make this the only manager");
-    }
-    let steps = [
-        Step::Leave {
-            node: node.into(),
-            force: true,
+    let mut force = Step::new(
+        place.clone(),
+        Change::ForceNewCluster {
+            lost: vec![node.to_string()],
+            flags: survivor.map(init_flags).unwrap_or_default(),
         },
+    )
+    .needs_consent();
+    force.text = format!("once {node} has left: back up, then make this the only manager");
+    let steps = [
+        Step::new(node, Change::Leave { force: true }),
         force,
         step!("swarm/remove-departed-manager", place, name = node, id),
-        Step::Join {
-            node: node.into(),
-            advertise: Some(new_addr.to_owned()),
-            manager: true,
-            through,
-        },
+        Step::new(
+            node,
+            Change::Join {
+                advertise: Some(new_addr.to_owned()),
+                manager: true,
+                through,
+            },
+        ),
     ];
     // The steps alternate between two nodes, and no part of them may be applied by itself.
     Some(
@@ -183,19 +184,18 @@ fn leave_and_join(
             host,
             swarm = format!("{}/swarm", data_root_of(host))
         ),
-        None => Step::Leave {
-            node: node.clone().into(),
-            force: is_manager,
-        },
+        None => Step::new(node.clone(), Change::Leave { force: is_manager }),
     };
 
     let through = join_target(node, ctx);
-    let join = Step::Join {
-        node: node.clone().into(),
-        advertise: Some(new_addr.to_owned()),
-        manager: is_manager,
-        through,
-    };
+    let join = Step::new(
+        node.clone(),
+        Change::Join {
+            advertise: Some(new_addr.to_owned()),
+            manager: is_manager,
+            through,
+        },
+    );
     vec![leave, join, remove_old_entry(node, ctx)]
 }
 
@@ -243,21 +243,26 @@ pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> Str
     format!("docker swarm join{advertise} --token TOKEN {manager}")
 }
 
-/// Demotes a manager. The step runs on the examined host, if that is another manager which lists the node.
+/// Demotes a manager. The step runs on an examined manager, if another one lists the node.
 pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let nodes = ctx.snapshot.nodes.items().iter();
     // A hostname that two managers have identifies neither.
     let listed = only(nodes.filter(|other| other.name == *node && other.manager.is_some()));
-    let target = match ctx.snapshot.hosts.first() {
-        Some(host) if listed.is_some() && host.name != *node => Target::Node(host.name.clone()),
-        _ => Target::OtherManager,
-    };
+    let lister = ctx.snapshot.hosts.first().filter(|_| listed.is_some());
+    let manager = lister.map(|host| &host.name).or(ctx.working_manager);
+    let target = manager
+        .filter(|name| *name != node)
+        .map_or(Target::OtherManager, Target::from);
+    let id = listed.map(|node| node.id.clone());
+    let id = id.or_else(|| examined_host(node, ctx)?.own_id());
 
-    Step::DemoteManager {
-        node: target,
-        name: node.clone(),
-        id: listed.map(|node| node.id.to_string()),
-    }
+    Step::new(
+        target,
+        Change::Demote {
+            name: node.to_string(),
+            id: id.map(|id| id.to_string()),
+        },
+    )
 }
 
 /// The quorum of the managers without `node`, as a clause.
@@ -302,14 +307,20 @@ pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
     let id = examined_host(node, ctx)
         .and_then(Host::own_id)
         .or_else(|| Some(only(entries)?.id.clone()));
-    let word = old_entry(id.as_ref(), node);
-
-    // The managers take some seconds to notice that it is down.
-    let commands = [Command::Changing {
-        line: with_retries(&format!("docker node rm {word}")),
-        changes: Vec::from_iter(id.map(|id| SwarmChange::RemoveNode(id.to_string()))),
-    }];
-    step!("shared/remove-old-entry", Target::AnyManager).with_commands(commands)
+    let step = step!("shared/remove-old-entry", Target::AnyManager);
+    match id {
+        Some(id) => step.deciding([Change::RemoveNode {
+            id: id.to_string(),
+            manager: false,
+            waits: true,
+        }]),
+        None => {
+            let word = old_entry(None, node);
+            step.with_commands([Command::Shell(with_retries(&format!(
+                "docker node rm {word}"
+            )))])
+        }
+    }
 }
 
 /// A shell word for the ID of a node's old entry. If the ID is unknown, it looks up the entry with that name that is down.

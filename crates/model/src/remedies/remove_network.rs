@@ -1,8 +1,8 @@
 //! The removal of a network, and the command that creates it again.
 
 use super::with_retries;
+use crate::Change;
 use crate::CheckContext;
-use crate::Command;
 use crate::ServiceChange;
 use crate::UpdateOption;
 use crate::port_option::{publish_add_value, publish_rm_value};
@@ -49,7 +49,7 @@ pub fn create_again(wanted: &Network) -> Vec<String> {
 
 /// Like [`create_again`], for networks in use: also stops and detaches their services, and brings them back afterwards.
 /// Without the service list, which only a manager has, that part is left to the operator.
-pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<Command> {
+pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<Change> {
     let updates: Vec<_> = ctx
         .snapshot
         .services
@@ -75,7 +75,7 @@ pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<Co
         wanted
             .iter()
             .flat_map(recreate_with_retries)
-            .map(Command::Shell),
+            .map(Change::from),
     );
     commands.extend(updates.iter().map(|update| update.command(&update.attach)));
     commands
@@ -124,7 +124,7 @@ impl<'a> Reattachment<'a> {
         })
     }
 
-    fn command(&self, changes: &[ServiceChange]) -> Command {
+    fn command(&self, changes: &[ServiceChange]) -> Change {
         update_command(
             [&[UpdateOption::Detach.on()], changes].concat(),
             &self.service.name,

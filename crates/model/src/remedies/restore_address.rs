@@ -2,7 +2,7 @@
 
 use crate::links::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
-use crate::{CheckContext, Evidence, Remedy, Step};
+use crate::{Change, CheckContext, Evidence, Remedy, Step};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::host::{Address, Interface, NeighbourState};
@@ -48,13 +48,15 @@ pub fn restore_address(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     let step = match (device, prefix_length(host, addr, ctx)) {
-        (Some(device), Some(prefix)) => Step::AddAddress {
-            node: host.into(),
-            device: device.to_owned(),
-            addr,
-            prefix,
-            as_source: has_to_be_source(host, addr, ctx),
-        },
+        (Some(device), Some(prefix)) => Step::new(
+            host,
+            Change::AddAddress {
+                device: device.to_owned(),
+                addr,
+                prefix,
+                as_source: has_to_be_source(host, addr, ctx),
+            },
+        ),
         (device, prefix) => add_address_by_hand(host, addr, device, prefix),
     };
 
@@ -100,7 +102,11 @@ fn has_to_be_source(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
         .snapshot
         .nodes
         .peek()
-        .is_some_and(|nodes| nodes.len() > 1);
+        .is_some_and(|nodes| nodes.len() > 1)
+        || host
+            .info
+            .peek()
+            .is_some_and(|info| info.swarm.managers.len() > 1);
     has_peers && addr.is_ipv4() && addresses.any(|address| address.covers(addr))
 }
 

@@ -1,13 +1,11 @@
 //! The next attempt after a failed join.
 
-use super::rejoin::{join_command, role_name};
-use crate::Command;
+use super::rejoin::role_name;
 use crate::KnownRemedy as _;
 use crate::links::open_port::{Frontend, allow_port_commands, node_ports};
 use crate::members::join_failure::JoinFailure;
-use crate::{Effect, Flow, Remedy, Step, Target};
+use crate::{Change, Effect, Flow, Remedy, Step, Target};
 use std::net::SocketAddr;
-use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_catalogue::{ErrorClass, Node as RemedyPlace};
 use swarm_facts::Host;
 use swarm_facts::swarm::{DATA_PATH_PORT, LocalState, MANAGER_PORT};
@@ -101,10 +99,11 @@ pub fn join_again(
     as_manager: bool,
 ) -> Vec<Step> {
     let role = role_name(as_manager);
-    let join = step!("join/with-printed-token", host, role)
-        .with_commands([
-            Command::from(SwarmChange::Join).wrapped(|_| join_command(None, manager_addr))
-        ]);
+    let join = step!("join/with-printed-token", host, role).with_commands([Change::Join {
+        advertise: None,
+        manager: as_manager,
+        through: manager_addr,
+    }]);
     if must_leave {
         vec![step!("shared/end-failed-join", host), join]
     } else {

@@ -3,10 +3,7 @@
 use crate::phrase::join_names;
 use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
 use crate::tasks::task_slots::seconds_since;
-use crate::{
-    CheckContext, Command, Condition, Effect, Finding, Instruction, Remedy, Step, Subject, Target,
-    shell_quote,
-};
+use crate::{Change, CheckContext, Condition, Effect, Finding, Remedy, Step, Subject, Target};
 use swarm_facts::TaskState;
 use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, SpecPart};
@@ -105,7 +102,7 @@ fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
 
 /// Adds the rollback as an alternative, if the failures may have begun with an update.
 pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_>) -> Remedy {
-    let is_offered = rollback_in(&mut remedy, service).is_some();
+    let is_offered = rolls_back(&remedy, service);
     let is_paused = service.update_state() == UpdateState::Paused;
     let may_help =
         (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
@@ -148,7 +145,7 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
     };
 
     let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
-    let has_automatic_repair = !remedy.steps.iter().all(Step::is_manual);
+    let has_automatic_repair = remedy.steps.iter().any(Step::is_automatic);
     if !is_recent || !has_way_back(service, ctx) || has_automatic_repair {
         return;
     }
@@ -173,29 +170,27 @@ fn warn_if_all_tasks_stopped(remedy: &mut Remedy, service: &Service) {
 
 /// The rollback, with the steps of another remedy as the alternative.
 pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
-    let rollback = Command::Rollback {
-        service: shell_quote(&service.name),
-    };
     let mut remedy = Remedy {
         asked_way: other.asked_way.clone(),
         ..roll_back(service)
     };
 
-    for step in &other.steps {
-        match step.needs_consent() {
-            // The rollback is already the first step.
-            Step::Manual(instruction) | Step::Alternative(instruction)
-                if instruction.commands.contains(&rollback) => {}
+    // The rollback is already the first step.
+    for step in other
+        .steps
+        .iter()
+        .filter(|step| !is_rollback(step, service))
+    {
+        remedy.steps.push(match step.clone().needs_consent() {
+            alternative if alternative.is_alternative => alternative,
             // An earlier step has already opened the alternative, so this one continues it.
-            Step::Manual(next) if remedy.steps.len() > 1 => {
-                remedy.steps.push(Step::Alternative(Instruction {
-                    text: format!("in that case, also {}", next.text),
-                    ..next
-                }));
-            }
-            first @ Step::Manual(_) => remedy.steps.push(first.instead()),
-            alternative => remedy.steps.push(alternative),
-        }
+            next if remedy.steps.len() > 1 => Step {
+                text: format!("in that case, also {}", next.text),
+                is_alternative: true,
+                ..next
+            },
+            first => first.instead(),
+        });
     }
 
     // The rollback restarts tasks anyway, so only a more serious effect needs its own warning.
@@ -205,17 +200,12 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
     remedy
 }
 
-/// The step of a remedy that rolls this service back.
-pub fn rollback_in<'a>(remedy: &'a mut Remedy, service: &Service) -> Option<&'a mut Instruction> {
-    let rollback = Command::Rollback {
-        service: shell_quote(&service.name),
-    };
-    for step in &mut remedy.steps {
-        if let Step::Manual(instruction) | Step::Alternative(instruction) = step
-            && instruction.commands.contains(&rollback)
-        {
-            return Some(instruction);
-        }
-    }
-    None
+/// Whether a step of the remedy rolls this service back.
+pub fn rolls_back(remedy: &Remedy, service: &Service) -> bool {
+    remedy.steps.iter().any(|step| is_rollback(step, service))
+}
+
+fn is_rollback(step: &Step, service: &Service) -> bool {
+    let service = service.name.clone();
+    step.change.parts().contains(&Change::RollBack { service })
 }

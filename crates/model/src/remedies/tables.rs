@@ -11,7 +11,7 @@
 //!
 //! - `text`, [`effect`](Effect) and `commands`. Or else `engine = "start"` or `"restart"`.
 //! - `replace-tasks = true`, in place of commands, forces an update of `{service}`.
-//! - `repair` is the [`Repair`] that does the same as the commands.
+//! - `change`, in place of commands, is a [`Change`] that `--fix` makes as a decision.
 //! - `alternative = true` offers the step in place of those before it.
 //! - `on` moves the step from the site that the check names to `"manager"`, `"other-manager"`, `"each-node"`, `"each-other-node"`,
 //!   `"each-worker"` or `"{other_site}"`. The last one is a second site, which the check passes as the value `other_site`.
@@ -19,9 +19,7 @@
 //! `{name}` inserts a value from the check, and `{node}` the site. In a command, a value is quoted as one word unless its name begins
 //! with `shell_`. The command `{ engine = "restart" }` is written for the node's service manager.
 
-use crate::{
-    Command, Effect, Instruction, Remedy, Repair, ServiceChange, Step, Target, shell_quote,
-};
+use crate::{Change, Command, Effect, Remedy, ServiceChange, Step, Target, shell_quote};
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -88,7 +86,7 @@ struct StepTemplate {
     effect: Effect,
     text: String,
     commands: Vec<Command>,
-    repair: Option<serde_json::Value>,
+    change: Option<serde_json::Value>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -211,8 +209,8 @@ impl Call<'_> {
         Remedy::new(self.fill_text(title), self.fill_text(impact), steps)
     }
 
-    /// Fills every string in the JSON form of a repair.
-    fn fill_repair(&self, mut written: serde_json::Value) -> Repair {
+    /// Fills every string in the JSON form of a change.
+    fn fill_change(&self, mut written: serde_json::Value) -> Change {
         let mut parts = vec![&mut written];
         while let Some(part) = parts.pop() {
             match part {
@@ -223,7 +221,7 @@ impl Call<'_> {
             }
         }
         serde_json::from_value(written)
-            .unwrap_or_else(|error| unreachable!("a table has a wrong repair: {error}"))
+            .unwrap_or_else(|error| unreachable!("a table has a wrong change: {error}"))
     }
 
     fn target_of(&self, step: &StepTemplate) -> Target {
@@ -238,22 +236,16 @@ impl Call<'_> {
         }
     }
 
-    fn fill_instruction(&self, step: &StepTemplate) -> Instruction {
-        let mut instruction = Instruction {
-            node: self.target_of(step),
-            effect: step.effect,
-            text: self.fill_text(&step.text),
-            commands: step
-                .commands
-                .iter()
-                .map(|command| command.filled(|line| self.fill_command(line)))
-                .collect(),
-            logged: Vec::new(),
-            repairs: Vec::new(),
-            original: None,
-        };
-        instruction.add_repairs(step.repair.clone().map(|repair| self.fill_repair(repair)));
-        instruction
+    fn fill_instruction(&self, step: &StepTemplate) -> Step {
+        let commands = step.commands.iter();
+        let commands = commands.map(|command| command.filled(|line| self.fill_command(line)));
+        let text = self.fill_text(&step.text);
+        Step {
+            is_alternative: step.alternative,
+            ..Step::manual(self.target_of(step), step.effect, text, None)
+                .with_commands(commands)
+                .deciding(step.change.clone().map(|change| self.fill_change(change)))
+        }
     }
 
     fn fill_step(&self, step: &StepTemplate) -> Step {
@@ -265,8 +257,7 @@ impl Call<'_> {
                 self.fill_text(&step.text),
                 [ServiceChange::Force],
             ),
-            None if step.alternative => Step::Alternative(self.fill_instruction(step)),
-            None => Step::Manual(self.fill_instruction(step)),
+            None => self.fill_instruction(step),
         }
     }
 }

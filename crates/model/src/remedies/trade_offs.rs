@@ -1,7 +1,7 @@
 //! What a rollback gives up to make a service work, such as TLS or a login.
 
 use crate::tasks::local_data::LocalData;
-use crate::{CheckContext, Repair, Step};
+use crate::{Change, CheckContext, Step};
 use swarm_facts::service::{Changed, Service};
 
 /// Words in the names of variables and files that protect a service.
@@ -13,7 +13,7 @@ const PROTECTIONS: [&str; 9] = [
 pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
     let mut sentences = Vec::new();
     for repair in step.repairs() {
-        if let Repair::RollBack { service } = &repair
+        if let Change::RollBack { service } = &repair
             && let Some(service) = ctx.service_named(service)
         {
             sentences.extend(lost_protection(service));

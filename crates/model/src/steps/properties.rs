@@ -3,7 +3,6 @@
 use crate::phrase::counted;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use swarm_catalogue::quote::shell_quote;
 
 /// Names with their values, which are hostnames or names of interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,15 +35,6 @@ impl Properties {
             }
         }
         lines.join(line_end) + line_end
-    }
-
-    /// The command that gives a file these values.
-    pub(crate) fn command(&self, path: &str) -> String {
-        format!(
-            "sed -i {} {}",
-            shell_quote(&self.sed_script()),
-            shell_quote(path)
-        )
     }
 
     /// A script for `sed` that comments out the old lines, and appends the new ones. NiFi refuses a name with two values.

@@ -177,6 +177,13 @@ fn tasks_blame_update(service: &Service, ctx: &CheckContext<'_>) -> Option<bool>
         known.partition(|task| task.template == service.template);
     let last_old = old.iter().max_by_key(|task| task.created)?;
 
+    // Swarm keeps five tasks, so earlier crashes may be forgotten. One that was stopped before it could crash proves nothing.
+    let crashed = new.iter().filter(|task| task.state == TaskState::Failed);
+    let time_to_crash = crashed.map(|task| task_lifetime(task, ctx)).min();
+    if old.len() == 1 && new.len() >= 4 && Some(task_lifetime(last_old, ctx)) < time_to_crash {
+        return None;
+    }
+
     let had_container = last_old.exit_code.is_some();
     let old_version_ran =
         matches!(last_old.state, TaskState::Running | TaskState::Shutdown) && had_container;

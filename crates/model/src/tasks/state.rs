@@ -20,7 +20,7 @@ const PROBATION: SignedDuration = SignedDuration::from_secs(9);
 /// How long swarm may take to create a task, after a service has changed or a task has ended.
 const REACTION_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A task that lived longer did not fail at its start.
-const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
+pub const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(2);
 /// This many early exits in a row are a crash loop. A program may exit once or twice until its database is up.
 pub const EXITS_IN_LOOP: usize = 3;
 /// How long a slot may stay without a task before it counts as stuck.

@@ -5,8 +5,9 @@ use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::links::overlay_echo::{JOIN_GRACE, Joins, REJOIN_GRACE, is_up};
 use crate::links::path_tests::test_path;
+use crate::links::table::paths_with_data_path;
 use crate::links::tested::{self, Layer};
-use crate::{CheckContext, Path, paths};
+use crate::{CheckContext, Path};
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 
@@ -37,7 +38,7 @@ pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, node_count: usize) -> 
 }
 
 pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
-    let (Ok(probes), Ok(paths)) = (host.probes.get(), paths(host)) else {
+    let (Ok(probes), Ok(paths)) = (host.probes.get(), paths_with_data_path(host)) else {
         return Vec::new();
     };
 

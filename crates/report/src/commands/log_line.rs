@@ -26,7 +26,7 @@ fn write_remedy(writer: &mut ReportWriter<'_>, remedy: &Remedy) -> io::Result<()
     let lead = Span::new(Style::Bold, "Remedy: ");
     writer.flow(Indent(2, 4), &[lead, Span::plain(remedy.title.as_ref())])?;
     for step in &remedy.steps {
-        writer.flow(Indent(4, 4), &[Span::plain(step.text())])?;
+        writer.flow(Indent(4, 4), &[Span::plain(step.text.clone())])?;
         for command in step.commands() {
             writer.line(6, Style::Cyan, &command)?;
         }

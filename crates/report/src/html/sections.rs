@@ -196,8 +196,8 @@ fn write_steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
     }
     writeln!(out, r#"<ol class="steps">"#)?;
     for step in steps {
-        let node = escape_markup(&step.target().to_string());
-        let text = render_prose(&step.text());
+        let node = escape_markup(&step.on.to_string());
+        let text = render_prose(&step.text);
         write!(
             out,
             r#"<li><span class="where">On <bdi>{node}</bdi>:</span> {text}"#

@@ -11,7 +11,7 @@ use std::io::{self, Write};
 use swarm_diagnosis::judge::Outcome;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
 use swarm_model::vitals::Component;
-use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Severity, Step, Subject};
+use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Severity, Subject};
 use swarm_terminal::text::{columns, count};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
@@ -95,7 +95,7 @@ impl Screen<'_> {
         remedy
             .steps
             .iter()
-            .any(|step| step.is_alternative() && step.effect() == Effect::Configures)
+            .any(|step| step.is_alternative && step.effect == Effect::Configures)
     }
 
     fn fits(&self, level: DetailLevel, causes: usize) -> bool {
@@ -316,7 +316,7 @@ fn write_effect_and_remedy(
     let Some(remedy) = &finding.remedy else {
         return Ok(());
     };
-    let has_alternatives = remedy.steps.iter().any(Step::is_alternative);
+    let has_alternatives = remedy.steps.iter().any(|step| step.is_alternative);
     if has_alternatives && level < DetailLevel::Alternatives {
         write_without_alternatives(writer, remedy)
     } else {
@@ -326,7 +326,7 @@ fn write_effect_and_remedy(
 
 fn write_without_alternatives(writer: &mut ReportWriter<'_>, remedy: &Remedy) -> io::Result<()> {
     let mut shortened = remedy.clone();
-    shortened.steps.retain(|step| !step.is_alternative());
+    shortened.steps.retain(|step| !step.is_alternative);
     remedy::write(writer, 0, &shortened)?;
     writer.line(
         2,

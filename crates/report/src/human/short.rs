@@ -89,11 +89,11 @@ fn describe_first_step(finding: &Finding) -> Option<(String, String)> {
         .next()
         .map(|loss| format!(" | {loss}"))
         .unwrap_or_default();
-    let place = format!("{loss} | {number}on {}: ", step.target());
+    let place = format!("{loss} | {number}on {}: ", step.on);
 
     Some(match step.commands().as_slice() {
         [command] => (place, command.clone()),
-        _ => (format!("{place}{}", step.text()), String::new()),
+        _ => (format!("{place}{}", step.text.clone()), String::new()),
     })
 }
 

@@ -183,8 +183,8 @@ fn write_next(
     step: &swarm_model::Step,
     aside: &str,
 ) -> io::Result<()> {
-    let lead = Span::new(Style::Bold, format!("Next, on {}{aside}: ", step.target()));
-    writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
+    let lead = Span::new(Style::Bold, format!("Next, on {}{aside}: ", step.on));
+    writer.flow(Indent(0, 2), &[lead, Span::plain(step.text.clone())])?;
     for command in step.commands() {
         writer.line(4, Style::Cyan, &command)?;
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use swarm_diagnosis::judge::Cause;
 use swarm_facts::NodeName;
-use swarm_model::{Confidence, Effect, Finding, Headline, Remedy, Repair, Severity, Subject};
+use swarm_model::{Change, Confidence, Effect, Finding, Headline, Remedy, Severity, Subject};
 use swarm_terminal::text::count;
 
 /// How many subjects of a group are named.
@@ -90,13 +90,13 @@ fn key_from_remedy(remedy: &Remedy) -> Option<GroupKey<'_>> {
     }
 
     let mut steps = Vec::new();
-    for step in remedy.steps.iter().filter(|step| !step.is_alternative()) {
+    for step in remedy.steps.iter().filter(|step| !step.is_alternative) {
         let commands = step.commands();
         // Without commands, nothing shows that the same words mean the same action.
         if commands.is_empty() {
             return None;
         }
-        steps.push((step.target().to_string(), step.text(), commands));
+        steps.push((step.on.to_string(), step.text.clone(), commands));
     }
     Some(GroupKey::Remedy(steps))
 }
@@ -124,8 +124,8 @@ impl<'a> Group<'a> {
             .as_ref()
             .and_then(|remedy| remedy.steps.first());
         // If the services all wait for one node label, that label makes the better headline.
-        match step.map(|step| step.repairs()).as_deref() {
-            Some([Repair::LabelNode { label, value, .. }]) => {
+        match step.map(|step| step.repairs()) {
+            Some([Change::LabelNode { label, value, .. }]) => {
                 let causes = Vec::from_iter(self.causes());
                 format!(
                     "{} services need the label {label}={value} on a node: {}",
@@ -230,22 +230,13 @@ mod tests {
         let mut causes = causes(&[("web", "waits"), ("db", "waits"), ("api", "waits")]);
         for (Cause { finding, .. }, zone) in causes.iter_mut().zip(["b", "c", "b"]) {
             finding.subject = Subject::Service(finding.subject.to_string());
-            let step = Step::manual(
-                Target::AnyManager,
-                Effect::Configures,
-                "label a node",
-                [format!("zone={zone}")],
-            );
-            let repair = Repair::LabelNode {
+            let step = Step::manual(Target::AnyManager, Effect::Configures, "label a node", None);
+            let repair = Change::LabelNode {
                 node: "node1".into(),
                 label: "zone".into(),
                 value: zone.into(),
             };
-            finding.remedy = Some(Remedy::new(
-                "Label",
-                "",
-                vec![step.with_offered_repairs([repair])],
-            ));
+            finding.remedy = Some(Remedy::new("Label", "", vec![step.deciding([repair])]));
         }
         let sentences: Vec<String> = group_causes(&causes).iter().map(Group::sentence).collect();
         assert_eq!(

@@ -161,8 +161,13 @@ fn describe_causes(diagnosis: &Diagnosis, tally: &Tally) -> String {
     } else {
         ""
     };
+    let leader = if diagnosis.header.lacks_leader {
+        "no leader seen, "
+    } else {
+        ""
+    };
     format!(
-        ": {}{findings}.{advice}{}",
+        ": {leader}{}{findings}.{advice}{}",
         count(causes, "root cause"),
         describe_incomplete(tally)
     )

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::NodeName;
-use swarm_model::{Finding, Instruction, Step, Target};
+use swarm_model::{Finding, Target};
 
 /// Node names by address.
 type Names<'a> = BTreeMap<&'a str, &'a str>;
@@ -59,11 +59,10 @@ fn replace_addresses(finding: &mut Finding, names: &Names<'_>) {
         .iter_mut()
         .flat_map(|remedy| &mut remedy.steps)
     {
-        if let Step::Manual(Instruction { node, .. }) | Step::Alternative(Instruction { node, .. }) =
-            step
-            && let Some(name) = name_of(&node.to_string())
+        if !step.is_automatic()
+            && let Some(name) = name_of(&step.on.to_string())
         {
-            *node = Target::Node(name);
+            step.on = Target::Node(name);
         }
     }
 

@@ -38,7 +38,7 @@ pub(crate) fn first_step_label(remedy: &Remedy) -> Option<String> {
     let steps = remedy
         .steps
         .iter()
-        .take_while(|step| !step.is_alternative())
+        .take_while(|step| !step.is_alternative)
         .count();
     (steps > 1).then(|| format!("step 1 of {steps}"))
 }

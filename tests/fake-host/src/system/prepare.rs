@@ -4,13 +4,14 @@ use super::{CERTIFICATE, NODE, PEM, State};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use std::net::IpAddr;
-use swarm_model::{FirewallChange, LineEdit, Repair, ServiceChange, Step};
+use swarm_facts::engine::EngineAction;
+use swarm_model::{Change, FileEdit, FirewallChange, ServiceChange, Step};
 
 impl State {
     /// Makes room for a step: what it changes exists in the old form.
     pub(super) fn prepare(&mut self, step: &Step, node: &dyn Fn(&str, &str, &str) -> Value) {
-        match step {
-            Step::EditJson { file, pointer, .. } => {
+        match &step.change {
+            Change::EditJson { file, pointer, .. } => {
                 let names: Vec<&str> = pointer.split('/').skip(1).collect();
                 let parents = names.iter().rev().skip(1);
                 let text = parents.fold("{}".to_owned(), |inner, name| {
@@ -18,21 +19,21 @@ impl State {
                 });
                 self.files.entry(file.into()).or_insert(text.into_bytes());
             }
-            Step::SetSysctl { key, .. } => drop(self.sysctls.insert(key.clone(), "0".into())),
-            Step::ChangeFirewall { changes, .. } => {
+            Change::SetSysctl { key, .. } => drop(self.sysctls.insert(key.clone(), "0".into())),
+            Change::Firewall { changes } => {
                 changes.iter().for_each(|change| self.prepare_rule(change))
             }
-            Step::ActivateNode { id, .. } => {
+            Change::SetAvailability { id, .. } => {
                 drop(self.nodes.insert(id.clone(), node(id, "worker", "ready")))
             }
-            Step::RemoveNode { id, manager, .. } => {
+            Change::RemoveNode { id, manager, .. } => {
                 let role = if *manager { "manager" } else { "worker" };
                 self.nodes.insert(id.clone(), node(id, role, "down"));
                 if let Some(own) = self.nodes.get_mut(NODE) {
                     own["ManagerStatus"] = json!({"Reachability": "reachable"});
                 }
             }
-            Step::DemoteManager { id: Some(id), .. } => {
+            Change::Demote { id: Some(id), .. } => {
                 for (id, role) in [
                     (id.as_str(), "manager"),
                     ("spare1", "manager"),
@@ -45,8 +46,11 @@ impl State {
                 self.nodes
                     .insert(NODE.into(), node(NODE, "manager", "ready"));
             }
-            Step::StartEngine { .. } => self.engine_runs = false,
-            Step::RecreateIngress { network, .. } => {
+            Change::Engine {
+                action: EngineAction::Start,
+                ..
+            } => self.engine_runs = false,
+            Change::RecreateIngress { network, .. } => {
                 let ingress = json!({
                     "Id": "net1", "Name": network, "Driver": "overlay", "Ingress": true,
                     "IPAM": {"Driver": "default", "Config": [{"Subnet": "10.0.0.0/24"}]},
@@ -59,43 +63,49 @@ impl State {
                     web["Spec"]["EndpointSpec"]["Ports"] = json!([published]);
                 }
             }
-            Step::Unlock { .. } => self.locked = true,
-            Step::RenewCertificate { .. } => {
+            Change::Unlock => self.locked = true,
+            Change::RenewCertificate { .. } => {
                 let expired = [PEM.as_bytes(), b"expired"].concat();
                 self.files.insert(CERTIFICATE.into(), expired);
             }
-            Step::ForceNewCluster { .. } => self.no_leader = true,
-            Step::Join {
+            Change::ForceNewCluster { .. } => self.no_leader = true,
+            Change::Join {
                 advertise: Some(addr),
                 ..
             }
-            | Step::Init {
+            | Change::Init {
                 advertise: addr, ..
             } => {
                 self.addresses.extend(addr.parse::<IpAddr>());
             }
             _ => step
                 .repairs()
-                .into_iter()
+                .iter()
+                .cloned()
                 .for_each(|repair| self.prepare_repair(repair)),
         }
     }
 
-    fn prepare_repair(&mut self, repair: Repair) {
-        let file =
-            |edit: LineEdit| format!("{}use {};\n", "\n".repeat(edit.line as usize - 1), edit.old);
+    fn prepare_repair(&mut self, repair: Change) {
+        let file = |edit: FileEdit| match edit {
+            FileEdit::Word(edit) | FileEdit::Setting(edit) => {
+                format!("{}use {};\n", "\n".repeat(edit.line as usize - 1), edit.old)
+            }
+            FileEdit::Properties(_) => "# properties\n".to_owned(),
+        };
         match repair {
-            Repair::Update { service, changes } => self.prepare_service(&service, &changes),
-            Repair::RollBack { service } => {
+            Change::UpdateService { service, changes } => self.prepare_service(&service, &changes),
+            Change::RollBack { service } => {
                 self.prepare_service(&service, &[]);
                 self.services.get_mut(&service).unwrap()["PreviousSpec"] = json!({"Name": service});
             }
-            Repair::ReplaceConfig {
+            Change::ReplaceConfig {
                 service,
                 config,
                 edit,
                 ..
             } => {
+                let config = config.name;
                 self.prepare_service(&service, &[]);
                 self.services.get_mut(&service).unwrap()["Spec"]["TaskTemplate"]["ContainerSpec"]
                     ["Configs"] = json!([{"ConfigID": config, "ConfigName": config}]);
@@ -104,12 +114,12 @@ impl State {
                     json!({"Name": config, "Data": BASE64_STANDARD.encode(file(edit))}),
                 );
             }
-            Repair::LabelNode { node, .. } => drop(
+            Change::LabelNode { node, .. } => drop(
                 self.nodes
                     .insert(node.clone(), json!({"ID": node, "Spec": {"Labels": {}}})),
             ),
-            Repair::AcceptPort { chain, rule, .. } => self.prepare_rule(&chain.insert(rule)),
-            Repair::EditFile { path, edit } => {
+            Change::AcceptPort { chain, rule, .. } => self.prepare_rule(&chain.insert(rule)),
+            Change::EditFile { path, edit } => {
                 drop(self.files.insert(path.into(), file(edit).into()))
             }
             _ => {}

@@ -7,7 +7,7 @@ use swarm_facts::Snapshot;
 use swarm_facts::connection::{Dependency, Line, Origin, Probe, add_failures};
 use swarm_facts::service::{ConfigFile, Mount, Service};
 use swarm_harness::sweep;
-use swarm_model::{Confidence, Finding, Severity, Step};
+use swarm_model::{Confidence, Finding, Severity};
 
 /// Values that try to be more than one name. Each has the word `canary`, or names the neighbour `ledger` or its network `back`.
 const TRICKS: [&str; 9] = [
@@ -237,7 +237,7 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
                 );
             }
             assert!(
-                steps(&found).all(Step::is_manual),
+                steps(&found).all(|step| !step.is_automatic()),
                 "{line:?} gives a step for --fix"
             );
             answered += found
@@ -274,7 +274,7 @@ fn a_request_does_not_attach_its_server_to_a_network() {
         commands(&found),
         ["docker service update --network-add back web"]
     );
-    assert!(steps(&found).all(Step::is_manual));
+    assert!(steps(&found).all(|step| !step.is_automatic()));
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
             Vec::from_iter(found.map(|finding| swarm_model::with_fitted_remedy(finding, &ctx)));
         for remedy in found.iter().flat_map(|finding| &finding.remedy) {
             for step in &remedy.steps {
-                wrong.extend(understated(&scenario.check, step.effect(), step.commands()));
+                wrong.extend(understated(&scenario.check, step.effect, step.commands()));
             }
             let promises_no_harm = remedy.impact.starts_with("Running tasks are not affected.");
             if remedy.impact.is_empty()

@@ -3,20 +3,20 @@
 use super::{Case, block_on, trial};
 use swarm_fix::Interrupts;
 use swarm_fix::system::System as _;
-use swarm_model::{FirewallChange, Step, Target};
+use swarm_model::{Change, FirewallChange, Step, Target};
 
 /// A change, its file, and the text as a diff: `+` and `|` mark what is added and what is removed.
 fn samples() -> [(FirewallChange, &'static str, &'static str); 8] {
     let words = |rule: &str| rule.split(' ').map(String::from).collect();
     let (program, table, chain) = ("iptables", "filter", "INPUT");
     let insert = || FirewallChange::IptablesInsert {
-        program,
+        program: program.into(),
         table: table.into(),
         chain: chain.into(),
         rule: words("-p udp -j ACCEPT"),
     };
     let delete = FirewallChange::IptablesDelete {
-        program,
+        program: program.into(),
         table: table.into(),
         chain: chain.into(),
         rule: words("-s 192.0.2.2 -j DROP"),
@@ -82,11 +82,13 @@ fn without(mark: char, diff: &str) -> String {
 pub(super) fn cases() -> impl Iterator<Item = Case> {
     samples().into_iter().map(|(change, path, diff)| Case {
         name: diff.to_owned(),
-        steps: vec![Step::ChangeFirewall {
-            node: Target::Node("node1".into()),
-            text: String::new(),
-            changes: vec![change],
-        }],
+        steps: vec![Step::saying(
+            Target::Node("node1".into()),
+            String::new(),
+            Change::Firewall {
+                changes: vec![change],
+            },
+        )],
         files: vec![(path.into(), without('+', diff).into())],
     })
 }

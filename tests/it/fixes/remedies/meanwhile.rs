@@ -7,7 +7,7 @@ use std::time::Duration;
 use swarm_doctor::fix::Interrupts;
 use swarm_fake_host::{Failure, FakeSystem};
 use swarm_fix::sequence::Outcome;
-use swarm_model::{ServiceChange, Step, Target};
+use swarm_model::{Change, ServiceChange, Step, Target};
 
 fn case(name: &str) -> Case {
     extra().find(|case| case.name == name).unwrap()
@@ -91,11 +91,15 @@ fn the_undo_of_the_ingress_fix_changes_nothing_once_other_ports_are_published() 
 
 #[test]
 fn an_undo_changes_no_service_if_one_has_changed() {
-    let system = applied(&["shop", "blog"].map(|service| Step::UpdateService {
-        node: Target::AnyManager,
-        service: service.into(),
-        text: String::new(),
-        changes: vec![ServiceChange::Force],
+    let system = applied(&["shop", "blog"].map(|service| {
+        Step::saying(
+            Target::AnyManager,
+            String::new(),
+            Change::UpdateService {
+                service: service.into(),
+                changes: vec![ServiceChange::Force],
+            },
+        )
     }));
     system.edit_service("shop", add_label);
     assert!(refusal(&system).contains("service shop was changed"));

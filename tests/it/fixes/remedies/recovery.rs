@@ -8,7 +8,7 @@ use swarm_doctor::judge::Diagnosis;
 use swarm_facts::Fact;
 use swarm_fake_host::Failure;
 use swarm_fix::sequence::Outcome;
-use swarm_model::{Check as _, CheckContext, Confidence, Findings, Step};
+use swarm_model::{Check as _, CheckContext, Confidence, Findings};
 use swarm_support::Scenario;
 
 fn new_cluster() -> Case {
@@ -112,7 +112,7 @@ fn a_removed_node_joins_again_in_its_old_role() {
         check.judge(&CheckContext::new(&snapshot), &mut out);
         let join = out.found[0].remedy.as_ref().unwrap().steps.last().unwrap();
         assert!(
-            matches!(join, Step::Join { manager, .. } if *manager == as_manager),
+            matches!(join.change, swarm_model::Change::Join { manager, .. } if manager == as_manager),
             "{join:?}"
         );
     }

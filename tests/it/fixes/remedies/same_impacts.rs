@@ -8,7 +8,7 @@ use swarm_fix::decision::Preview;
 use swarm_fix::{Interrupts, sequence};
 use swarm_forecast::Impact;
 use swarm_forecast::printed::impacts_of_steps;
-use swarm_model::{CheckContext, Step};
+use swarm_model::{Change, CheckContext, Step};
 use swarm_support::scenarios;
 
 /// What the forecast reads of an impact. `None` if only the host that plans can know it, or it costs nothing.
@@ -76,7 +76,10 @@ fn each_step_has_the_same_impacts_when_it_is_printed_and_when_it_is_planned() {
                 .collect();
             let mut planned = planned_impacts(step, files.clone());
             // If one of these commands hangs, a fix restarts dockerd. The printed command does not.
-            if matches!(step, Step::Leave { .. } | Step::ForceNewCluster { .. }) {
+            if matches!(
+                step.change,
+                Change::Leave { .. } | Change::ForceNewCluster { .. }
+            ) {
                 planned.remove("RestartEngine");
             }
             compared += 1;

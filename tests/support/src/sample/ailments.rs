@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeName, Source};
 use swarm_model::{
-    BuiltIn, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta, Remedy, Run,
-    Step, Subject,
+    BuiltIn, Change, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta,
+    Remedy, Run, Step, Subject,
 };
 
 /// Wider than any page, and still not to be wrapped.
@@ -324,10 +324,12 @@ fn ipvs(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     .remedy(Remedy::new(
         "Load the module",
         "services answer on their virtual addresses from then on",
-        vec![Step::LoadModule {
-            node: swarm_model::Target::Node(node),
-            module: "ip_vs".into(),
-        }],
+        vec![Step::new(
+            swarm_model::Target::Node(node),
+            Change::LoadModule {
+                module: "ip_vs".into(),
+            },
+        )],
     ));
     Ok(())
 }

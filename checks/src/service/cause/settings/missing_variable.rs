@@ -4,9 +4,9 @@ use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::remedies::roll_back::has_way_back;
 use swarm_model::remedies::spec_value;
-use swarm_model::service_change::variable_from_shell;
+use swarm_model::service_change::{update_command, variable_from_shell};
 use swarm_model::tasks::exit_output::Explained;
-use swarm_model::{CheckContext, Remedy, Repair, Step, Target};
+use swarm_model::{Change, CheckContext, Remedy, Step, Target};
 
 /// Returns `None` if the service sets the variable. `service/value-lost` reports an empty value.
 pub(super) fn explain(
@@ -87,12 +87,8 @@ pub(super) fn explain(
 
 fn ask_for_value(remedy: Remedy, cause: &Explained<'_>, service: &Service) -> Reason {
     let variable = cause.claim().unconfirmed();
-    let question = Repair::SetVariable {
-        service: service.name.clone(),
-        name: variable.to_owned(),
-    };
     let text = "replace VALUE with the right value; see the image's documentation";
-    let step = set_variable(text, NewValue::FromUser(question), cause, service);
+    let step = set_variable(text, NewValue::FromUser, cause, service);
     Reason {
         clause: format!("{variable} is not set"),
         remedy: remedy.then([step]),
@@ -153,24 +149,28 @@ fn find_in_same_stack<'a>(
 enum NewValue<'a> {
     /// A shell expression that gives the value.
     FromShell(&'a str),
-    FromUser(Repair),
+    FromUser,
     Unknown,
 }
 
 /// The step has a command only if there is a value, and the program named the variable when it exited.
 fn set_variable(text: &str, value: NewValue<'_>, cause: &Explained<'_>, service: &Service) -> Step {
-    let (value, question) = match value {
-        NewValue::FromShell(expression) => (Some(expression), None),
-        NewValue::FromUser(question) => (Some("VALUE"), Some(question)),
-        NewValue::Unknown => (None, None),
-    };
-    let confirmed = cause.claim().at_exit(cause.writer).zip(value);
-    let option = confirmed
-        .as_ref()
-        .map(|(variable, value)| variable_from_shell(variable.as_str(), value));
-
     let text = format!("{text}, and update the stack file too");
-    Step::update_by_hand(&service.name, text, option)
-        .using(confirmed.map(|(variable, _)| variable))
-        .with_offered_repairs(question)
+    let step = Step::update_by_hand(&service.name, text, None);
+    let Some(variable) = cause.claim().at_exit(cause.writer) else {
+        return step;
+    };
+    let name = variable.as_str().to_owned();
+    let step = match value {
+        NewValue::FromShell(expression) => step.with_commands([update_command(
+            [variable_from_shell(&name, expression)],
+            &service.name,
+        )]),
+        NewValue::FromUser => step.deciding([Change::SetVariable {
+            service: service.name.clone(),
+            name,
+        }]),
+        NewValue::Unknown => return step,
+    };
+    step.using([variable])
 }

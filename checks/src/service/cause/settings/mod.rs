@@ -81,7 +81,7 @@ fn find_reason<'a>(
             .or_else(|| last_update::explain_changed_user(service, ctx))
             .or_else(|| denied_path::explain_image_path(claim, service)),
         ErrorClass::DamagedData => shared_folder::explain(cause, service, ctx),
-        ErrorClass::ForeignAddress => own_vip::explain_failed_bind(service),
+        ErrorClass::ForeignAddress => own_vip::explain_failed_bind(service, ctx),
         ErrorClass::Unresolved if service.is_called(claim.unconfirmed()) => {
             own_vip::explain_failed_lookup(service)
         }

@@ -77,6 +77,7 @@ pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService 
         start_first: (update_order.text() == Some("start-first"))
             .then(|| WithLine::new(update_order.line, ())),
         uses: used_resources(yaml),
+        config_paths: config_paths(yaml),
         secret_files: secret_files(yaml),
         open_secrets: secrets_readable_by_others(yaml),
         decimal_modes: decimal_modes(yaml),
@@ -210,6 +211,11 @@ fn used_resources(yaml: &Yaml) -> Vec<(Kind, WithLine<String>)> {
         }
     }
     uses
+}
+
+fn config_paths(yaml: &Yaml) -> Vec<WithLine<String>> {
+    let path = |item: &Yaml| Some(WithLine::new(item.line, item.text_of("target")?.to_owned()));
+    yaml.items_of("configs").iter().filter_map(path).collect()
 }
 
 /// The names of the files in `/run/secrets`. A secret's path is relative to that folder, and a config's to the root.

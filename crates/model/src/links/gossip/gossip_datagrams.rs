@@ -5,7 +5,7 @@
 
 use super::gossip_members::parse_gossip_event;
 use crate::links::extent::{group_paths, subject_and_peers};
-use crate::links::open_port::{Direction, open_port};
+use crate::links::open_port::{Direction, open_in_network, open_port};
 use crate::links::reachability::{Reach, probes_by_peer};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Headline, Remedy, Subject};
 use std::collections::BTreeMap;
@@ -110,6 +110,13 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
                 open_path(host, to, loss),
             )
         };
+        let mut ends = group.iter().map(|(to, _)| *to).chain([here]);
+        let is_on_the_way = to != here && ends.all(|node| ctx.knows_firewall_of(node));
+        let remedy = if is_on_the_way {
+            open_in_network(port)
+        } else {
+            remedy
+        };
         let evidence = group.iter().flat_map(|(_, loss)| loss.evidence(host));
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
@@ -121,7 +128,7 @@ pub fn report_blocked_datagrams(host: &Host, ctx: &CheckContext<'_>, out: &mut F
             Confidence::Medium
         };
         finding.about(port).confidence(confidence).remedy(remedy);
-        if affects_all_peers {
+        if affects_all_peers && !is_on_the_way {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
     }

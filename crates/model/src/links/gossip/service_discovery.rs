@@ -229,6 +229,29 @@ pub fn has_record(task: &Task, records: &[EndpointRecord]) -> bool {
     })
 }
 
+/// An examined host that does not know a running task on one of its overlays yet, with that task's service.
+pub fn find_unheard_task<'a>(ctx: &CheckContext<'a>) -> Option<(&'a Host, &'a Service)> {
+    let expected = Expected::of(ctx).ok()?;
+    let is_serving = |task: &&Task| {
+        task.state == TaskState::Running
+            && task.desired == TaskState::Running
+            && expected.ready_node(task.node.as_ref()).is_some()
+    };
+    ctx.snapshot.hosts.iter().find_map(|host| {
+        let networks = host.networks.items().iter();
+        let mut joined = networks.filter(|it| !it.ingress && !it.endpoints.is_empty());
+        joined.find_map(|network| {
+            let records = network.records.as_deref()?;
+            let mut tasks = expected.tasks.iter().filter(is_serving);
+            let task = tasks.find(|task| {
+                task.attachments.iter().any(|it| it.network == network.id)
+                    && !has_record(task, records)
+            })?;
+            Some((host, expected.service_of(task)?))
+        })
+    })
+}
+
 /// Whether NetworkDB of this engine forgets the networks of a node that failed for a moment (moby#53141).
 pub fn forgets_failed_nodes(version: &str) -> bool {
     let affected = EngineVersion(29, 0, 0)..=EngineVersion(29, 7, 2);

@@ -10,7 +10,7 @@ use crate::remedies::app_naming::{
     choose_hostname, has_single_task, known_name, name_like_sibling,
 };
 use std::net::IpAddr;
-use swarm_facts::app::{Endpoint, HostSetting, WEB_SERVER};
+use swarm_facts::app::{Endpoint, HostSetting, WEB_SERVER, nifi_web_host_variable};
 
 /// The changes to a NiFi node's names and addresses. They all take effect with the same new task.
 pub(super) struct Identity<'m> {
@@ -19,6 +19,8 @@ pub(super) struct Identity<'m> {
     pub(super) is_new_hostname: bool,
     /// The settings that get the hostname as their value.
     pub(super) hosts: Vec<&'m HostSetting>,
+    /// A variable that gets it too, and is not set so far.
+    pub(super) new_variable: Option<&'static str>,
     /// The interfaces that the web server has to list, so that it listens on more than the address of its hostname.
     pub(super) interfaces: Vec<String>,
     /// Whether the change exposes a running NiFi on a published port that does not reach it today.
@@ -28,19 +30,25 @@ pub(super) struct Identity<'m> {
 }
 
 impl<'m> Identity<'m> {
-    /// A published NiFi can simply bind all addresses if it advertises nothing (no cluster) and checks no name (no TLS).
+    /// A published NiFi can simply bind all addresses if it advertises its host to no cluster.
     pub(super) fn on_all_addresses(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Option<Self> {
         let web = web_server(member)?;
-        let host = web.bind.as_ref()?;
-        if member.config.clustered || member.config.tls || !is_port_published(web, member, ctx) {
+        let lists_interfaces = web.bind.is_none() && web.advertise.is_some();
+        if member.config.clustered || lists_interfaces || !is_port_published(web, member, ctx) {
             return None;
         }
 
-        let current_scope = scope_inside(&host.host, member, ctx);
+        // Without a setting, the image binds the hostname.
+        let scope_of = |host: &HostSetting| scope_inside(&host.host, member, ctx);
+        let current_scope = web.bind.as_ref().map_or(HostScope::Own, scope_of);
         Some(Self {
             hostname: "0.0.0.0".into(),
             is_new_hostname: false,
-            hosts: vec![host],
+            hosts: Vec::from_iter(&web.bind),
+            new_variable: web
+                .bind
+                .is_none()
+                .then(|| nifi_web_host_variable(member.config.tls)),
             interfaces: Vec::new(),
             opens_port: matches!(current_scope, HostScope::Own | HostScope::Loopback),
             needs_certificate: false,
@@ -78,6 +86,7 @@ impl<'m> Identity<'m> {
             hostname,
             is_new_hostname,
             hosts,
+            new_variable: None,
             interfaces: Vec::new(),
             opens_port: false,
             needs_certificate,

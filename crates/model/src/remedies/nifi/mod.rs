@@ -61,7 +61,7 @@ pub fn working_identity(
     if published.any(|mapping| Some(mapping.target) == web_port) {
         remedy.basis = crate::remedy::Basis::PublishedPort;
     }
-    if identity.opens_port {
+    if identity.opens_port || binds_all {
         remedy.warn("Everyone who reaches the published port can then reach NiFi.");
     }
     remedy

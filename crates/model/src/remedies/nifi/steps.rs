@@ -7,8 +7,7 @@ use super::identity::Identity;
 use crate::apps::app_member::Member;
 use crate::apps::host_scope::scope_of_literal;
 use crate::remedy::shell_quote;
-use crate::service_edit::edit_config_as;
-use crate::{CheckContext, Effect, Properties, Repair, ServiceChange, Step, Target};
+use crate::{Change, CheckContext, Effect, FileEdit, Properties, ServiceChange, Step, Target};
 use swarm_facts::NodeName;
 use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
 use swarm_facts::container::Container;
@@ -56,6 +55,9 @@ pub(super) fn apply_identity(
     }
     for host in &identity.hosts {
         changes.add_host(host, &identity.hostname, &source, member);
+    }
+    if let Some(variable) = identity.new_variable {
+        changes.set_variable(variable, &identity.hostname);
     }
     changes.add_interfaces(&identity.interfaces, path, &source, member);
     if identity.needs_certificate {
@@ -201,11 +203,11 @@ impl Changes {
             PropertiesSource::File { node, path, .. } => {
                 let text = format!("in {path}, {}", self.file_changes);
                 let edit = Step::manual(node.clone(), Effect::Configures, text, None);
-                let repair = Repair::SetProperties {
+                let change = Change::EditFile {
                     path: path.clone(),
-                    properties: self.file_changes,
+                    edit: FileEdit::Properties(self.file_changes),
                 };
-                vec![edit.with_repairs([repair]), update]
+                vec![edit.deciding([change]), update]
             }
             PropertiesSource::Config(config) => vec![self.into_new_config(config, member)],
             PropertiesSource::Variables | PropertiesSource::Unknown => vec![update],
@@ -225,34 +227,33 @@ impl Changes {
     }
 
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
-    fn into_new_config(self, config: &ConfigFile, member: &Member<'_>) -> Step {
+    fn into_new_config(mut self, config: &ConfigFile, member: &Member<'_>) -> Step {
+        // The script of the official image ends when it fails to replace the config.
+        if member
+            .spec
+            .is_some_and(|spec| is_official_image(spec) && spec.command.is_empty())
+        {
+            let entrypoint = ServiceChange::Entrypoint("bin/nifi.sh run".into());
+            self.service_changes.push(entrypoint);
+        }
+
         // Other nodes may share the config, and a deploy leaves an earlier copy behind. So the name is new with each update.
         let service = member.service;
         let updated = member.spec.and_then(|spec| spec.updated);
         let copy = format!("{service}.{}", updated.map_or(0, |at| at.as_second()));
-        let [create, update] = edit_config_as(
-            &copy,
-            service,
-            config,
-            &self.file_changes.sed_script(),
-            &self.service_changes,
-        );
-        let command = update.wrapped(|update| format!("{} && {update}", create.line()));
         let text = format!(
             "in a copy of the config {} and in its source, {}",
             config.name, self.file_changes
         );
 
-        let repair = Repair::SetConfigProperties {
+        let change = Change::ReplaceConfig {
             service: service.to_owned(),
-            config: config.name.clone(),
+            config: config.clone(),
             copy,
-            properties: self.file_changes,
+            edit: FileEdit::Properties(self.file_changes),
             changes: self.service_changes,
         };
-        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
-            .with_commands([command])
-            .with_offered_repairs([repair])
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None).deciding([change])
     }
 }
 

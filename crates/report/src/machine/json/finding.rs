@@ -158,13 +158,13 @@ fn json_remedy(remedy: &Remedy) -> JsonRemedy<'_> {
 
 pub(super) fn json_step(step: &Step) -> JsonStep {
     JsonStep {
-        node: step.target().to_string(),
+        node: step.on.to_string(),
         kind: step.kind(),
-        effect: step.effect(),
-        risk: step.effect().risk().as_str(),
-        text: step.text(),
+        effect: step.effect,
+        risk: step.effect.risk().as_str(),
+        text: step.text.clone(),
         commands: step.commands(),
-        logged_values: step.logged().to_vec(),
-        alternative: step.is_alternative(),
+        logged_values: step.logged.to_vec(),
+        alternative: step.is_alternative,
     }
 }
