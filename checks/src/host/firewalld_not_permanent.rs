@@ -1,6 +1,7 @@
-use swarm_facts::Host;
-use swarm_facts::host::{Opening, ZoneOpenings};
+use std::net::IpAddr;
+use swarm_facts::host::{Address, Opening, ZoneOpenings};
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT};
+use swarm_facts::{Host, peers_of};
 use swarm_model::phrase::{join_names, joined};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Flow, shell_quote};
 
@@ -15,20 +16,20 @@ check! {
     /// Repeat the command with `--permanent`. That needs no reload.
     ///
     /// ## When it is wrong
-    /// A script may open the ports at each boot. The check compares the ports, the service `docker-swarm` and the rich rules of
-    /// each zone in use. It does not know other services or policies that may allow the same ports.
+    /// A script may open the ports at each boot. The check compares the ports, the service `docker-swarm`, the rich rules and
+    /// the sources of each zone in use. It does not know other services or policies that may allow the same ports.
     ///
     /// Source: firewall-cmd(1), "Permanent Options".
     "host/firewalld-not-permanent": Warning, "firewalld will close a port of the swarm at its next reload";
     healthy "firewalld keeps the ports of the swarm open after a reload";
-    needs Firewall, Info, Overlays, SwarmState;
+    needs Firewall, Info, Overlays, SwarmState, Nodes, Networks;
     for each Host: run
 }
 
 /// firewalld's own definition of all ports of a swarm.
 const SWARM_SERVICE: &str = "docker-swarm";
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let firewalld = host.firewalld.get()?;
     let swarm = &host.info.get()?.swarm;
     if swarm.state == LocalState::Inactive {
@@ -47,42 +48,74 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         needed.insert(0, Flow::tcp(MANAGER_PORT));
     }
 
-    for ZoneOpenings {
-        zone,
-        runtime,
-        permanent,
-    } in &firewalld.openings
-    {
-        let is_open =
-            |flow: Flow, openings: &[Opening]| openings.iter().any(|opening| allows(opening, flow));
-        let mut lost = needed.clone();
-        lost.retain(|flow| is_open(*flow, runtime) && !is_open(*flow, permanent));
+    let nodes = Vec::from_iter(peers_of(ctx.snapshot).iter().map(|peer| peer.addr));
+    for openings in &firewalld.openings {
+        let zone = &openings.zone;
+        let mut lost = Vec::new();
+        let mut options = Vec::new();
+        for &flow in &needed {
+            let unsaved = unsaved_options(flow, openings, &firewalld.openings, &nodes);
+            lost.extend((!unsaved.is_empty()).then_some(flow));
+            for option in unsaved {
+                if !options.contains(&option) {
+                    options.push(option);
+                }
+            }
+        }
         if lost.is_empty() {
             continue;
         }
 
-        let unsaved = runtime
-            .iter()
-            .filter(|opening| lost.iter().any(|flow| allows(opening, *flow)));
-        let options = Vec::from_iter(unsaved.map(as_option));
         let summary = headline!(
             "firewalld on {} will close {} at its next reload or reboot, because --permanent was left out",
             host.name,
             join_names(&lost)
         );
         let shown = format!("only in the running zone {zone}: {}", joined(&options));
-        let command = format!(
-            "firewall-cmd --permanent --zone={} {}",
-            shell_quote(zone),
-            options.join(" ")
-        );
+        // firewall-cmd takes only one kind of option at a time.
+        options.sort();
+        let kind = |option: &str| option.split('=').next().map(str::to_owned);
+        let commands = options.chunk_by(|a, b| kind(a) == kind(b)).map(|options| {
+            format!(
+                "firewall-cmd --permanent --zone={} {}",
+                shell_quote(zone),
+                options.join(" ")
+            )
+        });
         let finding = out.report(host, summary, Evidence::value(firewalld, shown));
         finding.flows = lost;
         finding
             .of_object(zone)
-            .remedy(remedy!("host/save-firewalld-ports", host).with_commands([command]));
+            .remedy(remedy!("host/save-firewalld-ports", host).with_commands(commands));
     }
     Ok(())
+}
+
+/// The options of `firewall-cmd` that a zone has got without `--permanent`, and on which this traffic of the `nodes` depends.
+fn unsaved_options(
+    flow: Flow,
+    zone: &ZoneOpenings,
+    all: &[ZoneOpenings],
+    nodes: &[IpAddr],
+) -> Vec<String> {
+    let stays_open = |zone: &ZoneOpenings| {
+        zone.accepts_all || zone.permanent.iter().any(|opening| allows(opening, flow))
+    };
+    let openings = zone.runtime.iter().filter(|opening| allows(opening, flow));
+    let is_open = zone.accepts_all || openings.clone().next().is_some();
+    let mut options = Vec::from_iter(openings.filter(|_| !stays_open(zone)).map(as_option));
+
+    // Without its source, a node falls to another zone.
+    let mut others = all.iter().filter(|other| other.zone != zone.zone);
+    if is_open && !others.any(stays_open) {
+        let has_node = |source: &&String| match source.parse::<Address>() {
+            Ok(subnet) => nodes.iter().any(|node| subnet.covers(*node)),
+            Err(_) => source.parse().is_ok_and(|addr| nodes.contains(&addr)),
+        };
+        let sources = zone.unsaved_sources.iter().filter(has_node);
+        options.extend(sources.map(|source| format!("--add-source={}", shell_quote(source))));
+    }
+    options
 }
 
 fn allows(opening: &Opening, flow: Flow) -> bool {
@@ -121,6 +154,32 @@ fn as_option(opening: &Opening) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_source_matters_if_it_has_a_node_and_no_other_zone_has_the_port() {
+        let options = |source: &str, saved_port: &str| {
+            let trusted = ZoneOpenings {
+                zone: "trusted".into(),
+                accepts_all: true,
+                unsaved_sources: vec![source.into()],
+                ..ZoneOpenings::default()
+            };
+            let public = ZoneOpenings {
+                zone: "public".into(),
+                permanent: vec![Opening::Port(saved_port.into())],
+                ..ZoneOpenings::default()
+            };
+            let zones = [trusted, public];
+            unsaved_options(Flow::udp(7946), &zones[0], &zones, &[[192, 0, 2, 2].into()])
+        };
+        assert_eq!(options("192.0.2.2", "22/tcp"), ["--add-source=192.0.2.2"]);
+        assert_eq!(
+            options("192.0.2.0/24", "22/tcp"),
+            ["--add-source=192.0.2.0/24"]
+        );
+        assert!(options("198.51.100.0/24", "22/tcp").is_empty());
+        assert!(options("192.0.2.2", "7946/udp").is_empty());
+    }
 
     #[test]
     fn a_range_a_service_and_a_rich_rule_each_open_a_port() {

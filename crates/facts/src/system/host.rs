@@ -55,6 +55,12 @@ pub struct ZoneOpenings {
     pub runtime: Vec<Opening>,
     /// What it allows after a reload or a reboot.
     pub permanent: Vec<Opening>,
+    /// Whether it accepts all that it does not name, as the zone `trusted` does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_all: bool,
+    /// The senders that belong to it only until a reload or a reboot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved_sources: Vec<String>,
 }
 
 /// Something that a zone of firewalld allows, as `firewall-cmd` writes it.

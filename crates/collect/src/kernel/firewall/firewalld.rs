@@ -73,6 +73,7 @@ async fn query_openings(bus: &Connection) -> zbus::Result<Vec<ZoneOpenings>> {
 
     let mut all = Vec::new();
     for zone in zones.into_iter().filter(|zone| zone != ENGINE_ZONE) {
+        let mut unsaved_sources: Vec<String> = runtime.call("getSources", &zone).await?;
         let ports: Vec<Vec<String>> = runtime.call("getPorts", &zone).await?;
         let runtime = openings(
             ports.iter().map(|port| port.join("/")),
@@ -90,7 +91,12 @@ async fn query_openings(bus: &Connection) -> zbus::Result<Vec<ZoneOpenings>> {
             saved.call("getServices", &()).await?,
             saved.call("getRichRules", &()).await?,
         );
+        let saved_sources: Vec<String> = saved.call("getSources", &()).await?;
+        unsaved_sources.retain(|source| !saved_sources.contains(source));
+        let target: String = saved.call("getTarget", &()).await?;
         all.push(ZoneOpenings {
+            accepts_all: target == "ACCEPT",
+            unsaved_sources,
             zone,
             runtime,
             permanent,
