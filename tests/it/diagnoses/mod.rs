@@ -8,6 +8,7 @@ mod merged;
 mod nftables;
 mod other_nodes;
 mod reboots;
+mod repairable;
 mod requests;
 mod rollout;
 mod routes;
