@@ -34,6 +34,10 @@ pub(crate) fn findings_now_gone<'a>(earlier: &'a [Finding], now: &Diagnosis) -> 
 impl UnseenTasks {
     /// The services that ran in full before, and lack tasks now.
     pub(crate) fn between(before: &Diagnosis, after: &Diagnosis) -> Self {
+        // Without an earlier list of services, as with a stopped engine, none is known to have run.
+        if before.services.is_none() {
+            return Self::default();
+        }
         let already_down = services_lacking_tasks(before);
         let mut down = services_lacking_tasks(after);
         down.retain(|name| !already_down.contains(name));
@@ -156,6 +160,20 @@ fn undecidable_gap(what: String) -> Gap {
 mod tests {
     use super::*;
     use swarm_terminal::exit::{ExitCode, FailOn};
+
+    #[test]
+    fn a_service_is_lost_only_if_it_was_seen_running() {
+        let with_tasks = |count: usize| {
+            let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
+            let service = &mut diagnosis.services.as_mut().unwrap().services[0];
+            service.wanted = service.tasks.len() + 1 - count;
+            diagnosis
+        };
+        let (mut before, after) = (with_tasks(1), with_tasks(0));
+        assert!(UnseenTasks::between(&before, &after).has_outage());
+        before.services = None;
+        assert!(!UnseenTasks::between(&before, &after).has_outage());
+    }
 
     #[test]
     fn a_finding_stays_open_while_its_tasks_are_down_or_elsewhere() {

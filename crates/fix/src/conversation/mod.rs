@@ -28,7 +28,7 @@ use swarm_facts::Snapshot;
 use swarm_forecast::{Loss, LossKind};
 use swarm_model::CheckContext;
 use swarm_model::phrase::join_names;
-use swarm_model::{Change, Effect, Remedy, Severity, Step};
+use swarm_model::{Change, Effect, Remedy, Severity, Step, Target};
 use swarm_options::Level;
 use swarm_report::risk_line;
 use swarm_terminal::MessageKind;
@@ -234,7 +234,7 @@ impl Conversation<'_> {
     }
 
     /// A plan with automatic steps is always offered. Any other needs a user at the terminal. An error is then offered if its
-    /// remedy has any step, and a warning only if `--fix` can apply one of the steps.
+    /// remedy has any step, and a warning only if `--fix` can apply one of the steps or ask a manager.
     fn is_worth_asking(&self, plan: &Plan, remedy: &Remedy) -> bool {
         if !plan.here.is_empty() {
             return true;
@@ -245,10 +245,17 @@ impl Conversation<'_> {
 
         match self.cause.severity() {
             Severity::Error => !remedy.steps.is_empty(),
-            Severity::Warning => remedy
-                .steps
-                .iter()
-                .any(|step| self.node_for_repairs(step).is_some()),
+            Severity::Warning => {
+                let mut steps = remedy.steps.iter();
+                // A worker may only warn of what a manager knows to be an error.
+                let asks_manager = |step: &Step| {
+                    step.effect == Effect::Reads
+                        && step.on == Target::AnyManager
+                        && self.question_of_ssh(plan).is_some()
+                };
+                remedy.steps.first().is_some_and(asks_manager)
+                    || steps.any(|step| self.node_for_repairs(step).is_some())
+            }
             Severity::Info => false,
         }
     }
