@@ -113,7 +113,8 @@ fn unsaved_options(
             Err(_) => source.parse().is_ok_and(|addr| nodes.contains(&addr)),
         };
         let sources = zone.unsaved_sources.iter().filter(has_node);
-        options.extend(sources.map(|source| format!("--add-source={}", shell_quote(source))));
+        // `--add-source` fails if the saved settings have the source in another zone.
+        options.extend(sources.map(|source| format!("--change-source={}", shell_quote(source))));
     }
     options
 }
@@ -172,10 +173,13 @@ mod tests {
             let zones = [trusted, public];
             unsaved_options(Flow::udp(7946), &zones[0], &zones, &[[192, 0, 2, 2].into()])
         };
-        assert_eq!(options("192.0.2.2", "22/tcp"), ["--add-source=192.0.2.2"]);
+        assert_eq!(
+            options("192.0.2.2", "22/tcp"),
+            ["--change-source=192.0.2.2"]
+        );
         assert_eq!(
             options("192.0.2.0/24", "22/tcp"),
-            ["--add-source=192.0.2.0/24"]
+            ["--change-source=192.0.2.0/24"]
         );
         assert!(options("198.51.100.0/24", "22/tcp").is_empty());
         assert!(options("192.0.2.2", "7946/udp").is_empty());

@@ -20,7 +20,7 @@ check! {
     /// Source: Docker docs, "Getting started with Swarm mode" (open protocols and ports).
     "network/unexplained-loss": Error, "packets do not reach another node, and the cause is not known";
     healthy "no link between nodes is broken without a known cause";
-    needs Probes, Overlays, EngineLog, Nodes, Clocks, GossipCapture;
+    needs Probes, Overlays, EngineLog, Nodes, Clocks, GossipCapture, SwarmState;
     shows ManagerPort, GossipPort, Overlay;
     it measures;
     for each Host: run

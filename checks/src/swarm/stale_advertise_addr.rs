@@ -392,10 +392,15 @@ impl StaleAddress<'_> {
             (Some(holder), Some((device, _))) if role == Role::OnlyManager => {
                 move_address_back(host, advertised, &holder, device, ctx)
             }
-            (None, Some(_)) if needs_old_network => {
+            (None, Some((device, _))) if needs_old_network => {
                 let ask_manager = (!is_manager)
                     .then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
-                restore_network(host, advertised, stopped, ctx).then(ask_manager)
+                let restore = if stopped.is_none() && self.is_in_own_network() {
+                    restore_address(host, advertised, Some(device), ctx)
+                } else {
+                    restore_network(host, advertised, stopped, ctx)
+                };
+                restore.then(ask_manager)
             }
             _ => restore_or_rejoin(host, advertised, interfaces, role, ctx),
         };

@@ -55,12 +55,15 @@ fn the_printed_command_is_one_that_a_fix_makes() {
 
 #[test]
 fn only_a_variable_that_alone_can_say_where_to_listen_is_blamed() {
-    let remedy = |names: [&str; 2]| {
+    let remedy = |variables: [&str; 2]| {
         let findings = findings_after(&bundle("binds-vip-in-command"), |snapshot| {
             let mut services = seen(&mut snapshot.services).iter_mut();
             let app = services.find(|service| service.name == "web_app").unwrap();
             app.args.clear();
-            app.env = names.map(|name| (name.to_owned(), "app".to_owned())).into();
+            app.env = variables
+                .map(|it| it.split_once('=').unwrap_or((it, "app")))
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into();
         });
         commands(
             findings
@@ -72,6 +75,9 @@ fn only_a_variable_that_alone_can_say_where_to_listen_is_blamed() {
     assert!(remedy(["ADVERTISE_ADDR", "HTTP_HOST"]).contains("HTTP_HOST=0.0.0.0"));
     assert!(remedy(["API_ADDR", "LISTEN_ON"]).contains("LISTEN_ON=0.0.0.0"));
     assert!(!remedy(["API_ADDR", "HTTP_HOST"]).contains("0.0.0.0"));
+    assert!(remedy(["APP_HOST", "BIND=tcp://app:3000"]).contains("BIND=tcp://0.0.0.0:3000"));
+    assert!(!remedy(["APP_HOST", "BIND=[fd00::1]:3000"]).contains("0.0.0.0"));
+    assert!(remedy(["APP_HOST", "LISTEN_PORT=3000"]).contains("APP_HOST=0.0.0.0"));
 }
 
 #[test]
@@ -90,6 +96,24 @@ fn a_network_named_ingress_stays_if_a_service_uses_it() {
         commands.contains("mtu=1400 routing-mesh") && !commands.contains(" rm "),
         "{commands}"
     );
+}
+
+#[test]
+fn one_ingress_network_under_another_name_is_no_duplicate() {
+    let is_reported = |is_namesake_ingress: bool| {
+        let findings = findings_after(&bundle("ingress-without-flag"), |snapshot| {
+            let networks = seen(&mut snapshot.hosts[0].networks);
+            let namesake = networks.iter_mut().find(|it| it.name == "ingress").unwrap();
+            namesake.ingress = is_namesake_ingress;
+            let mut mesh = namesake.clone();
+            (mesh.name, mesh.ingress) = ("routing-mesh".into(), true);
+            networks.push(mesh);
+        });
+        findings
+            .iter()
+            .any(|it| it.check == "network/duplicate-name")
+    };
+    assert!(is_reported(true) && !is_reported(false));
 }
 
 #[test]

@@ -428,9 +428,12 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
         // Without a known cause, gossip is the suspect. If no other program holds its port, a restart is enough to try again.
+        // If gossip runs and the network is not even listed, the swarm may have none, and no restart brings it.
+        let is_listed = host.networks.items().iter().any(|network| network.ingress);
         let is_harmless = |socket: &Listener| {
             socket.port != GOSSIP_PORT
-                || matches!(&socket.owner, Owner::Process { name, .. } if name == "dockerd")
+                || is_listed
+                    && matches!(&socket.owner, Owner::Process { name, .. } if name == "dockerd")
         };
         let sockets = host.listeners.peek();
         let is_gossip_port_free = sockets.is_some_and(|sockets| sockets.iter().all(is_harmless));

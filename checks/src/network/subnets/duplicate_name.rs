@@ -51,11 +51,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// A swarm may have only one ingress network, so all of them count as `ingress`, whatever their names.
+/// A swarm may have only one ingress network, so several of them count as `ingress`, whatever their names.
 fn group_by_name(networks: &[Network]) -> BTreeMap<&str, Vec<&Network>> {
+    let has_several_ingress = networks.iter().filter(|network| network.ingress).count() > 1;
     let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
-        let name = if network.ingress {
+        let name = if network.ingress && has_several_ingress {
             "ingress"
         } else {
             network.name.as_str()

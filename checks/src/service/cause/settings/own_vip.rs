@@ -31,9 +31,15 @@ static HOSTS_IN_COMMAND: LazyLock<[Regex; 2]> = LazyLock::new(|| {
 
 pub(super) fn explain_failed_bind(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let is_foreign = |host: &str| meaning_of(host, service, ctx).is_some();
-    let setting = find_variable(service, |name| has_word(name, &LISTEN_WORDS), &is_foreign)
+    let is_for_listening = |name: &str| has_word(name, &LISTEN_WORDS);
+    let has_listen_variable = service
+        .env
+        .iter()
+        .any(|(name, value)| is_for_listening(name) && value.parse::<u16>().is_err());
+    let may_be_for_listening = |name: &str| !has_listen_variable && has_word(name, &HOST_WORDS);
+    let setting = find_variable(service, is_for_listening, &is_foreign)
         .or_else(|| find_in_command(service, &is_foreign))
-        .or_else(|| find_variable(service, |name| has_word(name, &HOST_WORDS), &is_foreign))?;
+        .or_else(|| find_variable(service, may_be_for_listening, &is_foreign))?;
     let meaning = meaning_of(&setting.host, service, ctx)?;
     Some(Reason {
         clause: format!("{} {meaning}", setting.shown),
@@ -127,8 +133,13 @@ fn find_variable(
         .iter()
         .filter(|(name, _)| is_named(name) && !has_word(name, &OUTSIDE_WORDS));
     only(named.filter_map(|(name, value)| {
-        let host = value.split(':').next().filter(|host| is_wanted(host))?;
-        let new = value.replacen(host, ALL_ADDRESSES, 1);
+        let start = value.find("://").map_or(0, |at| at + "://".len());
+        let (scheme, rest) = value.split_at(start);
+        let host = rest
+            .split([':', '/'])
+            .next()
+            .filter(|host| is_wanted(host))?;
+        let new = format!("{scheme}{}", rest.replacen(host, ALL_ADDRESSES, 1));
         Some(Setting {
             host: host.to_owned(),
             shown: format!("{name}={value}"),
