@@ -22,7 +22,7 @@ check! {
     /// Source: firewall-cmd(1), "Permanent Options".
     "host/firewalld-not-permanent": Warning, "firewalld will close a port of the swarm at its next reload";
     healthy "firewalld keeps the ports of the swarm open after a reload";
-    needs Firewall, Info, Overlays, SwarmState, Nodes, Networks;
+    needs Firewall, Info, Overlays, SwarmState, Nodes, Networks, Interfaces;
     for each Host: run
 }
 

@@ -14,7 +14,7 @@ use swarm_facts::{NodeName, Snapshot, TaskState};
 use swarm_model::conditions::State;
 use swarm_model::tasks::state::MAX_CRASH_LIFETIME;
 use swarm_model::tasks::task_slots::{not_replaced, task_lifetime};
-use swarm_model::vitals::{Component, Health, Vital};
+use swarm_model::vitals::{Channel, Component, Health, Vital};
 use swarm_model::{CheckContext, Severity, Subject};
 
 /// How much longer a fix waits for a swarm that is still starting.
@@ -272,6 +272,13 @@ impl SuccessCriteria {
             let harmed = Judgement::provisional(Verification::Harmed(why), RECOVERY_GRACE);
             return Some(harmed.unless_ended(&vital.component.subject(), facts));
         }
+        // A probe from the repaired node that is still dropped meets a second fault, which takes no time to recover.
+        if let Some(vital) = unexplained
+            .iter()
+            .find(|vital| self.is_blocked_elsewhere(vital, after))
+        {
+            return Some(Judgement::provisional(not_enough(vital), Duration::ZERO));
+        }
         if let Some(vital) = unexplained.first() {
             let still_broken = Judgement::provisional(not_enough(vital), RECOVERY_GRACE);
             return Some(still_broken.unless_ended(&vital.component.subject(), facts));
@@ -425,6 +432,21 @@ impl SuccessCriteria {
     fn is_target(&self, vital: &Vital) -> bool {
         self.vitals_to_restore.contains(&vital.component)
             || self.services.contains(&vital.component.subject())
+    }
+
+    fn is_blocked_elsewhere(&self, vital: &Vital, after: &Diagnosis) -> bool {
+        let Component::Link {
+            from,
+            channel: Channel::GossipTcp,
+            ..
+        } = &vital.component
+        else {
+            return false;
+        };
+        self.problem.subject == Subject::Node(from.clone())
+            && after.findings.iter().any(|cause| {
+                matches!(cause.finding.subject, Subject::Link { .. }) && explains(cause, vital)
+            })
     }
 
     fn has_other_cause(&self, vital: &Vital, after: &Diagnosis) -> bool {

@@ -427,21 +427,7 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
         ErrorClass::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
-        // Without a known cause, gossip is the suspect. If no other program holds its port, a restart is enough to try again.
-        // If gossip runs and the network is not even listed, the swarm may have none, and no restart brings it.
-        let is_listed = host.networks.items().iter().any(|network| network.ingress);
-        let is_harmless = |socket: &Listener| {
-            socket.port != GOSSIP_PORT
-                || is_listed
-                    && matches!(&socket.owner, Owner::Process { name, .. } if name == "dockerd")
-        };
-        let sockets = host.listeners.peek();
-        let is_gossip_port_free = sockets.is_some_and(|sockets| sockets.iter().all(is_harmless));
-        return if is_gossip_port_free {
-            remedy!("shared/restart-engine", host)
-        } else {
-            remedy!("network/check-gossip-port", host)
-        };
+        return remedy_without_known_cause(host, error);
     };
 
     match kind {
@@ -469,6 +455,28 @@ fn remedy_for_error(host: &Host, error: &str) -> Remedy {
         ErrorClass::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
         // Only `VxlanExists` is left.
         _ => remedy!("network/delete-vxlan-interface", host),
+    }
+}
+
+/// Gossip is the suspect. If no other program holds its port, a restart is enough to try again.
+fn remedy_without_known_cause(host: &Host, error: &str) -> Remedy {
+    let is_engine = |socket: &Listener| matches!(&socket.owner, Owner::Process { name, .. } if name == "dockerd");
+    let Some(sockets) = host.listeners.peek() else {
+        return remedy!("network/check-gossip-port", host);
+    };
+    let holders = Vec::from_iter(sockets.iter().filter(|socket| socket.port == GOSSIP_PORT));
+    let is_listed = host.networks.items().iter().any(|network| network.ingress);
+
+    if !holders.iter().copied().all(is_engine) {
+        remedy!("network/check-gossip-port", host)
+    } else if holders.is_empty() || is_listed {
+        remedy!("shared/restart-engine", host)
+    } else if error.is_empty() {
+        // The join is stuck, as it is if the managers do not answer on that port.
+        remedy!("network/check-gossip-port", host)
+    } else {
+        // Gossip runs, so the swarm may have no such network, and no restart would bring it.
+        remedy!("network/ask-manager-about-ingress", host)
     }
 }
 

@@ -26,7 +26,7 @@ check! {
     /// Source: Docker docs "Swarm tutorial, open protocols and ports"; moby#34996.
     "network/manager-port-blocked": Error, "the port of a manager is blocked";
     healthy "the ports of the managers are reachable";
-    needs Probes, Nodes, Info, SwarmState;
+    needs Probes, Nodes, Info, SwarmState, Firewall;
     shows ManagerPort;
     it measures;
     for each Host: run

@@ -10,6 +10,7 @@ use swarm_model::links::reachability::{
     Reach, engine_runs, is_in_gossip, note_untested, probes_by_peer,
 };
 use swarm_model::members::managers::Managers;
+use swarm_model::members::moved_host::MovedHost;
 use swarm_model::remedies::rejoin::join_command;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Headline, Remedy, Severity,
@@ -138,6 +139,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             finding.with(Evidence::value(neighbours, describe_neighbour(arp_entry)));
         }
         if is_needed_manager {
+            // From here, a manager with a new address looks like one that is off.
+            let is_absent = arp_entry.is_none_or(|entry| entry.state != NeighbourState::Reachable);
+            if is_absent && !reach.host_answers() {
+                finding.moved = vec![MovedHost::new(&to, reach.peer.addr, None)];
+            }
             // Neither address is known, so the command has a placeholder for the manager.
             let shell_join = join_command(None, None);
             remedy

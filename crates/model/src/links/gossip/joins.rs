@@ -87,7 +87,7 @@ impl<'a> Joins<'a> {
         let age = join_age.copied().or(self.refutation_age)?;
 
         let reason = format!(
-            "the node joined gossip {age} s ago and its overlay entries may still be on the way; run again"
+            "the node joined gossip {age} s ago and its overlay entries may still be on the way"
         );
         Some(self.log.starting(reason))
     }
