@@ -1,6 +1,7 @@
 //! Finds the Docker API endpoint in the same way as the docker CLI.
 
 use crate::host::files;
+use hyper::HeaderMap;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,6 +17,8 @@ const DEFAULT_HOST: &str = "unix:///var/run/docker.sock";
 pub struct Endpoint {
     shown: String,
     pub(crate) address: Address,
+    /// What the docker command adds to each request.
+    pub(crate) headers: HeaderMap,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,6 +130,18 @@ impl Endpoint {
             // A system service has no HOME, and runs as root.
             .unwrap_or_else(|| PathBuf::from("/root/.docker"));
 
+        Ok(Self {
+            headers: super::headers::of_docker_command(&config, env("DOCKER_CUSTOM_HEADERS"))?,
+            ..Self::find(host, context, &env, &config)?
+        })
+    }
+
+    fn find(
+        host: Option<&str>,
+        context: Option<&str>,
+        env: &dyn Fn(&str) -> Option<String>,
+        config: &Path,
+    ) -> Result<Self, EndpointError> {
         let context_name = match (host, context) {
             (Some(_), Some(_)) => return Err(EndpointError::Conflict),
             (Some(_), None) => None,
@@ -134,15 +149,15 @@ impl Endpoint {
             (None, None) if env("DOCKER_HOST").is_some() => None,
             (None, None) => match env("DOCKER_CONTEXT") {
                 Some(name) => Some(name),
-                None => current_context(&config),
+                None => current_context(config),
             },
         };
         // The context `default` has no files. It stands for the host and the environment, as if no context were set.
         if let Some(name) = context_name.filter(|name| !name.is_empty() && name != "default") {
-            return Self::from_context(&name, &config);
+            return Self::from_context(&name, config);
         }
 
-        let tls = tls_from_environment(&env, &config);
+        let tls = tls_from_environment(env, config);
         let host = host
             .map(str::to_owned)
             .or_else(|| env("DOCKER_HOST"))
@@ -161,6 +176,7 @@ impl Endpoint {
         has_answered.then_some(Self {
             shown,
             address: Address::Ssh(arguments),
+            headers: HeaderMap::new(),
         })
     }
 
@@ -259,6 +275,7 @@ impl Endpoint {
                 format!("tcp://{host}")
             },
             address,
+            headers: HeaderMap::new(),
         })
     }
 }

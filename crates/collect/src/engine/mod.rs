@@ -3,6 +3,7 @@
 pub(crate) mod api;
 pub(crate) mod endpoint;
 pub(crate) mod flags;
+mod headers;
 pub(crate) mod log;
 pub(crate) mod log_driver;
 pub(crate) mod namespaces;

@@ -148,9 +148,10 @@ impl Transport {
     /// Sends a request over a separate connection, with `prefix` before its path.
     pub(super) fn send<'a>(
         &'a self,
-        request: BollardRequest,
+        mut request: BollardRequest,
         prefix: &'a str,
     ) -> BoxFuture<'a, Result<Response<Incoming>, GapReason>> {
+        request.headers_mut().extend(self.endpoint.headers.clone());
         Box::pin(async move {
             match &self.endpoint.address {
                 Address::Unix(path) => {
