@@ -1,7 +1,9 @@
 //! Reads the rules of Traefik's routers, such as ``Host(`a.example`) && !PathPrefix(`/api`)``.
 
 use super::request::Url;
+use regex::Regex;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 /// Rules are evaluated by recursion, so their length is limited.
 const MAX_RULE_BYTES: usize = 2_000;
@@ -14,6 +16,12 @@ const SINGLE_VALUED: &[&str] = &[
     "PathPrefix",
     "Method",
     "ClientIP",
+];
+/// The matchers of version 2 that have another name in version 3.
+const RENAMED: [(&str, &str); 3] = [
+    ("Headers", "Header"),
+    ("HeadersRegexp", "HeaderRegexp"),
+    ("HostHeader", "Host"),
 ];
 const OPERATORS: [&str; 5] = ["&&", "||", "!", "(", ")"];
 
@@ -91,27 +99,81 @@ pub fn values<'a>(rule: &'a str, name: &str) -> Vec<&'a str> {
     values
 }
 
-/// Rewrites each matcher with several values as version 3 wants it. Returns `None` if there is none.
+/// Rewrites each matcher of version 2 as version 3 wants it. Returns `None` if there is none.
 pub fn for_version_3(rule: &str) -> Option<String> {
     let mut corrected = rule.to_owned();
     // Go backwards, so that a replacement does not shift the remaining spans.
     for Matcher { name, values, span } in matchers(rule).rev() {
-        if values.len() < 2 || !SINGLE_VALUED.contains(&name) {
+        let new_name = RENAMED
+            .iter()
+            .find(|(old, _)| *old == name)
+            .map(|(_, new)| *new);
+        let is_single_valued = SINGLE_VALUED.contains(&new_name.unwrap_or(name));
+        if !is_single_valued {
+            if let Some(new_name) = new_name {
+                corrected.replace_range(span.start..span.start + name.len(), new_name);
+            }
             continue;
         }
 
-        let singles: Vec<String> = values
-            .iter()
-            .map(|value| format!("{name}(`{value}`)"))
-            .collect();
+        let has_template = values.iter().any(|value| as_pattern(name, value).is_some());
+        if values.len() < 2 && new_name.is_none() && !has_template {
+            continue;
+        }
+        let singles = Vec::from_iter(values.iter().map(|value| {
+            as_pattern(name, value)
+                .unwrap_or_else(|| format!("{}(`{value}`)", new_name.unwrap_or(name)))
+        }));
         let either = singles.join(" || ");
         // A matcher that is the whole rule needs no parentheses.
-        if span.len() == rule.len() {
-            return Some(either);
-        }
-        corrected.replace_range(span, &format!("({either})"));
+        let needs_parentheses = singles.len() > 1 && span.len() < rule.len();
+        corrected.replace_range(
+            span,
+            &if needs_parentheses {
+                format!("({either})")
+            } else {
+                either
+            },
+        );
     }
     (corrected != rule).then_some(corrected)
+}
+
+/// The matcher for a value with templates such as `{id:[0-9]+}`. Version 3 takes those literally, and logs nothing.
+fn as_pattern(matcher: &str, value: &str) -> Option<String> {
+    #[expect(clippy::expect_used, reason = "a test reads the pattern")]
+    static TEMPLATE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(\\[pP])?\{[A-Za-z_]\w*(?::(?<pattern>(?:[^{}]|\{[^{}]*\})+))?\}")
+            .expect("the pattern is valid")
+    });
+    let (name, any, end) = match matcher {
+        "HostRegexp" => ("HostRegexp", "[^.]+", "$"),
+        "Path" => ("PathRegexp", "[^/]+", "$"),
+        "PathPrefix" => ("PathRegexp", "[^/]+", ""),
+        _ => return None,
+    };
+
+    let mut pattern = String::new();
+    let mut copied = 0;
+    // `\p{L}` is a class of a regular expression.
+    for template in TEMPLATE
+        .captures_iter(value)
+        .filter(|it| it.get(1).is_none())
+    {
+        let place = template.get(0)?.range();
+        pattern += &regex::escape(&value[copied..place.start]);
+        pattern += &format!(
+            "({})",
+            template.name("pattern").map_or(any, |it| it.as_str())
+        );
+        copied = place.end;
+    }
+    (copied > 0).then(|| {
+        format!(
+            "{name}(`^{pattern}{}{end}`)",
+            regex::escape(&value[copied..])
+        )
+    })
 }
 
 fn matchers(rule: &str) -> impl DoubleEndedIterator<Item = Matcher<'_>> {
@@ -247,6 +309,26 @@ impl Evaluator<'_> {
 #[cfg(test)]
 mod tests {
     use super::for_version_3;
+
+    #[test]
+    fn each_form_of_version_2_is_rewritten() {
+        for (old, new) in [
+            (
+                "Host(`a`) && Headers(`X`, `1`)",
+                "Host(`a`) && Header(`X`, `1`)",
+            ),
+            ("HostHeader(`a`)", "Host(`a`)"),
+            (
+                "HostRegexp(`{sub:[a-z]{2}}.a`)",
+                r"HostRegexp(`^([a-z]{2})\.a$`)",
+            ),
+            ("PathPrefix(`/item/{id}`)", "PathRegexp(`^/item/([^/]+)`)"),
+        ] {
+            assert_eq!(for_version_3(old).as_deref(), Some(new));
+            assert_eq!(for_version_3(new), None, "{new}");
+        }
+        assert_eq!(for_version_3(r"HostRegexp(`^\p{L}{2,3}\.a$`)"), None);
+    }
 
     #[test]
     fn each_matcher_gets_one_value() {

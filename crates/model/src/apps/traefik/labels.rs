@@ -312,7 +312,7 @@ impl Flaw {
                 "has {label}={value}, but the network that it shares with Traefik is {network}"
             ),
             Self::OldRule(label, _) => format!(
-                "has several values in one matcher of {label}, and Traefik 3 takes one in each: it ignores the route"
+                "has no route because {label} has the syntax of Traefik 2, which Traefik 3 does not match"
             ),
             Self::SingleQuotes(label, _) => format!("has no route because {label} has single quotes, and Traefik needs backticks"),
             Self::FirstVersion(label) => {
