@@ -58,7 +58,8 @@ pub(crate) async fn follow_deployment(
     policy: Policy,
     console: &Console,
 ) -> Result<Answered, ExpectedError> {
-    let mut urls = policy.urls.clone().into_iter();
+    let folder_urls = policy.folder_urls.clone();
+    let mut urls = [&policy.urls[..], &folder_urls].concat().into_iter();
     let mut policy = policy.for_question(Interest::default());
     let mut with_sites =
         Some(policy.clone().with_sites(are_sites_asked)).filter(|policy| policy.sites.is_some());
@@ -105,9 +106,16 @@ pub(crate) async fn follow_deployment(
             streak.add_success();
         } else if works && (urls.len() > 0 || with_sites.is_some()) {
             answered_urls.extend(deployment.take_url_hops(&mut progress));
-            inquiry.scope.source.request = urls.next();
+            inquiry.scope.source.request = urls.find(|url| {
+                let refusal = deployment
+                    .refusal_of(url, &examination)
+                    .filter(|_| folder_urls.contains(url));
+                let is_allowed = refusal.is_none();
+                answered_urls.extend(refusal);
+                is_allowed
+            });
+            deployment.expect_request(inquiry.scope.source.request.is_some());
             if inquiry.scope.source.request.is_some() {
-                deployment.expect_request();
                 streak = Streak::for_replicas(deployment.most_replicas(&examination));
                 failed_request = None;
             }

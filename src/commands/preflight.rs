@@ -26,6 +26,7 @@ async fn examine_and_report(
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let output = &options.output;
+    let policy = &crate::preflight::within_rights(options, policy).await;
     let examine = async || crate::preflight::preflight(options, policy).await;
 
     let diagnosis = examine_until_passed(&examine, policy, options.wait, output).await?;

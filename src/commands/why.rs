@@ -20,6 +20,9 @@ pub(super) fn execute(command: &WhyCommand) -> Result<ExitCode, ExpectedError> {
         ..Gate::default()
     };
     let mut policy = Policy::of(&gate, &[])?.covering(command.coverage);
+    if question.wait.is_some() && question.config.is_none() {
+        policy = policy.with_folder_configuration()?;
+    }
     policy.forbids_requests |= question.no_request;
     let output = Output {
         format: command.output.format,
@@ -63,7 +66,7 @@ async fn answer_question(
         Some(limit) => {
             let console = Console::new(terminal, Stream::Error);
             let survival = command.survive.unwrap_or_default();
-            let policy = policy.clone();
+            let policy = inquiry.within_rights(policy.clone()).await;
             crate::why::follow_deployment(
                 inquiry,
                 question.sites,
@@ -99,6 +102,12 @@ async fn answer_question(
             write_report(output, &narrowed, policy, started)?;
             // These formats have no place for what was not tried.
             answer.note.iter().for_each(|note| notice(note));
+            if !answer.way_back.is_empty() {
+                notice(&format!(
+                    "to bring the whole release back: {}",
+                    answer.way_back.join("; ")
+                ));
+            }
             return Ok(match format {
                 Format::Nagios => output::exit_code(output, &narrowed, policy),
                 _ => answer.exit_code(),

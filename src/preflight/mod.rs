@@ -1,6 +1,7 @@
 //! Finds what would fail when a node joins or a stack is deployed. If nothing would, the diagnosis gets the command to run.
 
 mod inputs;
+mod needs;
 mod next_steps;
 
 use crate::cli::{Preflight, Scope};
@@ -8,13 +9,14 @@ use crate::stack::{examine_offline, examine_stack, note_unread};
 use crate::user_file;
 use inputs::StackInput;
 use swarm_diagnosis::Examination;
-use swarm_diagnosis::judge::{Cause, Diagnosis, Verdict};
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::Inquiry;
 use swarm_examine::request::ExtraFacts;
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{FactGroup, Host, Snapshot};
-use swarm_model::{Finding, Severity, Subject};
+use swarm_facts::{Host, Snapshot};
+use swarm_model::Severity;
+use swarm_model::phrase::join_names;
 use swarm_terminal::error::ExpectedError;
 
 /// Examines this host, or bundles, for a join or a deployment.
@@ -35,7 +37,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
             return user_file::diagnose(path, &file, policy).await;
         }
     };
-    let deploy_step = stack.as_ref().map(next_steps::deploy_step);
+    let files = stack.clone();
     let asked = ExtraFacts {
         join: join.clone(),
         stack,
@@ -44,10 +46,21 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
 
     let (snapshot, mut diagnosis) = examine_target(preflight, policy, asked).await?;
     diagnosis.notes.extend(notes);
-    let has_stack_file = snapshot.stack.peek().is_some();
-    if has_stack_file {
-        set_aside_running_services(&mut diagnosis);
+    if snapshot.stack.peek().is_some() {
+        needs::set_aside_what_is_not_needed(&mut diagnosis, &snapshot);
     }
+    let plan = diagnosis.plan.as_ref();
+    if let Some(plan) = plan.filter(|plan| !plan.candidates.is_empty()) {
+        return Err(ExpectedError::usage(format!(
+            "this file fits the deployed stacks {}; name one with --stack-name",
+            join_names(&plan.candidates)
+        )));
+    }
+    // A command with a guessed name could overwrite another stack.
+    let deployed_as = plan
+        .filter(|plan| !plan.is_guessed)
+        .and_then(|plan| plan.stack.as_deref());
+    let deploy_step = files.map(|files| next_steps::deploy_step(&files, deployed_as));
 
     // No next step is offered after an error, or offline, because the files alone do not show that a deployment would work.
     let has_error = diagnosis
@@ -68,55 +81,12 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     Ok(diagnosis)
 }
 
-/// Turns the faults of running services into notes. They do not stop a deployment, which may well be their repair.
-fn set_aside_running_services(diagnosis: &mut Diagnosis) {
-    const MAX_NOTES: usize = 3;
-
-    let (set_aside, kept): (Vec<Cause>, Vec<Cause>) = std::mem::take(&mut diagnosis.findings)
-        .into_iter()
-        .partition(|cause| cause.findings().all(is_about_running_service));
-
-    // The verdicts on running services go too, unless the same check also has a finding that stays.
-    diagnosis.verdicts.retain(|verdict| {
-        let concerns_running_services =
-            has_finding_in(verdict, &set_aside) || is_incomplete_only_for_running_services(verdict);
-        has_finding_in(verdict, &kept) || !concerns_running_services
-    });
-
-    let errors = set_aside
-        .iter()
-        .filter(|cause| cause.severity() == Severity::Error);
-    for cause in errors.take(MAX_NOTES) {
-        diagnosis
-            .notes
-            .push(format!("before this deployment, {}", cause.finding.summary));
+/// The policy for this preflight. That of a stack makes do with deploy credentials.
+pub(crate) async fn within_rights(preflight: &Preflight, policy: &Policy) -> Policy {
+    if preflight.stack.files.is_empty() || preflight.stack.offline {
+        return policy.clone();
     }
-    diagnosis.findings = kept;
-}
-
-/// Whether a built-in check judges the running swarm, and not the stack file.
-fn judges_running_swarm(id: &str) -> bool {
-    swarm_checks::built_in()
-        .any(|check| check.meta.id == id && !check.meta.needs.contains(&FactGroup::Stack))
-}
-
-fn is_about_running_service(finding: &Finding) -> bool {
-    matches!(finding.subject, Subject::Service(_)) && judges_running_swarm(&finding.check)
-}
-
-fn is_incomplete_only_for_running_services(verdict: &Verdict) -> bool {
-    verdict.is_open()
-        && judges_running_swarm(&verdict.check)
-        && verdict
-            .open()
-            .all(|(subject, _)| matches!(subject, Subject::Service(_)))
-}
-
-fn has_finding_in(verdict: &Verdict, causes: &[Cause]) -> bool {
-    causes
-        .iter()
-        .flat_map(Cause::findings)
-        .any(|finding| finding.check == verdict.check)
+    inquiry_of(preflight).within_rights(policy.clone()).await
 }
 
 fn inquiry_of(preflight: &Preflight) -> Inquiry<'_> {

@@ -8,13 +8,13 @@ use swarm_model::{Step, Target, shell_quote, step};
 /// What is printed in place of a token without `--show-token`.
 const MASKED_TOKEN: &str = "SWMTKN-1-***";
 
-pub(super) fn deploy_step(stack: &StackFile) -> Step {
+pub(super) fn deploy_step(stack: &StackFile, deployed_as: Option<&str>) -> Step {
     let mut command = "docker stack deploy --with-registry-auth".to_owned();
     for (path, _) in stack.all() {
         command += &format!(" -c {}", shell_quote(&path.to_string_lossy()));
     }
 
-    let name = shell_quote(stack.name.as_deref().unwrap_or("NAME"));
+    let name = shell_quote(stack.name.as_deref().or(deployed_as).unwrap_or("NAME"));
     step!("stack/deploy", Target::AnyManager).with_commands([format!("{command} {name}")])
 }
 

@@ -298,13 +298,7 @@ fn without_the_option(lab: &Lab) {
         "4789/udp on",
     );
 
-    expect(
-        lab,
-        GROUP,
-        "why web --wait 1m",
-        0,
-        "connections were not probed",
-    );
+    expect(lab, GROUP, "why web --wait 1m", 0, "only the API was asked");
     expect(lab, RUNNER, "run -H tcp://127.0.0.1:2379", 1, "any tunnel");
     expect(
         lab,

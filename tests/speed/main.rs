@@ -5,4 +5,5 @@
 mod busy_log;
 mod drain;
 mod formats;
+mod plan;
 mod scale;

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The long live tests, by the start of their names, with the seconds that each takes beside the others.
 ///
 /// They need only what each run installs. `cargo xtask test` prints the real times.
-pub(crate) const LIVE: [(&str, u64); 16] = [
+pub(crate) const LIVE: [(&str, u64); 17] = [
     ("blind::a_broken_server_never_passes", 240),
     ("container::a_container_sees_its_host", 80),
     ("crash::a_killed_creation_of_the_ingress_network", 360),
@@ -22,6 +22,7 @@ pub(crate) const LIVE: [(&str, u64); 16] = [
     ("merged::three_bundles_give_the_root_cause", 160),
     ("moved::two_managers_swap_their_addresses", 360),
     ("notify::each_change_arrives_once", 120),
+    ("pipeline::a_release_is_judged", 200),
     ("request::one_failing_replica_fails_the_request", 80),
     ("request::the_answer_agrees_with_curl", 360),
     ("vantages::an_engine_with_its_own_mounts", 360),

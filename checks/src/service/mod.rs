@@ -98,3 +98,6 @@ pub static REQUEST_FAILED: &swarm_model::Meta = &request_failed::CHECK.meta;
 
 /// The check that reports each broken vital of a service which no other one explains.
 pub static UNEXPLAINED_FAILURE: &swarm_model::Meta = &unexplained_failure::CHECK.meta;
+
+/// The check whose warning fails a deployment that has caused the move.
+pub static VOLUME_LEFT_BEHIND: &swarm_model::Meta = &volume_left_behind::CHECK.meta;

@@ -8,10 +8,12 @@ mod client_address_hidden;
 mod command_exits;
 mod config_changed;
 mod data_folder_unmounted;
+mod data_left_behind;
 mod database_replicas;
 mod decimal_mode;
 mod dnsrr_ingress_port;
 mod engine_access;
+mod entrance_removed;
 mod external_missing;
 mod health_check_deadlock;
 mod health_check_program;
@@ -45,13 +47,12 @@ mod volume_unmountable;
 
 pub use malformed::refusals;
 
-use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::only;
+use std::collections::BTreeMap;
+use swarm_facts::plan::{Action, Plan, ServicePlan};
 use swarm_facts::service::Service;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable, WithLine};
 use swarm_facts::{Gap, GapReason, Sourced};
 use swarm_model::apps::stack_app::{self, Member, quote_stack_line, stack_file_names};
-use swarm_model::apps::workload::base_name;
 use swarm_model::workloads::{Rule, Workload};
 use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
 
@@ -66,6 +67,8 @@ pub const CHECKS: &[&BuiltIn] = &[
     &config_changed::CHECK,
     &mode_changed::CHECK,
     &volume_changed::CHECK,
+    &data_left_behind::CHECK,
+    &entrance_removed::CHECK,
     &dnsrr_ingress_port::CHECK,
     &host_network_port::CHECK,
     &nfs_server_unresolved::CHECK,
@@ -218,52 +221,43 @@ fn unset_variables<'a>(
     })
 }
 
-/// The services of the file that are deployed already, each as it is in the file and in the swarm.
-fn deployed_services<'a>(
-    stack: &'a Stack,
+/// The plan of the release. There is none for files that docker refuses.
+fn plan_of(stack: &Sourced<Stack>) -> Result<&Plan, Gap> {
+    let plan = stack.plan.as_ref();
+    plan.ok_or_else(|| stack.not_applicable("the files cannot be deployed as they are"))
+}
+
+/// A service that is deployed already, and that the release changes.
+struct Updated<'a> {
+    plan: &'a ServicePlan,
+    in_file: &'a StackService,
+    running: &'a Service,
+}
+
+fn updated_services<'a>(
+    plan: &'a Plan,
     compose: &'a Compose,
     services: &'a [Service],
-) -> impl Iterator<Item = (&'a StackService, &'a Service)> {
-    let namespace = stack
-        .name
-        .as_deref()
-        .or_else(|| guess_stack_name(compose, services));
-    compose
-        .services
-        .iter()
-        .filter_map(move |service| Some((service, find_deployed(service, namespace?, services)?)))
-}
-
-fn find_deployed<'a>(
-    planned: &StackService,
-    namespace: &str,
-    services: &'a [Service],
-) -> Option<&'a Service> {
-    let name = &planned.name.value;
-    let full_name = format!("{namespace}_{name}");
-    services
-        .iter()
-        .find(|service| service.stack() == Some(namespace) && service.name == full_name)
-}
-
-/// Finds the only deployed stack that has all services of the file.
-fn guess_stack_name<'a>(compose: &Compose, services: &'a [Service]) -> Option<&'a str> {
-    let mut namespaces: BTreeSet<&str> = services.iter().filter_map(Service::stack).collect();
-    namespaces.retain(|namespace| {
+) -> Vec<Updated<'a>> {
+    let in_file = BTreeMap::from_iter(
         compose
             .services
             .iter()
-            .all(|planned| is_deployed_in(planned, namespace, services))
+            .map(|it| (it.name.value.as_str(), it)),
+    );
+    let running = BTreeMap::from_iter(services.iter().map(|it| (&it.name, it)));
+    let updates = plan
+        .services
+        .iter()
+        .filter(|it| it.action == Action::Update);
+    let updated = updates.filter_map(|update| {
+        Some(Updated {
+            plan: update,
+            in_file: in_file.get(plan.key_of(&update.name))?,
+            running: running.get(&update.name)?,
+        })
     });
-    only(namespaces)
-}
-
-/// Many stacks have a service called `web`, so the image has to match too.
-fn is_deployed_in(planned: &StackService, namespace: &str, services: &[Service]) -> bool {
-    match (&planned.image, find_deployed(planned, namespace, services)) {
-        (Some(image), Some(running)) => base_name(&image.value) == base_name(&running.image),
-        _ => false,
-    }
+    updated.collect()
 }
 
 /// Empty if the service has no image.

@@ -1,8 +1,12 @@
-use super::{deployed_services, parsed_compose, quote_stack_line, stack_file_names, subject_of};
+use super::{
+    Updated, parsed_compose, plan_of, quote_stack_line, stack_file_names, subject_of,
+    updated_services,
+};
+use swarm_facts::workload::Part;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
-    /// A service is deployed as replicated and is global in the stack file, or the other way round.
+    /// A deployed service has another mode in the stack file: replicated, global, or one of the jobs.
     ///
     /// ## Why it matters
     /// The mode of a service cannot be changed. The managers refuse its update with "service mode change is not allowed", and
@@ -28,16 +32,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
 
-    let mode = |global: bool| if global { "global" } else { "replicated" };
-    for (service, running) in deployed_services(stack, compose, services) {
-        let is_global = running.replicas.is_none();
-        // A job has a mode of its own, which is neither of the two that are compared here.
-        if running.job || is_global == service.global {
+    for Updated {
+        plan,
+        in_file: service,
+        running,
+    } in updated_services(plan_of(stack)?, compose, services)
+    {
+        let change = plan.changes.iter().find(|change| change.part == Part::Mode);
+        let Some((now, next)) = change.and_then(|it| it.old.as_ref().zip(it.new.as_ref())) else {
             continue;
-        }
+        };
 
-        let now = mode(is_global);
-        let next = mode(service.global);
         let summary = format!(
             "{} is {now} and becomes {next} in the stack file, which the managers refuse",
             running.name

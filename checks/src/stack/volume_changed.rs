@@ -1,6 +1,8 @@
-use super::{deployed_services, file_and_line, parsed_compose, quote_stack_line};
-use swarm_facts::service::{Mount, Service};
+use super::{file_and_line, parsed_compose, plan_of, quote_stack_line, updated_services};
+use swarm_facts::plan::{PlannedChange, ServicePlan};
+use swarm_facts::service::Mount;
 use swarm_facts::stack::{Kind, StackResource};
+use swarm_facts::workload::Part;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
@@ -29,34 +31,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
-    let running: Vec<_> = deployed_services(stack, compose, services)
-        .map(|(_, service)| service)
-        .collect();
+    let plan = plan_of(stack)?;
+    let updated = updated_services(plan, compose, services);
+    // The mount of a deployed service is the only record of the old options.
+    let changed = Vec::from_iter(updated.iter().flat_map(|it| {
+        let mounts = it.running.mounts.iter();
+        mounts.filter_map(|mount| Some((it.running, mount, changed_option(it.plan, mount)?)))
+    }));
 
     for volume in compose
         .resources
         .iter()
-        .filter(|resource| resource.kind == Kind::Volume && !resource.external)
+        .filter(|resource| is_local_volume(resource))
     {
-        // In the swarm the volume is called `STACK_KEY`, unless the file sets its name. The stack's name is known only
-        // from a deployed service.
-        let stack_name = running.first().and_then(|service| service.stack());
-        let Some(name) = volume.name_in(stack_name) else {
-            continue;
-        };
-        // The mount of a deployed service is the only record of the old options.
-        let Some((service, mount)) = find_mount(&name, &running) else {
-            continue;
-        };
-        let Some((key, line_number)) = find_changed_option(volume, mount) else {
+        let name = volume.full_name(plan.stack.as_deref().unwrap_or_default());
+        let Some((service, _, change)) = changed.iter().find(|(_, mount, _)| mount.source == name)
+        else {
             continue;
         };
 
-        let old = mount.options.get(key).map_or("not set", String::as_str);
-        let new = volume
+        let key = change.path.last().map_or("", String::as_str);
+        let [old, new] = [&change.old, &change.new].map(|it| it.as_deref().unwrap_or("not set"));
+        let line_number = volume
             .driver_opts
             .get(key)
-            .map_or("not set", |value| value.value.as_str());
+            .map_or(volume.key.line, |it| it.line);
         let summary = format!(
             "volume {name} keeps its old options on the nodes that have it: {key} is {old}, not {new}"
         );
@@ -80,33 +79,23 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn find_mount<'a>(volume: &str, services: &[&'a Service]) -> Option<(&'a Service, &'a Mount)> {
-    for service in services {
-        for mount in &service.mounts {
-            if mount.kind == "volume" && mount.source == volume {
-                return Some((service, mount));
-            }
-        }
-    }
-    None
+/// A volume without a driver name uses the local driver.
+fn is_local(driver: &str) -> bool {
+    matches!(driver, "" | "local")
 }
 
-/// Returns the key and the line of an option of a local volume that the file changes, adds or removes.
-fn find_changed_option<'a>(volume: &'a StackResource, mount: &'a Mount) -> Option<(&'a str, u32)> {
-    // A volume without a driver name uses the local driver.
-    let is_local = |driver: &str| matches!(driver, "" | "local");
-    if !is_local(&mount.driver) || !is_local(volume.driver.as_deref().unwrap_or_default()) {
-        return None;
-    }
+fn is_local_volume(resource: &StackResource) -> bool {
+    resource.kind == Kind::Volume
+        && !resource.external
+        && is_local(resource.driver.as_deref().unwrap_or_default())
+}
 
-    for (key, value) in &volume.driver_opts {
-        if mount.options.get(key) != Some(&value.value) {
-            return Some((key, value.line));
-        }
-    }
-    let removed = mount
-        .options
-        .keys()
-        .find(|key| !volume.driver_opts.contains_key(*key))?;
-    Some((removed, volume.key.line))
+/// An option that the release changes, adds or removes, of a local volume that stays at its path.
+fn changed_option<'a>(plan: &'a ServicePlan, mount: &Mount) -> Option<&'a PlannedChange> {
+    let is_of_mount =
+        |it: &&PlannedChange| it.part == Part::Mount && it.path.get(1) == Some(&mount.target);
+    let mut changes = plan.changes.iter().filter(is_of_mount);
+    let is_replaced = changes.clone().any(|it| it.path.len() == 2);
+    let option = changes.find(|it| it.path.get(2).is_some_and(|key| key == "driver_opts"));
+    option.filter(|_| !is_replaced && is_local(&mount.driver))
 }

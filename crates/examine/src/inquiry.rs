@@ -109,6 +109,29 @@ impl<'a> Inquiry<'a> {
         bundle.is_empty() && !fleet.all_nodes && source.root == Path::new("/") && is_without_ssh()
     }
 
+    /// The policy for a gate: without root on the engine's host, it asks only the API, which is all that deploy credentials allow.
+    pub async fn within_rights(&self, policy: Policy) -> Policy {
+        let Scope {
+            source,
+            fleet,
+            bundle,
+        } = &self.scope;
+        let mut coverage = policy.selection.coverage();
+        if coverage.api_only
+            || fleet.all_nodes
+            || !bundle.is_empty()
+            || source.root != Path::new("/")
+        {
+            return policy;
+        }
+        coverage.api_only = match Login::of(source) {
+            Ok(Some(login)) => login.lacks_root().await,
+            Ok(None) => !nix::unistd::geteuid().is_root(),
+            Err(_) => false,
+        };
+        policy.covering(coverage)
+    }
+
     /// Examines the swarm. Each round collects all facts anew, so that no verdict mixes two moments.
     ///
     /// # Errors

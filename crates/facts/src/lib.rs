@@ -13,6 +13,8 @@
 //! | `cluster` | nodes, services and tasks |
 //! | `node` | the engine and its containers |
 //! | `compose` | a stack before it is deployed |
+//! | [`workload`] | the settings of a service, and how two differ |
+//! | [`release`] | comparing a stack with what is deployed |
 //! | [`app`] | applications that form their own clusters |
 //! | [`connection`] | what containers connect to, and the routes of proxies |
 //! | [`parse`] | turning artifacts into facts |
@@ -24,6 +26,8 @@ pub mod app;
 pub mod bundle;
 pub mod connection;
 pub mod parse;
+pub mod release;
+pub mod workload;
 
 mod cluster;
 mod compose;
@@ -38,7 +42,7 @@ mod util;
 
 // The private folders only group the sources. Other crates use their modules directly, as in `swarm_facts::service`.
 pub use cluster::{hidden, join, join_progress, panel, raft_frame, service, swarm};
-pub use compose::{dotenv, stack};
+pub use compose::{dotenv, plan, stack};
 pub use examination::{detail, other_nodes, own_service, program};
 pub use net::{gossip_capture, link, loss, network, overlay};
 pub use node::{balancer, container, engine, events, inventory, usage, volume};

@@ -91,6 +91,14 @@ impl Forecast {
         forecast
     }
 
+    /// Forecasts only whether each task comes back with its volumes and folders.
+    pub fn of_data(plan: &[(Site<'_>, Impact)], ctx: &CheckContext<'_>) -> Self {
+        let simulated = SimulatedState::new(plan, ctx);
+        let mut forecast = Self::default();
+        data::add_losses(&simulated, &fates(&simulated), &mut forecast);
+        forecast
+    }
+
     /// Whether the forecast has a loss of the same kind, object and summary.
     pub fn names(&self, loss: &Loss) -> bool {
         self.losses.iter().any(|named| {

@@ -38,6 +38,9 @@ impl Format for Human {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let page = &self.page;
         let diagnosis = &*names::with_node_names(diagnosis);
+        if let Some(plan) = diagnosis.plan.as_ref().filter(|_| !page.quiet) {
+            crate::parts::plan::write(plan, page.terminal, out)?;
+        }
         let mut writer = ReportWriter::new(out, page.terminal);
         if page.quiet {
             return write_quiet(&mut writer, diagnosis, page);

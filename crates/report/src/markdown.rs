@@ -3,7 +3,7 @@
 use crate::parts::headline::headline;
 use crate::parts::incomplete::reasons;
 use crate::parts::tally::Tally;
-use crate::parts::{evidence, finding, grouping, names};
+use crate::parts::{evidence, finding, grouping, names, plan};
 use crate::risk_line;
 use crate::{Format, TOOL_VERSION};
 use std::io::{self, Write};
@@ -47,6 +47,19 @@ impl Format for Markdown {
             escape(&header.kernel),
             utc(header.taken),
         )?;
+
+        if let Some(plan) = &diagnosis.plan {
+            writeln!(out, "## Plan\n\n{}\n", escape(&plan::headline(plan)))?;
+            let lines = plan::lines(plan);
+            let lines = Vec::from_iter(
+                lines
+                    .iter()
+                    .map(|line| clean(line, ASCII_ONLY).into_owned()),
+            );
+            if !lines.is_empty() {
+                write_code_block("", &lines, out)?;
+            }
+        }
 
         for (index, group) in grouping::group_causes(&diagnosis.findings)
             .iter()

@@ -8,6 +8,7 @@ pub(crate) mod incomplete;
 pub(crate) mod leads;
 pub(crate) mod names;
 pub(crate) mod open_looks;
+pub(crate) mod plan;
 pub(crate) mod remedy;
 pub(crate) mod tally;
 pub(crate) mod verdicts;

@@ -2,7 +2,7 @@
 
 use crate::service::traefik::proxy::Traefik;
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::connection::traefik_rule;
+use swarm_facts::connection::routes;
 use swarm_facts::service::Service;
 use swarm_facts::{SignedDuration, Sourced};
 use swarm_model::networks::network_names::network_name;
@@ -165,30 +165,19 @@ fn report_closed_proxy(
 
 /// The labels for a proxy that the service had before its last update, and no longer has.
 fn removed_labels(service: &Service) -> Labels {
-    let removed = service.edits.iter().filter(|edit| {
-        let is_proxy_label = edit.name.starts_with("traefik.") || edit.name.starts_with("caddy");
-        is_proxy_label && edit.new.is_none()
-    });
+    let removed = service
+        .edits
+        .iter()
+        .filter(|edit| routes::is_proxy_label(&edit.name) && edit.new.is_none());
     removed
         .filter_map(|edit| Some((edit.name.clone(), edit.old.clone()?)))
         .collect()
 }
 
-/// The hosts in the labels for Traefik and caddy-docker-proxy.
-///
-/// Traefik has them in `traefik.http.routers.NAME.rule`. Caddy has them in `caddy` or `caddy_0`, as in
-/// `caddy=https://example.com, www.example.com`, while a key with a dot, such as `caddy_0.reverse_proxy`, is a directive.
 fn declared_sites(labels: &Labels) -> BTreeSet<&str> {
-    let mut sites = BTreeSet::new();
-    for (key, value) in labels {
-        if key.starts_with("traefik.http.routers.") && key.ends_with(".rule") {
-            sites.extend(traefik_rule::values(value, "Host"));
-        } else if key == "caddy" || (key.starts_with("caddy_") && !key.contains('.')) {
-            let addresses = value
-                .split([' ', ','])
-                .filter(|address| address.contains('.'));
-            sites.extend(addresses.filter_map(|address| address.rsplit("://").next()));
-        }
-    }
-    sites
+    routes::declared_sites(
+        labels
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str())),
+    )
 }

@@ -9,6 +9,7 @@ use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::firewall::Chain;
 use swarm_facts::host::{Interface, Owner};
+use swarm_facts::workload::{Workload, show};
 use swarm_facts::{Fact, FactGroup, Host, NodeName, Snapshot, Timestamp};
 
 /// What a fact is about.
@@ -421,15 +422,24 @@ impl Portrait {
 
     fn add_services(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         // The specs are taken from the raw JSON, so that fields which no check parses are compared too.
+        let networks = snapshot.hosts.iter().flat_map(|host| host.networks.items());
+        let networks = networks
+            .map(|it| (it.id.to_string(), it.name.clone()))
+            .collect();
         if self.require(Area::Services, &snapshot.services).is_some() {
             for service in read_json_list(bundle, artifact::Services::PATH) {
                 let name = service["Spec"]["Name"]
                     .as_str()
                     .unwrap_or_default()
                     .to_owned();
-                flatten(&service["Spec"], name, &mut |key, value| {
-                    self.put(Area::Services, key, value)
-                });
+                let workload = Workload::of_service(service["Spec"].clone(), &networks);
+                for (key, _, value) in workload.settings() {
+                    self.put(
+                        Area::Services,
+                        format!("{name}.{}", key.join(".")),
+                        show(value, " "),
+                    );
+                }
             }
         }
     }

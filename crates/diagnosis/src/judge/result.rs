@@ -27,6 +27,8 @@ pub struct Diagnosis {
     pub just_started: Vec<String>,
     /// The change that a preflight predicts, such as `drain node2`.
     pub change: Option<String>,
+    /// What the deployment of a stack file would change.
+    pub plan: Option<swarm_facts::plan::Plan>,
     /// What is wrong: causes, worst first, each with what follows from it.
     pub findings: Vec<Cause>,
     /// What facts and probes show about the conditions, and what checks left unknown.

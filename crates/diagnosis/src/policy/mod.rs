@@ -29,6 +29,9 @@ pub use init::init;
 pub use selection::{Extent, Selection};
 pub use topic::Topic;
 
+/// The configuration beside a stack file, whose URLs the gate of a deployment requests.
+pub const FOLDER_CONFIGURATION: &str = "swarm-doctor.toml";
+
 /// The policy of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
@@ -50,6 +53,8 @@ pub struct Policy {
     pub allow_unknown: bool,
     /// The URLs that a live run requests.
     pub urls: Vec<swarm_facts::connection::request::Url>,
+    /// The URLs from the current folder. They are requested only if the release routes them.
+    pub folder_urls: Vec<swarm_facts::connection::request::Url>,
     /// All URLs of the configuration, also if this run requests none. Earlier requests may have left their secret parts in logs.
     pub masked_urls: Vec<swarm_facts::connection::request::Url>,
     /// How it requests the sites that the swarm serves, if it does.
@@ -146,6 +151,7 @@ impl Policy {
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
             urls,
+            folder_urls: Vec::new(),
             masked_urls: file.urls,
             sites: None,
             forbids_requests: file.requests == Some(false),
@@ -155,6 +161,19 @@ impl Policy {
         };
         policy.select_request_check();
         Ok(policy)
+    }
+
+    /// Adds what the file in the current folder says about requests. Its other keys could silence a check, so they need `--config`.
+    pub fn with_folder_configuration(mut self) -> Result<Self, ExpectedError> {
+        let path = Path::new(FOLDER_CONFIGURATION);
+        if path.exists() {
+            let (mut file, _) = File::find(Some(path), &self.catalogue)?;
+            file.urls.retain(|url| !self.urls.contains(url));
+            self.masked_urls.extend(file.urls.iter().cloned());
+            self.folder_urls = file.urls;
+            self.forbids_requests |= file.requests == Some(false);
+        }
+        Ok(self)
     }
 
     /// Requests the sites, unless the configuration or a choice of checks rules that out. `are_asked` (`--sites`) overrides both.

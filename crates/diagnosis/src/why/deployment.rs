@@ -4,6 +4,7 @@
 
 mod lines;
 mod patience;
+mod release;
 mod streak;
 
 pub use streak::Streak;
@@ -12,18 +13,21 @@ use super::explanation::mask_secrets;
 use super::{AnswerBuilder, Explanation, Hop, State};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
+use crate::policy::FOLDER_CONFIGURATION;
 use lines::{Line, is_failed_dependency};
 use patience::Patience;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use swarm_facts::connection::request::Url;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration, Vantage};
+use swarm_model::conditions::observe::workload::unknown_condition;
 use swarm_model::paths::running_workloads;
 use swarm_model::phrase::join_names;
 use swarm_model::requests::sent_requests;
 use swarm_model::tasks::state::changed_at;
 use swarm_model::vitals::{Component, Health};
-use swarm_model::{CheckContext, Finding, Subject};
+use swarm_model::{CheckContext, Condition, Finding, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
@@ -126,9 +130,9 @@ impl Deployment {
         Self { survival, ..self }
     }
 
-    /// Says that the next examinations request a URL, so that one without a request cannot pass.
-    pub fn expect_request(&mut self) {
-        self.expects_request = true;
+    /// Says whether the next examinations request a URL, so that one without a request cannot pass.
+    pub fn expect_request(&mut self, is_expected: bool) {
+        self.expects_request = is_expected;
     }
 
     /// How the deployment is now, and whether waiting could change that.
@@ -160,6 +164,7 @@ impl Deployment {
             suspect: None,
             leads: Vec::new(),
             note: None,
+            way_back: Vec::new(),
         };
         Progress { answer, is_final }
     }
@@ -170,6 +175,22 @@ impl Deployment {
         let deployed = self.deployed(&ctx).into_iter();
         let running = deployed.map(|service| ctx.state_of(service).running.len());
         running.max().unwrap_or(0) as u64
+    }
+
+    /// Refuses a URL from the current folder, unless this release or the last one routes it. Anyone may have put that file there.
+    pub fn refusal_of(&self, url: &Url, examination: &Examination) -> Option<Hop> {
+        let ctx = CheckContext::new(&examination.snapshot);
+        if release::is_routed(url, &self.deployed(&ctx), &ctx) {
+            return None;
+        }
+        let reason = format!(
+            "no request was sent, because {} has no route for this host; to allow it, add --config {FOLDER_CONFIGURATION}",
+            self.name
+        );
+        Some(Hop::new(
+            url.host.as_str(),
+            unknown_condition(Condition::Progress, &self.name, reason, &ctx),
+        ))
     }
 
     /// Takes the lines about URLs out of an answer in which everything holds.
@@ -238,6 +259,18 @@ impl Deployment {
 
         if answer.state() == State::Holds {
             sentences.extend(self.caveats(examination));
+        }
+        let ctx = CheckContext::new(&examination.snapshot);
+        let deployed = self.deployed(&ctx);
+        let lost_sites = release::lost_sites(&deployed, &ctx);
+        if !lost_sites.is_empty() {
+            sentences.push(format!(
+                "Since this release, no service has a route for {}.",
+                join_names(&lost_sites)
+            ));
+        }
+        if answer.state() == State::Broken {
+            answer.way_back = release::way_back(&deployed, &ctx);
         }
         let limits_of_vantage = answer.note.take();
         sentences.extend(limits_of_vantage.filter(|_| answer.state() != State::Broken));

@@ -34,6 +34,8 @@ pub struct Explanation {
     pub leads: Vec<String>,
     /// What the hops do not show, as a sentence.
     pub note: Option<String>,
+    /// The commands that undo a deployment which has failed.
+    pub way_back: Vec<String>,
 }
 
 impl Explanation {
@@ -165,6 +167,7 @@ pub fn explain(
         suspect,
         leads,
         note,
+        way_back: Vec::new(),
     }
     .with_missing_nodes(diagnosis))
 }

@@ -7,6 +7,7 @@ use super::progress::Stage;
 use super::ssh::{Output, Ssh};
 use crate::request::{self, ExtraFacts};
 use std::path::Path;
+use std::process::Stdio;
 use std::time::Duration;
 use swarm_collect::{Endpoint, EndpointError};
 use swarm_diagnosis::policy::Policy;
@@ -52,6 +53,12 @@ pub(crate) async fn collect(
         return request::collect_from(endpoint, source, policy, asked).await;
     }
 
+    // The plan of a stack asks the engine about tags and images, which the copy on that host does not know of.
+    let engine = match asked.stack {
+        Some(_) if !api_only => login.dial_engine().await,
+        _ => None,
+    };
+
     // An account that reaches the engine only with sudo gets a copy of this program, also for `--api-only`.
     let log_lines = None;
     let mut arguments = collect_arguments(source, &asked, log_lines);
@@ -62,7 +69,7 @@ pub(crate) async fn collect(
     let mut bundle = login.bundle(source, arguments, keep_program).await?;
 
     if asked.stack.is_some() {
-        super::remote_stack::add_stack(&mut bundle, &login, asked).await?;
+        super::remote_stack::add_stack(&mut bundle, &login, engine, asked).await?;
     }
     Ok(bundle)
 }
@@ -136,6 +143,27 @@ impl Login {
             return None;
         }
         Endpoint::over_ssh(format!("ssh://{}", self.target.addr), arguments).await
+    }
+
+    /// Whether the account is neither root nor may become it. If the login fails, the examination says why.
+    pub(crate) async fn lacks_root(&self) -> bool {
+        // A key that is restricted to one command prints nothing.
+        const ASK: &str = "sh -c '{ [ $(id -u) = 0 ] || sudo -n -l swarm-doctor || sudo -n -l sh; } >/dev/null 2>&1 && echo root'";
+        const LOGIN_FAILED: i32 = 255;
+
+        let ssh = Ssh::new(self.template.clone(), TIMEOUT, false, Vec::new()).ok();
+        let Some(arguments) = ssh.and_then(|ssh| ssh.login_arguments(&self.target)) else {
+            return false;
+        };
+        let mut command = tokio::process::Command::new("ssh");
+        command
+            .args(arguments)
+            .arg(ASK)
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
+        let answer = tokio::time::timeout(TIMEOUT, command.output()).await;
+        matches!(answer, Ok(Ok(answer))
+            if answer.status.code() != Some(LOGIN_FAILED) && !answer.stdout.ends_with(b"root\n"))
     }
 
     /// A copy of this program examines the host's own engine, which may not be the one at the socket.

@@ -2,33 +2,35 @@
 
 use super::login::{Login, TIMEOUT};
 use crate::request::{ExtraFacts, options};
-use swarm_collect::{Session, StoredObjects};
+use swarm_collect::{Endpoint, Session, StoredObjects};
 use swarm_facts::FactGroup;
 use swarm_facts::bundle::Bundle;
 use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
-/// Adds the stack to the facts that came over ssh.
+/// Adds the stack to the facts that came over ssh. `engine` is that of the host, if the account reaches it without sudo.
 pub(super) async fn add_stack(
     bundle: &mut Bundle,
     login: &Login,
+    engine: Option<Endpoint>,
     asked: ExtraFacts,
 ) -> Result<(), ExpectedError> {
-    let command = ["collect", "--file", "-", "--api-only", "--stored-objects"];
-    let keep_program = false;
-    let answer = login.run(&command, TIMEOUT, keep_program).await?;
-
-    // The local session only reads the files of the stack. `unix://` is a placeholder for the engine, which it never connects to.
+    // `unix://` is a placeholder, which the local session never connects to.
     let local = Source {
         host: Some("unix://".to_owned()),
         ..Source::default()
     };
     let mut options = options(&local, asked)?;
     options.api_only = true;
-    // If the other host sent no valid answer, the default marks the swarm's secrets and configs as unknown. The checks that need
-    // them are then unknown too.
-    let stored_objects: StoredObjects = serde_json::from_slice(&answer.bytes).unwrap_or_default();
-    options.stored_objects = Some(stored_objects);
+    if let Some(engine) = engine {
+        options.endpoint = engine;
+    } else {
+        let command = ["collect", "--file", "-", "--api-only", "--stored-objects"];
+        let keep_program = false;
+        let answer = login.run(&command, TIMEOUT, keep_program).await?;
+        // Without a valid answer, the checks that need the swarm's lists are unknown.
+        options.stored_objects = Some(serde_json::from_slice(&answer.bytes).unwrap_or_default());
+    }
 
     // The other host does not have the stack's files, so any entries for them are replaced by those that are read here.
     bundle
@@ -42,7 +44,7 @@ pub(super) async fn add_stack(
     Ok(())
 }
 
-/// Lists the swarm's secrets and configs. The other host runs this on behalf of `add_stack`.
+/// Lists what the swarm has. The other host runs this on behalf of `add_stack`.
 pub async fn stored_objects_as_json(source: &Source) -> Result<String, ExpectedError> {
     let session = Session::open(options(source, ExtraFacts::default())?).await;
     Ok(serde_json::json!(StoredObjects::list(&session).await).to_string())

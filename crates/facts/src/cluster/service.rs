@@ -104,6 +104,15 @@ pub struct Service {
     /// The hostname before the last update.
     #[serde(skip)]
     pub previous_hostname: Option<String>,
+    /// The mounts before the last update, if that changed one.
+    #[serde(skip)]
+    pub previous_mounts: Vec<Mount>,
+    /// How it differs from its previous specification. Two redacted values count as equal.
+    #[serde(skip)]
+    pub last_update: Vec<crate::workload::Difference>,
+    /// Each update of a job begins a new iteration, and only the tasks of that one count.
+    #[serde(skip)]
+    pub job_iteration: u64,
     /// What its last update changed in its containers.
     pub changed: Vec<Changed>,
     /// What else its last update changed.
@@ -265,7 +274,7 @@ impl Service {
     /// The stack it was deployed with.
     pub fn stack(&self) -> Option<&str> {
         self.labels
-            .get("com.docker.stack.namespace")
+            .get(crate::workload::STACK_LABEL)
             .map(String::as_str)
     }
 }
@@ -393,6 +402,9 @@ pub struct Mount {
     pub read_only: bool,
     /// The size of a tmpfs in bytes; 0 is no limit.
     pub size_bytes: u64,
+    /// Whether a stack creates the volume, which is then not external.
+    #[serde(skip)]
+    pub is_of_stack: bool,
 }
 
 impl Mount {
@@ -540,6 +552,9 @@ pub struct Task {
     #[doc(hidden)]
     #[serde(skip)]
     pub stop_grace: Option<u64>,
+    /// The iteration of its job.
+    #[serde(skip)]
+    pub job_iteration: u64,
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
     /// Its networks, with its addresses on each.

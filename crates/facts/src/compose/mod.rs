@@ -1,4 +1,5 @@
 //! A stack before it is deployed.
 
 pub mod dotenv;
+pub mod plan;
 pub mod stack;

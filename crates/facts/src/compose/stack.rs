@@ -10,6 +10,8 @@ use std::fmt;
 
 /// The artifact that holds the [`Surroundings`].
 pub const SURROUNDINGS: &str = "stack/surroundings.json";
+/// The artifact that holds the [plan](super::plan::Plan).
+pub const PLAN: &str = "stack/plan.json";
 /// The folder of the artifacts that hold the files that a stack mounts.
 pub const MOUNTED_FILES: &str = "stack/files/";
 /// The most bytes that are read of a mounted file.
@@ -42,6 +44,8 @@ pub struct Stack {
     pub surroundings: Fact<Surroundings>,
     /// The configuration files on this node that it mounts, if they could be read.
     pub files: Vec<Sourced<MountedFile>>,
+    /// What its deployment changes, if a manager has listed its services.
+    pub plan: Option<super::plan::Plan>,
 }
 
 impl Stack {
@@ -174,6 +178,12 @@ pub struct Surroundings {
     /// Why a shell cannot load that file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dotenv_flaw: Option<crate::compose::dotenv::DotenvFlaw>,
+    /// The paths that the deployed image of a service declares as `VOLUME`, if the manager has that image.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub image_volumes: Vec<(String, Vec<String>)>,
+    /// The addresses of the host names that the plan removes, and of some that it keeps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<(String, Vec<std::net::IpAddr>)>,
     /// Whether the files are checked alone, away from the host that deploys them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,
@@ -328,7 +338,8 @@ impl Variable {
 }
 
 /// The kind of a resource.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Kind {
     Network,
     Volume,
@@ -445,6 +456,15 @@ impl StackResource {
         self.name
             .clone()
             .or_else(|| Some(format!("{}_{}", stack?, self.key.value)))
+    }
+
+    /// Its name in the swarm. Unless the file gives a name, an external one goes by its key.
+    pub fn full_name(&self, stack: &str) -> String {
+        match &self.name {
+            Some(name) => name.clone(),
+            None if self.external => self.key.value.clone(),
+            None => format!("{stack}_{}", self.key.value),
+        }
     }
 
     /// The server of an NFS or CIFS volume, with its line.

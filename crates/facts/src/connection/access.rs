@@ -79,6 +79,12 @@ pub fn status(line: &str) -> Option<u16> {
         .map(|entry| entry.status)
 }
 
+/// The route, if the line is from an access log and a visitor has got a 5xx there.
+pub(super) fn failed_route(line: &str) -> Option<String> {
+    let entry = parse_entry(line).filter(|entry| matches!(entry.status, 500 | 502..=504))?;
+    (!line.contains(OWN_USER_AGENT)).then_some(entry.route)
+}
+
 /// The running count for one route of one site.
 struct Tally {
     requests: Requests,

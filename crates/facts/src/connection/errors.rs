@@ -69,7 +69,7 @@ pub fn group_errors_since<'a>(
     (newest_lines(&repeated), newest_lines(&others))
 }
 
-fn is_program_error(line: Line<'_>) -> bool {
+pub(super) fn is_program_error(line: Line<'_>) -> bool {
     !line.is_network_error() && WORDS.error.matches(line.text) && !line.is_quotation()
 }
 
@@ -79,7 +79,7 @@ fn newest_lines(groups: &[ErrorGroup<'_>]) -> Vec<String> {
 }
 
 /// What the repetitions of an error have in common: its words without times, counters and request IDs.
-fn error_shape(text: &str) -> String {
+pub(super) fn error_shape(text: &str) -> String {
     let words = text.split(|char: char| !char.is_alphanumeric() && char != '-');
     words
         .filter(|word| !word.contains(|char: char| char.is_ascii_digit()))

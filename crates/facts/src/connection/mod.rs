@@ -7,6 +7,7 @@ mod address;
 mod announced;
 mod errors;
 mod files;
+mod new_failure;
 mod nginx;
 mod output;
 mod port_probe;
@@ -28,6 +29,7 @@ pub use errors::{
     long_messages,
 };
 pub use files::{FileLine, dependencies_in_files, is_settings_file, loopback_line};
+pub use new_failure::NewFailure;
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use port_probe::PortProbe;
@@ -110,6 +112,9 @@ pub struct Client {
     /// Whether the program already wrote one of the repeated errors in its first seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_since_start: bool,
+    /// What it keeps writing and the task before the last update did not write. Collected only soon after that update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_failure: Option<NewFailure>,
     /// The errors that it wrote while the request of `why URL` was under way, or in the minute before if a login stopped it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub meanwhile: Vec<String>,

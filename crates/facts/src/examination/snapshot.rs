@@ -179,7 +179,7 @@ declare! {
     }
     hidden {
         /// The stack that is about to be deployed, if one was named.
-        stack: Stack = Stack(Stack, "stack/compose.yml", parse::stack::parse_stack);
+        stack: Stack = Stack(Stack, "stack/compose.yml", crate::release::stack_with_plan);
     }
 
     /// A machine that was looked at. `Option` inside a fact means that the thing is known not to exist.

@@ -12,7 +12,6 @@ pub(crate) mod networks;
 pub(crate) mod resolv_conf;
 mod resources;
 pub(crate) mod services;
-mod spec_parts;
 pub(crate) mod stack;
 pub(crate) mod swarm;
 pub(crate) mod tasks;
@@ -34,7 +33,7 @@ pub use hosts::hosts_file;
 pub use networks::inspected_network;
 pub use networks::is_ingress;
 pub use services::note_hidden_values;
-pub use services::stack_key;
+pub use stack::Shell;
 pub use stack::yaml_paths;
 pub(crate) use stack::{YamlLeaf, yaml_leaves};
 pub use stack::{
@@ -59,6 +58,11 @@ impl<'a> RawArtifact<'a> {
             need: A::NEED,
             path: A::PATH,
         }
+    }
+
+    /// Another artifact of the same bundle.
+    pub(crate) fn beside<A: Artifact>(self) -> Self {
+        Self::new::<A>(self.bundle)
     }
 
     /// The content, or `None` if the source is known not to exist.

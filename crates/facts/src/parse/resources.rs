@@ -24,8 +24,6 @@ impl From<PlatformSpec> for Platform {
 
 #[derive(Default, Deserialize)]
 pub(super) struct Amount {
-    #[serde(rename = "Pids", default, deserialize_with = "or_default")]
-    pub(super) pids: i64,
     #[serde(rename = "NanoCPUs", default, deserialize_with = "or_default")]
     pub(super) nano_cpus: i64,
     #[serde(rename = "MemoryBytes", default, deserialize_with = "or_default")]

@@ -2,21 +2,25 @@
 
 mod changes;
 mod logins;
-mod overrides;
 mod wire;
 
 pub use logins::note_hidden_values;
-pub use overrides::stack_key;
 
+use super::template::Template;
 use super::values::{parse_cidr_address, parse_timestamp};
 use crate::cluster::hidden::{Hidden, ValueFlaw};
 use crate::cluster::service::{
     ConfigFile, Mount, Placement, Platform, PublishedPort, Service, UpdateConfig, UpdateStatus,
 };
 use crate::system::host::Protocol;
-use changes::LastUpdate;
+use crate::workload::{NetworkNames, Part, Workload, differences};
+use serde::Deserialize;
+use serde_json::Value;
 use std::collections::BTreeMap;
-use wire::{Mode, MountSpec, PlacementSpec, Port, Reference, ServiceAnswer, TaskTemplate};
+use wire::{
+    ContainerSpec, Mode, MountSpec, PlacementSpec, Port, Reference, ServiceAnswer, Spec,
+    TaskTemplate,
+};
 
 pub(crate) fn parse_services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
     let mut services: Vec<_> = answers.into_iter().map(convert_service).collect();
@@ -24,16 +28,29 @@ pub(crate) fn parse_services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
     services
 }
 
-fn convert_service(mut answer: ServiceAnswer) -> Service {
-    // The template is parsed separately, so that a malformed one is empty instead of failing the whole list of services.
-    let template: TaskTemplate =
-        serde_json::from_value(answer.spec.fields.task_template.take()).unwrap_or_default();
-    let last_update = match answer.previous_spec {
-        Some(previous) => LastUpdate::compare(previous, &answer.spec, &template),
-        None => LastUpdate::default(),
-    };
-    let spec = answer.spec.fields;
+/// The parts of a specification that are read. A malformed one is empty, instead of failing the whole list of services.
+fn read_or_default<'a, T: Deserialize<'a> + Default>(value: &'a Value) -> T {
+    T::deserialize(value).unwrap_or_default()
+}
+
+fn convert_service(answer: ServiceAnswer) -> Service {
+    let spec: Spec = read_or_default(&answer.spec);
+    let template: TaskTemplate = read_or_default(&answer.spec["TaskTemplate"]);
+    let digest: Template = read_or_default(&answer.spec["TaskTemplate"]);
     let container = template.container_spec;
+
+    let read_workload = |spec| Workload::of_service(spec, &NetworkNames::new());
+    let workload = read_workload(answer.spec);
+    let old_template = &answer.previous_spec["TaskTemplate"];
+    let old: ContainerSpec = read_or_default(&old_template["ContainerSpec"]);
+    let previous_template = read_or_default::<Template>(old_template).digest;
+    let was_updated = answer.previous_spec.is_object();
+    let mut last_update = Vec::new();
+    if was_updated {
+        last_update = differences(&read_workload(answer.previous_spec), &workload);
+    }
+    let has_other_mounts = last_update.iter().any(|it| it.part == Part::Mount);
+    let is_replaced = |old: &&Reference| container.configs.iter().all(|it| it.name != old.name);
 
     let mut networks = Vec::new();
     let mut network_aliases = Vec::new();
@@ -57,10 +74,15 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
             ..answer.hidden
         },
         id: answer.id,
-        overrides: container.overrides(&template.resources.limits),
-        previous_command: last_update.previous_command,
-        edits: last_update.edits,
-        replaced_configs: last_update.replaced_configs,
+        overrides: changes::overrides(&workload),
+        previous_command: [old.command, old.args].concat(),
+        edits: changes::edits(&last_update),
+        replaced_configs: old
+            .configs
+            .iter()
+            .filter(is_replaced)
+            .filter_map(config_file)
+            .collect(),
         name: spec.name,
         image: container.image,
         replicas: desired_replicas(&spec.mode),
@@ -105,11 +127,19 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
         sysctls: container.sysctls,
         capabilities: container.capabilities,
         hosts: container.hosts,
-        previous_hostname: last_update.previous_hostname,
-        previous_image: last_update.previous_image,
-        changed: last_update.changed,
-        changed_parts: last_update.changed_parts,
-        previous_template: last_update.previous_template,
+        previous_hostname: old.hostname,
+        previous_image: was_updated.then_some(old.image),
+        previous_mounts: old
+            .mounts
+            .into_iter()
+            .filter(|_| has_other_mounts)
+            .map(convert_mount)
+            .collect(),
+        changed: changes::changed_settings(&last_update),
+        changed_parts: changes::changed_parts(&last_update),
+        last_update,
+        previous_template,
+        job_iteration: answer.job_status.job_iteration.index,
         user: container.user,
         secrets: container
             .secrets
@@ -141,8 +171,8 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
             delay: seconds(spec.update_config.delay),
             start_first: spec.update_config.order == "start-first",
         },
-        template: answer.spec.template.digest,
-        unplaced_template: answer.spec.template.unplaced_digest(),
+        template: digest.digest,
+        unplaced_template: digest.unplaced_digest(),
         stop_grace: container.stop_grace_period.map(seconds),
         updated: parse_timestamp(&answer.updated_at),
     }
@@ -207,6 +237,10 @@ fn convert_port(port: Port) -> PublishedPort {
 fn convert_mount(mount: MountSpec) -> Mount {
     let driver = mount.volume_options.driver_config;
     Mount {
+        is_of_stack: mount
+            .volume_options
+            .labels
+            .contains_key(crate::workload::STACK_LABEL),
         kind: mount.kind,
         source: mount.source,
         target: mount.target,

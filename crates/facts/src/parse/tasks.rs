@@ -30,6 +30,14 @@ pub(crate) struct TaskAnswer {
     desired_state: TaskState,
     #[serde(default, deserialize_with = "or_default")]
     networks_attachments: Vec<Attachment>,
+    #[serde(default, deserialize_with = "or_default")]
+    job_iteration: JobIteration,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct JobIteration {
+    pub(super) index: u64,
 }
 
 #[derive(Default, Deserialize)]
@@ -131,6 +139,7 @@ fn convert_task(answer: TaskAnswer) -> Task {
 
     Task {
         id: answer.id,
+        job_iteration: answer.job_iteration.index,
         service: answer.service,
         node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
         slot: answer.slot,

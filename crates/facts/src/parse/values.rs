@@ -1,19 +1,7 @@
 //! Single values, as the engine's API writes them.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use std::net::IpAddr;
-
-/// Whether a setting has a value. One client leaves out what another writes as `false` or `{}`.
-pub(super) fn is_set(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(false) => false,
-        Value::String(text) => !text.is_empty(),
-        Value::Array(items) => !items.is_empty(),
-        Value::Object(entries) => entries.values().any(is_set),
-        Value::Bool(true) | Value::Number(_) => true,
-    }
-}
 
 /// Parses a time. Go writes the year 1 for "not set", so a time up to the start of 1970 gives `None`.
 pub(super) fn parse_timestamp(text: &str) -> Option<Timestamp> {

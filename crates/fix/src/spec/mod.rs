@@ -8,7 +8,8 @@ pub use owner::Owner;
 
 use crate::api::{items, text};
 use crate::error::{FixError, Result};
-use serde_json::{Map, Value};
+use serde_json::Value;
+use swarm_facts::workload::{Difference, NetworkNames, Part, Workload, differences};
 use swarm_model::ServiceChange;
 use swarm_redaction::{Secrets, is_secret, redact};
 
@@ -93,28 +94,29 @@ impl ServiceSpec {
         items(&self.0["EndpointSpec"]["Ports"]).cloned().collect()
     }
 
+    fn differences_from(&self, earlier: &Self, networks: &NetworkNames) -> Vec<Difference> {
+        let [old, new] = [earlier, self].map(|spec| Workload::of_stored_service(&spec.0, networks));
+        differences(&old, &new)
+    }
+
+    fn differs_in(&self, other: &Self, is_meant: impl Fn(Part) -> bool) -> bool {
+        let found = self.differences_from(other, &NetworkNames::new());
+        found.iter().any(|difference| is_meant(difference.part))
+    }
+
     pub(crate) fn has_endpoint_of(&self, other: &Self) -> bool {
-        self.0["EndpointSpec"] == other.0["EndpointSpec"]
+        !self.differs_in(other, Part::is_of_endpoint)
     }
 
     pub(crate) fn has_template_of(&self, other: &Self) -> bool {
-        self.0["TaskTemplate"] == other.0["TaskTemplate"]
+        !self.differs_in(other, |part| {
+            part == Part::Placement || (part.replaces_tasks() && !part.is_of_endpoint())
+        })
     }
 
-    /// Whether an update from `earlier` to this specification replaces all tasks. The placement is left out of the comparison,
-    /// because a new placement moves only the tasks that no longer fit.
+    /// Whether an update from `earlier` to this specification replaces all tasks.
     pub(crate) fn replaces_tasks_of(&self, earlier: &Self) -> bool {
-        self.template_without_placement() != earlier.template_without_placement()
-            || !self.has_endpoint_of(earlier)
-    }
-
-    fn template_without_placement(&self) -> Map<String, Value> {
-        let mut template = self.0["TaskTemplate"]
-            .as_object()
-            .cloned()
-            .unwrap_or_default();
-        template.remove("Placement");
-        template
+        self.differs_in(earlier, Part::replaces_tasks)
     }
 
     pub(crate) fn apply(&mut self, change: &ServiceChange) -> Result<()> {

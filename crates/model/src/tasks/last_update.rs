@@ -6,8 +6,8 @@ use swarm_facts::UpdateState;
 use swarm_facts::detail::File;
 use swarm_facts::hidden::harmless_command;
 use swarm_facts::log::Log;
-use swarm_facts::parse::stack_key;
 use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
+use swarm_facts::workload::stack_key;
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// The longest part of a command that is quoted, in bytes.

@@ -1,5 +1,6 @@
 //! The tasks of services, and why they fail.
 
+pub mod disposable;
 pub mod ending;
 pub mod exit_output;
 pub mod health_output;

@@ -99,6 +99,7 @@ fn exited_tasks<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> 
 
     let mut exits: Vec<&Task> = ctx
         .tasks_of(service)
+        .filter(|task| task.job_iteration >= service.job_iteration)
         .filter(|task| matches!(task.state, Complete | Failed | Rejected))
         .collect();
     exits.sort_by_key(|task| Reverse(task.created));

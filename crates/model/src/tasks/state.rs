@@ -243,6 +243,10 @@ impl<'a> Tasks<'a, '_> {
         {
             return Phase::AtRest(rest);
         }
+        // The new iteration of a job has no slot until swarm has created its tasks.
+        if self.service.job && self.slots.is_empty() && self.is_recent(changed_at(self.service)) {
+            return Phase::Starting;
+        }
         if self.wanted == 0 && self.running.is_empty() {
             return Phase::AtRest(
                 "it has no task, because no node matches its constraints".to_owned(),

@@ -74,10 +74,17 @@ fn select_slots<'a>(
 
 fn index_slots(tasks: &[Task], ctx: &CheckContext<'_>) -> HashMap<ServiceId, Vec<IndexedSlot>> {
     let mut by_service: HashMap<&ServiceId, Vec<usize>> = HashMap::new();
-    for (position, task) in tasks.iter().enumerate() {
-        by_service.entry(&task.service).or_default().push(position);
-    }
     let services = ctx.snapshot.services.peek().into_iter().flatten();
+    let jobs = services.clone().filter(|service| service.job);
+    let iterations: HashMap<_, _> = jobs.map(|job| (&job.id, job.job_iteration)).collect();
+    for (position, task) in tasks.iter().enumerate() {
+        if iterations
+            .get(&task.service)
+            .is_none_or(|present| task.job_iteration >= *present)
+        {
+            by_service.entry(&task.service).or_default().push(position);
+        }
+    }
     let replicated_jobs = services.filter(|service| service.job && service.replicas.is_some());
     let replicated_jobs = BTreeSet::from_iter(replicated_jobs.map(|job| &job.id));
     by_service

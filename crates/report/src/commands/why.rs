@@ -54,6 +54,15 @@ pub fn text_in_detail(
         writer.blank()?;
         writer.flow(Indent(0, 2), &[Span::plain(verdict)])?;
     }
+    if !answer.way_back.is_empty() {
+        writer.flow(
+            Indent(0, 2),
+            &[Span::new(Style::Bold, "To bring the whole release back:")],
+        )?;
+    }
+    for command in &answer.way_back {
+        writer.whole(&[Span::plain(format!("  {command}"))])?;
+    }
     Ok(())
 }
 
@@ -207,6 +216,8 @@ struct Document<'a> {
     leads: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<&'a str>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    way_back: &'a [String],
 }
 
 #[derive(Serialize)]
@@ -278,6 +289,7 @@ pub fn json(answer: &Explanation, out: &mut dyn Write) -> io::Result<()> {
         suspect: answer.suspect.as_deref(),
         leads: &answer.leads,
         note: answer.note.as_deref(),
+        way_back: &answer.way_back,
     };
     json::write_pretty(&document, out)
 }

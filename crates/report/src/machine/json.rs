@@ -51,6 +51,8 @@ pub(crate) struct Report<'a> {
     vitals: Vec<Vital<'a>>,
     peers: Vec<Peer<'a>>,
     notes: &'a [String],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    plan: Option<&'a swarm_facts::plan::Plan>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     next: Vec<JsonStep>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -201,6 +203,7 @@ impl<'a> Report<'a> {
             vitals: diagnosis.vitals.iter().map(json_vital).collect(),
             peers: header.peers.iter().map(json_peer).collect(),
             notes: &diagnosis.notes,
+            plan: diagnosis.plan.as_ref(),
             next: diagnosis.next.iter().map(finding::json_step).collect(),
             wanted: diagnosis.leads().collect(),
             open_steps: diagnosis

@@ -3,6 +3,7 @@
 //! A host is probed if it is a service or container on a shared network, if a proxy's route leads to it, if the container
 //! fails to reach it, or if the user asks. Each probe is half-open, so no server sees a connection.
 
+mod before_update;
 mod directory;
 mod files;
 mod host_ports;
@@ -119,12 +120,13 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     remote::probe_servers(session, &mut remote_clients, &clients, directory).await;
     clients.extend(remote_clients);
 
-    join_all(
-        clients
-            .iter_mut()
-            .map(|client| remote::note_server_setting(session, client, directory)),
-    )
-    .await;
+    let further_looks = clients.iter_mut().map(async |client| {
+        remote::note_server_setting(session, client, directory).await;
+        if let Some(service) = directory.service(&client.service) {
+            client.new_failure = before_update::find_new_failure(session, client, service).await;
+        }
+    });
+    join_all(further_looks).await;
     Ok(clients)
 }
 

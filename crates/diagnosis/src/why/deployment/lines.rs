@@ -1,13 +1,16 @@
 //! Sums up the answer of `why SERVICE` in one line, and gives a requested URL its line.
 
 use super::patience::Patience;
+use super::release::{self, NewError};
 use crate::why::{AnswerBuilder, Hop, State, WhyAnswer};
+use swarm_checks::service::VOLUME_LEFT_BEHIND;
 use swarm_facts::GapReason;
 use swarm_facts::service::Service;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::conditions::Basis;
-use swarm_model::conditions::observe::workload::{rolled_back, unknown_condition};
+use swarm_model::conditions::observe::workload::{harmful_update, rolled_back, unknown_condition};
 use swarm_model::requests::sent_requests;
+use swarm_model::tasks::disposable::{DISPOSABLE_LABEL, holds_data};
 use swarm_model::vitals::{Component, Connection, Health, Vital};
 use swarm_model::{Condition, Finding, Severity};
 
@@ -40,9 +43,13 @@ impl<'a> AnswerBuilder<'a, '_> {
             .into_iter()
             .find(|hop| hop.state == State::Broken && !errors.is_empty());
         let workload = self.workload(name);
+        let harmful = |what: String| Hop::new(name, harmful_update(name, what, self.ctx));
+        let new_error = release::new_error(service, patience.deployed, self.ctx);
 
         let (hop, is_final) = if let Some(rollback) = rolled_back(service, self.ctx) {
             (Hop::new(name, rollback), true)
+        } else if let Some(loss) = self.certain_loss(service) {
+            (harmful(loss), true)
         } else if matches!(tasks.health, Health::Starting | Health::Broken) {
             let is_old = |error: &&Finding| patience.is_of_old_version(error, service);
             let has_only_old_errors = !errors.is_empty() && errors.iter().all(is_old);
@@ -55,6 +62,18 @@ impl<'a> AnswerBuilder<'a, '_> {
             (sum_up(name, hop), !may_pass)
         } else if let Some(reason) = patience.reason_to_wait(service, workload, &vitals) {
             (self.open_hop(name, reason), false)
+        } else if let Some(error) = new_error {
+            match error {
+                NewError::Lasting(line) => {
+                    let what =
+                        format!("its new task keeps logging what the old one did not: {line}");
+                    (harmful(what), !patience.is_unfinished)
+                }
+                NewError::Recent(line) => (
+                    self.open_hop(name, format!("a new error may go on: {line}")),
+                    false,
+                ),
+            }
         } else if let Some(vital) = vitals
             .iter()
             .find(|vital| self.misses_database(name, vital))
@@ -69,6 +88,29 @@ impl<'a> AnswerBuilder<'a, '_> {
             is_final,
             related,
         })
+    }
+
+    /// What the release has cost the service, whatever its tasks go on to do.
+    fn certain_loss(&self, service: &'a Service) -> Option<String> {
+        let label = service.labels.get(DISPOSABLE_LABEL).map(String::as_str);
+        let has_data = service.mounts.iter().any(|mount| holds_data(mount, label));
+        let is_move = |finding: &&Finding| {
+            finding.check == VOLUME_LEFT_BEHIND.id && finding.subject == service.into()
+        };
+        let moved = || {
+            let is_by_release = has_data && release::has_moved_task(service, self.ctx);
+            Some(
+                self.diagnosis
+                    .all_findings()
+                    .find(is_move)
+                    .filter(|_| is_by_release)?
+                    .summary
+                    .to_string(),
+            )
+        };
+        release::lost_volume(service, self.ctx)
+            .or_else(moved)
+            .or_else(|| release::job_without_node(service, self.ctx))
     }
 
     /// Whether this is a connection from the client to a database, which fails although no error confirms that it is needed.

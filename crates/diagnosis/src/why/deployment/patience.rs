@@ -3,6 +3,7 @@
 //! A service's *peers* are the other services of its stack and the servers that it names. A [`Vital`] is the measured health of a
 //! service, a port or a connection.
 
+use super::release;
 use crate::judge::Diagnosis;
 use crate::why::State;
 use crate::why::connection::server_out_of_service;
@@ -17,26 +18,28 @@ use swarm_model::vitals::{Component, Health, Vital};
 use swarm_model::{CheckContext, Condition, Finding};
 
 /// How long clients may take to move to new tasks. Traefik reads them every 15 s.
-const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
+pub(super) const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// Replaces [`SWITCH_GRACE`] until the program itself has answered a request, because it may not have opened its port yet.
-const START_GRACE: SignedDuration = SignedDuration::from_secs(60);
+pub(super) const START_GRACE: SignedDuration = SignedDuration::from_secs(60);
 /// Replaces [`SWITCH_GRACE`] while a site answers with 503, by which a program says that it is not ready yet.
 const WARM_UP_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) struct Patience<'a, 'd> {
     ctx: &'d CheckContext<'a>,
     diagnosis: &'d Diagnosis,
-    /// How long the user wants a new task to run.
+    /// The services of the release.
+    pub(super) deployed: &'d [&'a Service],
+    /// How long the user wants a new task to run. Zero leaves that to what has changed.
     survival: SignedDuration,
     /// Whether a deployed service is still starting.
-    is_unfinished: bool,
+    pub(super) is_unfinished: bool,
     /// Whether a deployed service has a task that is so young that requests may still fail.
     pub(super) is_switching: bool,
 }
 
 impl<'a, 'd> Patience<'a, 'd> {
     pub(super) fn new(
-        deployed: &[&'a Service],
+        deployed: &'d [&'a Service],
         survival: SignedDuration,
         diagnosis: &'d Diagnosis,
         ctx: &'d CheckContext<'a>,
@@ -51,15 +54,17 @@ impl<'a, 'd> Patience<'a, 'd> {
         });
         let grace = graces.max().unwrap_or(START_GRACE);
 
-        let mut deployed = deployed.iter();
         Self {
             ctx,
             diagnosis,
+            deployed,
             survival,
             is_unfinished: deployed
-                .clone()
+                .iter()
                 .any(|service| is_starting(service, diagnosis)),
-            is_switching: deployed.any(|service| has_task_younger_than(grace, service, ctx)),
+            is_switching: deployed.iter().any(|service| {
+                has_task_younger_than(grace, service, ctx) || release::awaits_proxy(service, ctx)
+            }),
         }
     }
 
@@ -155,9 +160,17 @@ impl<'a, 'd> Patience<'a, 'd> {
                 "its errors may come again, because {server} has only just changed"
             ));
         }
-        let is_too_young = purpose(service, ctx) == Purpose::Run
-            && has_task_younger_than(self.survival, service, ctx);
-        is_too_young.then(|| format!("its tasks have to run for {} s", self.survival.as_secs()))
+        if release::awaits_proxy(service, ctx) {
+            return Some("the proxy may not have loaded its new route yet".to_owned());
+        }
+
+        let survival = match self.survival {
+            SignedDuration::ZERO => release::watch_time(service, ctx),
+            chosen => chosen,
+        };
+        let is_too_young =
+            purpose(service, ctx) == Purpose::Run && has_task_younger_than(survival, service, ctx);
+        is_too_young.then(|| format!("its tasks have to run for {} s", survival.as_secs()))
     }
 
     /// Why a port or a connection may not work, if a probe on its way has failed and only another node can tell more.

@@ -4,12 +4,14 @@ mod backend;
 pub mod caddy;
 mod caddyfile;
 mod haproxy;
+mod labels;
 mod nginx;
 pub mod traefik;
 mod traefik_file;
 pub mod traefik_obstacles;
 
 pub use backend::Upstream;
+pub use labels::{declared_sites, is_proxy_label};
 
 use super::request::Url;
 use super::{Dependency, FileLine, Proxy, traefik_rule};

@@ -1,8 +1,9 @@
 //! Notes which passwords are equal or have changed, before redaction removes them.
 
+use super::convert_service;
 use super::wire::ServiceAnswer;
-use super::{convert_service, split_variable};
 use crate::cluster::hidden::{Hidden, password_in};
+use crate::workload::Part;
 use std::collections::BTreeMap;
 
 /// Records what checks need to know about the secret values of each service, without the values themselves. `list` is the unredacted
@@ -17,14 +18,7 @@ pub fn note_hidden_values(list: &str) -> Vec<Hidden> {
 }
 
 /// `password_ids` gives equal passwords the same number in all services.
-fn note_passwords(mut answer: ServiceAnswer, password_ids: &mut BTreeMap<String, usize>) -> Hidden {
-    let previous = answer.previous_spec.take().unwrap_or_default();
-    let previous_variables = previous.fields.task_template.container_spec.env;
-    let previous_env: BTreeMap<_, _> = previous_variables
-        .iter()
-        .map(|variable| split_variable(variable))
-        .collect();
-
+fn note_passwords(answer: ServiceAnswer, password_ids: &mut BTreeMap<String, usize>) -> Hidden {
     let service = convert_service(answer);
     let mut hidden = service.hidden;
     for (name, value) in &service.env {
@@ -35,12 +29,11 @@ fn note_passwords(mut answer: ServiceAnswer, password_ids: &mut BTreeMap<String,
         let next_id = password_ids.len();
         let id = *password_ids.entry(password.to_owned()).or_insert(next_id);
         hidden.logins.push((name.clone(), id));
-
-        if let Some(old) = previous_env.get(name)
-            && password_in(name, old) != Some(password)
-        {
-            hidden.login_changed = true;
-        }
     }
+    hidden.login_changed = service.last_update.iter().any(|difference| {
+        let [old, new] = [&difference.old, &difference.new]
+            .map(|value| Some(password_in(difference.name(), value.as_str()?)));
+        difference.part == Part::Variable && old.is_some() && new.flatten().is_some() && old != new
+    });
     hidden
 }

@@ -4,7 +4,7 @@ use crate::cluster::hidden::Hidden;
 use crate::cluster::service::RestartCondition;
 use crate::parse::or_default;
 use crate::parse::resources::{Amount, PlatformSpec};
-use crate::parse::spec_parts::Digested;
+use crate::parse::tasks::JobIteration;
 use crate::{NetworkId, ServiceId};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -16,10 +16,12 @@ use std::collections::BTreeMap;
 pub(crate) struct ServiceAnswer {
     #[serde(rename = "ID")]
     pub(super) id: ServiceId,
-    #[serde(default, deserialize_with = "or_default")]
-    pub(super) spec: Digested<Spec>,
     #[serde(default)]
-    pub(super) previous_spec: Option<Digested<PreviousSpec>>,
+    pub(super) spec: Value,
+    #[serde(default)]
+    pub(super) previous_spec: Value,
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) job_status: JobStatus,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) endpoint: Endpoint,
     #[serde(default)]
@@ -33,18 +35,8 @@ pub(crate) struct ServiceAnswer {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct PreviousSpec {
-    pub(super) task_template: PreviousTemplate,
-    #[serde(deserialize_with = "or_default")]
-    pub(super) labels: BTreeMap<String, String>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct PreviousTemplate {
-    #[serde(deserialize_with = "or_default")]
-    pub(super) resources: Needed,
-    pub(super) container_spec: ContainerSpec,
+pub(super) struct JobStatus {
+    pub(super) job_iteration: JobIteration,
 }
 
 #[derive(Deserialize)]
@@ -65,9 +57,6 @@ pub(super) struct Spec {
     pub(super) name: String,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) labels: BTreeMap<String, String>,
-    /// Parsed later, as a [`TaskTemplate`].
-    #[serde(default)]
-    pub(super) task_template: Value,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) update_config: UpdateConfigSpec,
     #[serde(default, deserialize_with = "or_default")]
@@ -202,9 +191,6 @@ pub(super) struct ContainerSpec {
     pub(super) capabilities: Vec<String>,
     #[serde(default, deserialize_with = "or_default")]
     pub(super) healthcheck: HealthCheck,
-    /// All other settings, by their keys in the API.
-    #[serde(flatten)]
-    pub(super) rest: BTreeMap<String, Value>,
 }
 
 /// A secret or a config of a service.
@@ -270,6 +256,8 @@ pub(super) struct TmpfsOptions {
 pub(super) struct VolumeOptions {
     #[serde(default, deserialize_with = "or_default")]
     pub(super) driver_config: Driver,
+    #[serde(default, deserialize_with = "or_default")]
+    pub(super) labels: BTreeMap<String, IgnoredAny>,
 }
 
 #[derive(Default, Deserialize)]

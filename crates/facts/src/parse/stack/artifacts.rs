@@ -4,8 +4,8 @@
 use super::yaml::error_on_line;
 use super::{compose_files, line_offsets, service};
 use crate::compose::stack::{
-    Compose, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, Surroundings,
-    resolve_path,
+    Compose, MOUNTED_FILES, MountedFile, OVERRIDES, PLAN, Refused, SURROUNDINGS, Stack,
+    Surroundings, resolve_path,
 };
 use crate::node::engine::ParseError;
 use crate::parse::{RawArtifact, source_of};
@@ -29,7 +29,11 @@ pub(crate) fn parse_stack(file: RawArtifact<'_>) -> Fact<Stack> {
     };
     let surroundings = surroundings.optional_json().map(Option::unwrap_or_default);
 
-    let value = build_stack(&contents, surroundings, mounted_files(file));
+    let recorded = RawArtifact { path: PLAN, ..file }.optional_json();
+    let value = Stack {
+        plan: recorded.into_value().flatten(),
+        ..build_stack(&contents, surroundings, mounted_files(file))
+    };
     Fact::Seen(Sourced { value, source })
 }
 
@@ -66,6 +70,7 @@ fn build_stack(
         parsed,
         surroundings,
         files,
+        plan: None,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Parses compose files as `docker stack deploy` does. Start at [`compose_files`].
 //!
 //! Each file is parsed (`yaml`), interpolated (`interpolate`) and validated (`schema`). The files are then merged (`merge`),
-//! checked for what docker refuses beyond the schema (`refused`), and converted (`service`).
+//! checked for what docker refuses beyond the schema (`refused`), and converted for the checks (`service`) and for the plan (`spec`).
 
 mod artifacts;
 mod cut;
@@ -20,6 +20,7 @@ mod rewrite;
 mod scalar;
 mod schema;
 mod service;
+mod spec;
 mod values;
 mod withhold;
 mod yaml;
@@ -28,6 +29,8 @@ pub(crate) use artifacts::parse_stack;
 pub use flatten::yaml_paths;
 pub(crate) use flatten::{YamlLeaf, yaml_leaves};
 pub use redact::{redact, redact_in_shell};
+pub use spec::Shell;
+pub(crate) use spec::{PlannedObject, PlannedService, specifications};
 pub use withhold::withhold;
 
 use crate::compose::stack::{Compose, Kind, Refused, StackResource, Variable, WithLine};
@@ -60,11 +63,18 @@ pub fn compose(
     compose_files(&[text], variables)
 }
 
-/// Reads the files of one stack and merges them. Lines are numbered through all files.
-pub fn compose_files(
+/// The files of one stack as one tree, with what was noticed on the way.
+struct Merged {
+    root: Yaml,
+    validation: Validation,
+    notes: Notes,
+    used_variables: Vec<Variable>,
+}
+
+fn merge_files(
     texts: &[&str],
     variables: &BTreeMap<String, Option<String>>,
-) -> Result<Compose, ParseError> {
+) -> Result<Merged, ParseError> {
     let mut notes = Notes::default();
     let mut used_variables = Vec::new();
     let mut load = |text: &str, line_offset| {
@@ -92,6 +102,25 @@ pub fn compose_files(
         return Err(error_on_line(root.line, "the key services is missing"));
     }
     limit_ports(&root)?;
+    Ok(Merged {
+        root,
+        validation,
+        notes,
+        used_variables,
+    })
+}
+
+/// Reads the files of one stack and merges them. Lines are numbered through all files.
+pub fn compose_files(
+    texts: &[&str],
+    variables: &BTreeMap<String, Option<String>>,
+) -> Result<Compose, ParseError> {
+    let Merged {
+        root,
+        mut validation,
+        notes,
+        mut used_variables,
+    } = merge_files(texts, variables)?;
     check_merged(&root, notes.faults, &mut validation);
 
     used_variables.sort_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));

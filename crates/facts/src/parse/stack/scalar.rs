@@ -6,6 +6,11 @@ pub(super) fn is_bool(text: &str) -> bool {
 
 /// `42`, `65_536`, `0x1f`, `0o440` or `0b11`, of at most 64 bits.
 pub(super) fn is_integer(text: &str) -> bool {
+    integer(text).is_some()
+}
+
+/// The value of an integer. A leading zero makes it octal.
+pub(super) fn integer(text: &str) -> Option<i128> {
     let bare = text
         .strip_prefix(['-', '+'])
         .unwrap_or(text)
@@ -15,10 +20,17 @@ pub(super) fn is_integer(text: &str) -> bool {
         Some(("0x", digits)) => (digits, 16),
         Some(("0o", digits)) => (digits, 8),
         Some(("0b", digits)) => (digits, 2),
+        _ if bare.starts_with('0') && !bare.contains(['8', '9']) => (bare.as_str(), 8),
         _ => (bare.as_str(), 10),
     };
     // A leading `_` makes a text in YAML. `from_str_radix` would accept a second sign, as in `++1` or `0x+1`.
-    !text.starts_with('_') && !digits.starts_with('+') && u64::from_str_radix(digits, radix).is_ok()
+    let is_malformed = text.starts_with('_') || digits.starts_with('+');
+    let value = i128::from(
+        u64::from_str_radix(digits, radix)
+            .ok()
+            .filter(|_| !is_malformed)?,
+    );
+    Some(if text.starts_with('-') { -value } else { value })
 }
 
 pub(super) fn is_number(text: &str) -> bool {

@@ -94,7 +94,7 @@ fn located_resources(yaml: &Yaml) -> WithLine<Resources> {
     WithLine::new(yaml.line, parse_resources(yaml))
 }
 
-fn string_or_list(yaml: &Yaml) -> Vec<WithLine<String>> {
+pub(super) fn string_or_list(yaml: &Yaml) -> Vec<WithLine<String>> {
     match yaml.located_text() {
         Some(text) => vec![text],
         None => yaml.items().iter().filter_map(Yaml::located_text).collect(),
@@ -164,7 +164,7 @@ fn has_quotes(value: &str) -> bool {
 }
 
 /// A command is a list of words, or a string that docker splits as a shell does.
-fn command_words(yaml: &Yaml) -> Vec<String> {
+pub(super) fn command_words(yaml: &Yaml) -> Vec<String> {
     match yaml.text() {
         Some(line) => shlex::split(line)
             .unwrap_or_else(|| line.split_whitespace().map(str::to_owned).collect()),

@@ -164,7 +164,11 @@ pub(super) fn parse_resources(yaml: &Yaml) -> Resources {
 
 /// Whole seconds of `1m30s`, `10s`, `500ms`.
 pub(super) fn parse_duration(text: &str) -> Option<u64> {
-    let mut seconds = 0.0;
+    Some(parse_nanoseconds(text)? / 1_000_000_000)
+}
+
+pub(super) fn parse_nanoseconds(text: &str) -> Option<u64> {
+    let mut nanoseconds = 0.0;
     let mut rest = text;
     while !rest.is_empty() {
         let after_number =
@@ -173,17 +177,18 @@ pub(super) fn parse_duration(text: &str) -> Option<u64> {
         let unit_length =
             after_number.len() - after_number.trim_start_matches(char::is_alphabetic).len();
         let factor = match &after_number[..unit_length] {
-            "h" => 3600.0,
-            "m" => 60.0,
-            "s" => 1.0,
-            "ms" => 0.001,
-            // Smaller and unknown units are ignored.
+            "h" => 3600e9,
+            "m" => 60e9,
+            "s" => 1e9,
+            "ms" => 1e6,
+            "us" | "µs" => 1e3,
+            "ns" => 1.0,
             _ => 0.0,
         };
-        seconds += number * factor;
+        nanoseconds += number * factor;
         rest = &after_number[unit_length..];
     }
-    Some(seconds as u64)
+    Some(f64::round(nanoseconds) as u64)
 }
 
 /// Bytes of `512M`, `2gb`, `1.5 GiB`, `1073741824`. Docker refuses `512Mi`.

@@ -48,6 +48,11 @@ pub fn unknown_condition(
     observe_workload(condition, name, State::Unknown, reason.into(), ctx)
 }
 
+/// Observes that an update has left a service worse off than it was.
+pub fn harmful_update(name: &str, evidence: String, ctx: &CheckContext<'_>) -> Observation {
+    observe_workload(Condition::Update, name, State::Broken, evidence, ctx)
+}
+
 /// Observes whether a container runs, for a workload that is not in the service list.
 pub fn container_runs(workload: &RunningWorkload<'_>, ctx: &CheckContext<'_>) -> Observation {
     match workload.container {
@@ -111,13 +116,7 @@ pub fn rolled_back<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<O
     }
 
     let evidence = format!("swarm rolled back the update{}", last_error(service, ctx));
-    Some(observe_workload(
-        Condition::Update,
-        &service.name,
-        State::Broken,
-        evidence,
-        ctx,
-    ))
+    Some(harmful_update(&service.name, evidence, ctx))
 }
 
 /// Observes volumes that hide a newer file of the image. The state is unknown, because only the user knows whether the file matters.

@@ -81,6 +81,11 @@ pub(super) fn present(Advised(ranked): Advised<'_>, map: Map, case: Case<'_, '_>
         services: ServiceMap::find(ctx, &vitals, &reported),
         just_started: just_started(ctx),
         change: None,
+        plan: ctx
+            .snapshot
+            .stack
+            .peek()
+            .and_then(|stack| stack.plan.clone()),
         requested: Requested::all(ctx),
         verdicts: verdicts::verdicts(&checks, &reported, &ignored, &remarks.settled_gaps, case),
         wanted: Vec::new(),

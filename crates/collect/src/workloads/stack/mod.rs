@@ -1,5 +1,7 @@
 //! A stack before its deployment, and the state of this node and swarm that matters to it.
 
+mod plan;
+
 use crate::network::lookup;
 use crate::{Artifact, ArtifactLocation, Session, StoredObjects, spawn_detached};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -11,7 +13,7 @@ use swarm_facts::encoding::{Encoding, decode, unix_lines};
 use swarm_facts::parse::{compose_files, redact_compose_in_shell};
 use swarm_facts::stack::MAX_FILE_BYTES;
 use swarm_facts::stack::{
-    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS,
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, PLAN, STANDARD_INPUT, SURROUNDINGS,
     StackResource, Surroundings, resolve_path,
 };
 use swarm_facts::{FactGroup, artifact};
@@ -131,18 +133,29 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
         surroundings.servers = resolve_servers(names).await;
     }
 
-    let StoredObjects { secrets, configs } = match &session.options.stored_objects {
+    let stored = match &session.options.stored_objects {
         Some(listed) => listed.clone(),
         None if file.offline => StoredObjects::default(),
         None => StoredObjects::list(session).await,
     };
-    surroundings.secrets = secrets;
-    surroundings.changed_configs = find_changed_configs(
-        &compose,
-        &file.name,
-        &surroundings.directory,
-        configs.as_ref(),
-    );
+    let mut name = file.name.clone();
+    if let Some(deployed) = &stored.deployed
+        && let Some(plan) =
+            plan::make_plan(session, file, &texts, deployed, &mut surroundings).await
+    {
+        let place = ArtifactLocation::new(
+            FactGroup::Stack,
+            PLAN,
+            "the stack file beside GET /services",
+        );
+        artifacts.push(place.collected_as_json(&plan));
+        name = plan.stack;
+    }
+
+    let configs = stored.configs();
+    surroundings.secrets = stored.secrets();
+    surroundings.changed_configs =
+        find_changed_configs(&compose, &name, &surroundings.directory, configs.as_ref());
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(surroundings_place.collected_as_json(&surroundings));
     artifacts

@@ -1,0 +1,202 @@
+//! Finds the volumes that no service mounts after a release, and those that a renamed service may not find.
+
+use super::super::{Updated, constraints_of, image_of, quote_stack_line, subject_of};
+use super::{disposable_label, mark_as_disposable};
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::Sourced;
+use swarm_facts::plan::{Action, Plan};
+use swarm_facts::service::{Mount, Service, base_name};
+use swarm_facts::stack::{Compose, Kind, Stack, StackResource, StackService};
+use swarm_facts::workload::Part;
+use swarm_model::phrase::join_names;
+use swarm_model::placement::{accepts_tasks, satisfies_constraints};
+use swarm_model::tasks::disposable::{holds_data, is_disposable};
+use swarm_model::tasks::local_data::{LocalData, data_holders, may_have_run};
+use swarm_model::{CheckContext, Findings, Remedy, Severity, Target};
+
+struct Release<'a> {
+    stack: &'a Sourced<Stack>,
+    name: &'a str,
+    /// The volumes of the file, by their keys.
+    volumes: BTreeMap<&'a str, &'a StackResource>,
+    /// The names in the swarm of those that a service mounts.
+    mounted: BTreeSet<String>,
+}
+
+pub(super) fn report_dropped<'a>(
+    stack: &'a Sourced<Stack>,
+    compose: &'a Compose,
+    plan: &'a Plan,
+    updated: &[Updated<'a>],
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let volumes = compose
+        .resources
+        .iter()
+        .filter(|it| it.kind == Kind::Volume);
+    let mut release = Release {
+        stack,
+        name: plan.stack.as_deref().unwrap_or_default(),
+        volumes: volumes.map(|it| (it.key.value.as_str(), it)).collect(),
+        mounted: BTreeSet::new(),
+    };
+    let mounts = compose.services.iter().flat_map(|service| &service.mounts);
+    let mounted = mounts.filter_map(|mount| release.volumes.get(mount.value.source.as_str()));
+    release.mounted = mounted
+        .map(|volume| volume.full_name(release.name))
+        .collect();
+
+    for Updated {
+        plan,
+        in_file,
+        running,
+    } in updated
+    {
+        let replaced = plan
+            .changes
+            .iter()
+            .filter(|it| it.part == Part::Mount && it.path.len() == 2);
+        for change in replaced {
+            if let Some(mount) = running.mounts.iter().find(|it| it.target == change.path[1]) {
+                release.report_mount(running, mount, in_file, ctx, out);
+            }
+        }
+    }
+
+    // A new service with the image of one that is left over is that service under another name.
+    let with_action = |action| plan.services.iter().filter(move |it| it.action == action);
+    let created = BTreeSet::from_iter(with_action(Action::Create).map(|it| plan.key_of(&it.name)));
+    let created = compose
+        .services
+        .iter()
+        .filter(|it| created.contains(it.name.value.as_str()));
+    for old in with_action(Action::LeftOver).filter_map(|it| ctx.service_named(&it.name)) {
+        let has_same_image =
+            |new: &&StackService| base_name(image_of(new)) == base_name(&old.image);
+        if let Some(new) = created.clone().find(has_same_image) {
+            for mount in old.mounts.iter().filter(|mount| mount.kind == "volume") {
+                release.report_mount(old, mount, new, ctx, out);
+                release.report_other_node(old, mount, new, ctx, out);
+            }
+        }
+    }
+}
+
+impl<'a> Release<'a> {
+    fn report_mount(
+        &self,
+        running: &'a Service,
+        mount: &Mount,
+        in_file: &StackService,
+        ctx: &CheckContext<'a>,
+        out: &mut Findings<'_>,
+    ) {
+        let label = disposable_label(in_file);
+        let Mount { source, target, .. } = mount;
+        let is_folder = mount.kind == "bind"
+            && !mount.read_only
+            && LocalData::behind(mount).is_some()
+            && !is_disposable(label, target);
+        let is_dropped = holds_data(mount, label) && !self.mounted.contains(source);
+        if !(is_folder || is_dropped) || !may_have_run(running, ctx) {
+            return;
+        }
+
+        let successor = in_file.mounts.iter().find(|it| it.value.target == *target);
+        let line = successor.map_or(in_file.name.line, |it| it.line);
+        let volume = successor.and_then(|it| self.volumes.get(it.value.source.as_str()));
+        let name = &running.name;
+        let summary = match volume.map(|it| it.full_name(self.name)) {
+            Some(new) => {
+                format!("{name} would leave its data in {source}, and start with the volume {new}")
+            }
+            None => {
+                format!("{name} would no longer mount {source}, which has its data in {target}")
+            }
+        };
+
+        let finding = out.report(
+            subject_of(in_file),
+            summary,
+            quote_stack_line(self.stack, line),
+        );
+        // Somebody has made an external volume on purpose, and a folder may hold only settings.
+        if is_folder || volume.is_some_and(|it| it.external) {
+            finding.severity(Severity::Warning);
+        }
+        let remedy = match volume.filter(|_| is_dropped) {
+            Some(volume) => self.keep_or_copy(running, mount, volume, ctx),
+            None => remedy!(
+                "stack/keep-mount",
+                Target::AnyManager,
+                name = in_file.name.value,
+                source,
+                target
+            ),
+        };
+        finding.remedy(remedy.then([mark_as_disposable(in_file, target)]));
+    }
+
+    fn keep_or_copy(
+        &self,
+        running: &'a Service,
+        old: &Mount,
+        new: &StackResource,
+        ctx: &CheckContext<'a>,
+    ) -> Remedy {
+        let holders = Vec::from_iter(
+            data_holders(running, ctx)
+                .into_iter()
+                .map(|node| &node.name),
+        );
+        let nodes = match holders[..] {
+            [] => "the node that has the volume".to_owned(),
+            _ => join_names(&holders),
+        };
+        remedy!(
+            "stack/keep-or-copy-volume",
+            Target::AnyManager,
+            service = running.name,
+            key = new.key.value,
+            old = old.source,
+            new = new.full_name(self.name),
+            target = old.target,
+            nodes
+        )
+    }
+
+    fn report_other_node(
+        &self,
+        old: &'a Service,
+        mount: &Mount,
+        new: &StackService,
+        ctx: &CheckContext<'a>,
+        out: &mut Findings<'_>,
+    ) {
+        let is_kept =
+            holds_data(mount, disposable_label(new)) && self.mounted.contains(&mount.source);
+        let constraints = constraints_of(new);
+        let mut nodes = ctx.snapshot.nodes.items().iter();
+        if let [holder] = data_holders(old, ctx)[..]
+            && is_kept
+            && mount.is_local_volume()
+            && nodes.any(|it| {
+                it.id != holder.id && accepts_tasks(it) && satisfies_constraints(&constraints, it)
+            })
+        {
+            let (name, node) = (&new.name.value, &holder.name);
+            let summary = format!(
+                "{name} may start on another node than {node}, which has its volume {}",
+                mount.source
+            );
+            let remedy = remedy!("stack/pin-to-data", Target::AnyManager, name, holder = node);
+            out.report(
+                subject_of(new),
+                summary,
+                quote_stack_line(self.stack, new.name.line),
+            )
+            .remedy(remedy.then([mark_as_disposable(new, &mount.target)]));
+        }
+    }
+}
