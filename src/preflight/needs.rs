@@ -19,6 +19,13 @@ pub(super) fn set_aside_what_is_not_needed(diagnosis: &mut Diagnosis, snapshot: 
     let is_unneeded =
         |finding: &Finding| is_apart(&finding.subject) && judges_running_swarm(&finding.check);
 
+    // A plan is pasted into pull requests, so its notes quote no more of a log than a ticket does.
+    let has_error = diagnosis
+        .findings
+        .iter()
+        .any(|cause| is_unneeded(&cause.finding));
+    let shared = has_error.then(|| diagnosis.with_matched_words().findings);
+
     // What follows from an unneeded fault is unneeded too, unless it is about the file.
     let (set_aside, kept): (Vec<Cause>, Vec<Cause>) = std::mem::take(&mut diagnosis.findings)
         .into_iter()
@@ -36,9 +43,17 @@ pub(super) fn set_aside_what_is_not_needed(diagnosis: &mut Diagnosis, snapshot: 
             || !(has_finding_in(verdict, &set_aside) || is_open_only_elsewhere)
     });
 
-    let errors = set_aside
+    let is_set_aside = |cause: &&Cause| {
+        let Finding { check, subject, .. } = &cause.finding;
+        set_aside
+            .iter()
+            .any(|it| it.finding.check == *check && it.finding.subject == *subject)
+    };
+    let errors = shared
         .iter()
-        .filter(|cause| cause.severity() == Severity::Error);
+        .flatten()
+        .filter(|cause| cause.severity() == Severity::Error)
+        .filter(is_set_aside);
     let notes = errors.map(|cause| format!("before this deployment, {}", cause.finding.summary));
     diagnosis.notes.extend(notes.take(MAX_NOTES));
     diagnosis.findings = kept;

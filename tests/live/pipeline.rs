@@ -95,7 +95,10 @@ fn a_release_is_judged_against_the_one_before() {
         );
     }
 
-    let same = stack("rows", "done");
+    let same = stack("orders", "done");
+    let (exit, text) = run(runner, &same, &whole);
+    assert!(exit == 0, "the return to the old volume: {text}");
+
     runner
         .write_file(
             "/srv/swarm-doctor.toml",

@@ -34,7 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|resource| resource.kind == Kind::Config && !resource.external);
     for config in configs {
         // Without an explicit `name` or the name of the stack, the config's name in the swarm is unknown.
-        let Some(name) = config.name_in(stack.name.as_deref()) else {
+        let Some(name) = config.name_in(stack.deployed_name()) else {
             continue;
         };
         let Some(file) = config.file.as_ref() else {
@@ -48,7 +48,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{} differs from the deployed config {name}, and a config cannot be changed",
             file.value
         );
-        let next = format!("{}_v2", config.key.value);
+        let version = name
+            .rsplit_once("_v")
+            .and_then(|(_, number)| number.parse::<u32>().ok());
+        let next = format!(
+            "{}_v{}",
+            config.key.value,
+            version.unwrap_or(1).saturating_add(1)
+        );
         out.report(
             Subject::Cluster,
             summary,

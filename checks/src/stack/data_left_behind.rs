@@ -11,10 +11,10 @@ check! {
     ///
     /// ## Why it matters
     /// Swarm creates a missing volume empty, and the service starts as if nothing had happened. That follows from a volume that
-    /// is renamed or removed, from a new task on another node than the one with its local volume, and from any new task of a
+    /// is renamed, removed or mounted at another path, from a new task on another node than the one with its local volume, and from any new task of a
     /// service that has written into an anonymous volume.
     ///
-    /// A mounted folder, an external volume as the successor, and an anonymous volume that could not be seen give a warning.
+    /// A mounted folder, the return to the volume from before the last update, and an anonymous volume that could not be seen give a warning.
     ///
     /// ## How to fix it
     /// Keep the name of the volume, pin the service to the node with its data, or copy the data. If the data is only a cache, add

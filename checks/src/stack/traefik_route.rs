@@ -241,6 +241,6 @@ fn name_in_swarm(key: &str, compose: &Compose, stack: &Stack) -> String {
         }
     }
 
-    let stack_name = stack.name.as_deref().or_else(|| guess_stack_name(compose));
+    let stack_name = stack.deployed_name().or_else(|| guess_stack_name(compose));
     format!("{}_{key}", stack_name.unwrap_or("STACK"))
 }

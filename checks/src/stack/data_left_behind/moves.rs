@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::inventory::{MountKind, TaskContainer};
 use swarm_facts::plan::Tasks;
 use swarm_facts::stack::Stack;
+use swarm_facts::workload::Part;
 use swarm_facts::{NodeName, Sourced};
 use swarm_forecast::{Forecast, Impact, Loss, LossKind, ServiceUpdate, Site, SpecEdit};
 use swarm_model::phrase::join_names;
+use swarm_model::placement::satisfies_constraints;
 use swarm_model::tasks::disposable::is_disposable;
 use swarm_model::tasks::local_data::{LocalData, data_holders};
 use swarm_model::{CheckContext, Evidence, Findings, ServiceChange, Severity, Subject, Target};
@@ -185,7 +187,21 @@ fn report_local_data<'a>(
     // A folder may be shared storage, and each of several replicas already has data of its own.
     let has_own_copies = running.replicas > Some(1) && !data.source().contains(".Task.Slot");
     let is_moved = running.placement.constraints != constraints_of(in_file);
-    if loss.is_unknown || matches!(data, LocalData::Path(_)) || (has_own_copies && !is_moved) {
+    // No task has to show the node with the data if the old constraints rule out each new one.
+    let placements = [&running.placement.constraints, &constraints_of(in_file)];
+    let mut nodes = ctx.snapshot.nodes.items().iter();
+    // The return to the node from before the last update is the repair of such a move.
+    let is_return = service
+        .plan
+        .changes
+        .iter()
+        .any(|it| it.part == Part::Placement && it.undoes_update);
+    let may_stay = nodes.any(|node| placements.iter().all(|it| satisfies_constraints(it, node)));
+    if (loss.is_unknown && may_stay)
+        || (is_return && !may_stay)
+        || matches!(data, LocalData::Path(_))
+        || (has_own_copies && !is_moved)
+    {
         finding.severity(Severity::Warning);
     }
     finding.remedy(remedy.then(copy).then([mark_as_disposable(in_file, path)]));

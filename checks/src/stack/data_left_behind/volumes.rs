@@ -58,8 +58,24 @@ pub(super) fn report_dropped<'a>(
             .iter()
             .filter(|it| it.part == Part::Mount && it.path.len() == 2);
         for change in replaced {
-            if let Some(mount) = running.mounts.iter().find(|it| it.target == change.path[1]) {
+            let Some(mount) = running.mounts.iter().find(|it| it.target == change.path[1]) else {
+                continue;
+            };
+            let is_return = change.undoes_update && change.new.is_some();
+            if is_return {
+                release.report_return(running, mount, in_file, out);
+            } else {
                 release.report_mount(running, mount, in_file, ctx, out);
+            }
+            // Any of these may tell the program of a new path.
+            let may_follow = |part| {
+                matches!(
+                    part,
+                    Part::Image | Part::Command | Part::Variable | Part::Config
+                )
+            };
+            if !change.undoes_update && !plan.changes.iter().any(|it| may_follow(it.part)) {
+                release.report_other_path(running, mount, in_file, out);
             }
         }
     }
@@ -78,6 +94,7 @@ pub(super) fn report_dropped<'a>(
             for mount in old.mounts.iter().filter(|mount| mount.kind == "volume") {
                 release.report_mount(old, mount, new, ctx, out);
                 release.report_other_node(old, mount, new, ctx, out);
+                release.report_shared(old, mount, new, out);
             }
         }
     }
@@ -121,8 +138,8 @@ impl<'a> Release<'a> {
             summary,
             quote_stack_line(self.stack, line),
         );
-        // Somebody has made an external volume on purpose, and a folder may hold only settings.
-        if is_folder || volume.is_some_and(|it| it.external) {
+        // A folder may hold only settings.
+        if is_folder {
             finding.severity(Severity::Warning);
         }
         let remedy = match volume.filter(|_| is_dropped) {
@@ -136,6 +153,109 @@ impl<'a> Release<'a> {
             ),
         };
         finding.remedy(remedy.then([mark_as_disposable(in_file, target)]));
+    }
+
+    /// The earlier volume has data of its own, so nothing may be copied over it.
+    fn report_return(
+        &self,
+        running: &Service,
+        mount: &Mount,
+        in_file: &StackService,
+        out: &mut Findings<'_>,
+    ) {
+        let Mount { source, target, .. } = mount;
+        if holds_data(mount, disposable_label(in_file)) {
+            let summary = format!(
+                "{} returns to its earlier {target}, and what it has written since stays in {source}",
+                running.name
+            );
+            out.report(
+                subject_of(in_file),
+                summary,
+                quote_stack_line(self.stack, in_file.name.line),
+            )
+            .severity(Severity::Warning)
+            .remedy(remedy!("stack/merge-data", Target::AnyManager, source));
+        }
+    }
+
+    fn report_other_path(
+        &self,
+        running: &Service,
+        mount: &Mount,
+        in_file: &StackService,
+        out: &mut Findings<'_>,
+    ) {
+        let Mount { source, target, .. } = mount;
+        let is_it = |key: &str| {
+            self.volumes
+                .get(key)
+                .is_some_and(|it| it.full_name(self.name) == *source)
+        };
+        let mut mounts = in_file.mounts.iter();
+        let is_covered = mounts
+            .clone()
+            .any(|it| it.value.target.trim_end_matches('/') == target.trim_end_matches('/'));
+        if let Some(moved) = mounts.find(|it| is_it(&it.value.source))
+            && !is_covered
+            && running
+                .mounts
+                .iter()
+                .all(|it| it.target != moved.value.target)
+            && holds_data(mount, disposable_label(in_file))
+        {
+            let summary = format!(
+                "{} would find {target} empty, because {source} moves to {}",
+                running.name, moved.value.target
+            );
+            let remedy = remedy!(
+                "stack/keep-path",
+                Target::AnyManager,
+                name = in_file.name.value,
+                source,
+                target
+            );
+            out.report(
+                subject_of(in_file),
+                summary,
+                quote_stack_line(self.stack, moved.line),
+            )
+            .remedy(remedy.then([mark_as_disposable(in_file, target)]));
+        }
+    }
+
+    /// Whether the deploy has `--prune` is unknown, so this is a warning.
+    fn report_shared(
+        &self,
+        old: &Service,
+        mount: &Mount,
+        new: &StackService,
+        out: &mut Findings<'_>,
+    ) {
+        let Mount { source, .. } = mount;
+        if old.replicas != Some(0)
+            && holds_data(mount, disposable_label(new))
+            && self.mounted.contains(source)
+        {
+            let name = &new.name.value;
+            let summary = format!(
+                "{name} and {} would both write to {source}, unless you deploy with --prune",
+                old.name
+            );
+            out.report(
+                subject_of(new),
+                summary,
+                quote_stack_line(self.stack, new.name.line),
+            )
+            .severity(Severity::Warning)
+            .of_object(source)
+            .remedy(remedy!(
+                "stack/prune-renamed",
+                Target::AnyManager,
+                name,
+                old = old.name
+            ));
+        }
     }
 
     fn keep_or_copy(

@@ -271,6 +271,12 @@ impl Deployment {
         }
         if answer.state() == State::Broken {
             answer.way_back = release::way_back(&deployed, &ctx);
+            if deployed.iter().all(|it| it.previous_image.is_some()) && answer.way_back.is_empty() {
+                sentences.push(
+                    "Swarm has no other version to go back to; deploy the last file that worked."
+                        .to_owned(),
+                );
+            }
         }
         let limits_of_vantage = answer.note.take();
         sentences.extend(limits_of_vantage.filter(|_| answer.state() != State::Broken));

@@ -33,6 +33,9 @@ pub struct Hidden {
     pub logins: Vec<(String, usize)>,
     /// Whether the last update changed a password.
     pub login_changed: bool,
+    /// Whether the last update changed any value that has a secret, which the redacted specifications may not show.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub secret_changed: bool,
     /// The parts of its values that a live run sees and must not print.
     #[serde(skip)]
     pub withheld: Arc<Withheld>,

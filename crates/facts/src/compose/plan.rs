@@ -115,6 +115,28 @@ impl Plan {
             .unwrap_or(service)
     }
 
+    /// Adds the configs whose files have another content. The managers refuse that change.
+    #[must_use]
+    pub fn with_changed_configs(mut self, names: &[String]) -> Self {
+        self.objects
+            .retain(|it| it.kind != Kind::Config || !names.contains(&it.name));
+        let content = PlannedChange {
+            part: Part::Config,
+            path: vec!["file".to_owned()],
+            old: Some("the deployed content".to_owned()),
+            new: Some("another one".to_owned()),
+            undoes_update: false,
+        };
+        self.objects.extend(names.iter().map(|name| ObjectPlan {
+            kind: Kind::Config,
+            name: name.clone(),
+            action: Action::Update,
+            changes: vec![content.clone()],
+            dropped: Vec::new(),
+        }));
+        self
+    }
+
     pub fn count(&self, action: Action) -> usize {
         let services = self.services.iter().map(|service| service.action);
         let all = services.chain(self.objects.iter().map(|object| object.action));

@@ -49,6 +49,13 @@ pub struct Stack {
 }
 
 impl Stack {
+    /// The name that was given, or else that of the deployed stack which the file is for.
+    pub fn deployed_name(&self) -> Option<&str> {
+        self.name
+            .as_deref()
+            .or_else(|| self.plan.as_ref()?.stack.as_deref())
+    }
+
     /// The file that has a line of [`Self::text`], and the number of the line in that file.
     pub fn locate(&self, line: u32) -> Option<(&Source, u32)> {
         // The value of a part is the number of lines before its file.

@@ -112,7 +112,7 @@ pub struct Client {
     /// Whether the program already wrote one of the repeated errors in its first seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_since_start: bool,
-    /// What it keeps writing and the task before the last update did not write. Collected only soon after that update.
+    /// What it keeps writing, and its service did not write before the last release. Collected only soon after that release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new_failure: Option<NewFailure>,
     /// The errors that it wrote while the request of `why URL` was under way, or in the minute before if a login stopped it.

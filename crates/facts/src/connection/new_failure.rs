@@ -1,4 +1,4 @@
-//! Finds a failure in the output of a task that the task before the last update did not have.
+//! Finds a failure in the output of a task that its service did not have before a release.
 
 use super::access;
 use super::errors::{error_shape, is_program_error};

@@ -11,6 +11,24 @@ pub(super) fn removed_entrances(
     before: &BTreeMap<&str, &Value>,
     after: &BTreeMap<&str, &Value>,
 ) -> Vec<RemovedEntrance> {
+    let mut options = before
+        .values()
+        .flat_map(|spec| items(&spec["TaskTemplate"]["ContainerSpec"]["Args"]));
+    let needs_label = options.any(|option| {
+        text(option)
+            .to_ascii_lowercase()
+            .ends_with("exposedbydefault=false")
+    });
+    let entrances_of = |spec: &Value| {
+        let mut entrances = entrances_of(spec);
+        let has_traefik_rule =
+            labels_of(spec).any(|(name, _)| name.starts_with("traefik.http.routers."));
+        if needs_label && has_traefik_rule && spec["Labels"]["traefik.enable"].is_null() {
+            entrances.retain(|it| matches!(it, Entrance::Port(_)));
+        }
+        entrances
+    };
+
     let kept = BTreeSet::from_iter(after.values().flat_map(|spec| entrances_of(spec)));
     let mut removed = Vec::new();
     for (name, spec) in before {

@@ -122,9 +122,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
 
     let further_looks = clients.iter_mut().map(async |client| {
         remote::note_server_setting(session, client, directory).await;
-        if let Some(service) = directory.service(&client.service) {
-            client.new_failure = before_update::find_new_failure(session, client, service).await;
-        }
+        client.new_failure = before_update::find_new_failure(session, client, directory).await;
     });
     join_all(further_looks).await;
     Ok(clients)

@@ -138,24 +138,25 @@ pub(crate) async fn collect_stack(session: &Session) -> Vec<Artifact> {
         None if file.offline => StoredObjects::default(),
         None => StoredObjects::list(session).await,
     };
-    let mut name = file.name.clone();
-    if let Some(deployed) = &stored.deployed
-        && let Some(plan) =
-            plan::make_plan(session, file, &texts, deployed, &mut surroundings).await
-    {
+    let plan = match &stored.deployed {
+        Some(deployed) => plan::make_plan(session, file, &texts, deployed, &mut surroundings).await,
+        None => None,
+    };
+
+    let name = plan.as_ref().map_or(&file.name, |plan| &plan.stack);
+    let configs = stored.configs();
+    surroundings.secrets = stored.secrets();
+    surroundings.changed_configs =
+        find_changed_configs(&compose, name, &surroundings.directory, configs.as_ref());
+    if let Some(plan) = plan {
+        let plan = plan.with_changed_configs(&surroundings.changed_configs);
         let place = ArtifactLocation::new(
             FactGroup::Stack,
             PLAN,
             "the stack file beside GET /services",
         );
         artifacts.push(place.collected_as_json(&plan));
-        name = plan.stack;
     }
-
-    let configs = stored.configs();
-    surroundings.secrets = stored.secrets();
-    surroundings.changed_configs =
-        find_changed_configs(&compose, &name, &surroundings.directory, configs.as_ref());
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(surroundings_place.collected_as_json(&surroundings));
     artifacts

@@ -66,7 +66,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             match error {
                 NewError::Lasting(line) => {
                     let what =
-                        format!("its new task keeps logging what the old one did not: {line}");
+                        format!("it keeps logging what it did not before this release: {line}");
                     (harmful(what), !patience.is_unfinished)
                 }
                 NewError::Recent(line) => (
@@ -110,6 +110,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         };
         release::lost_volume(service, self.ctx)
             .or_else(moved)
+            .filter(|_| !release::is_return(service, self.ctx))
             .or_else(|| release::job_without_node(service, self.ctx))
     }
 

@@ -78,10 +78,13 @@ pub(super) fn has_moved_task(service: &Service, ctx: &CheckContext<'_>) -> bool 
         })
 }
 
-/// Whether a task of the service was created by its last update.
-fn has_new_task(service: &Service, ctx: &CheckContext<'_>) -> bool {
-    let began = service.update.as_ref().and_then(|update| update.started);
-    began.is_some() && ctx.tasks_of(service).any(|task| task.created >= began)
+/// Whether the last update has returned to a version that ran before. That is how a lost volume is brought back.
+pub(super) fn is_return(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let began = changed_at(service);
+    let mut earlier = ctx
+        .tasks_of(service)
+        .filter(|task| task.container.is_some() && task.created < began);
+    earlier.any(|task| task.template == service.template)
 }
 
 pub(super) enum NewError<'a> {
@@ -91,7 +94,7 @@ pub(super) enum NewError<'a> {
     Recent(&'a str),
 }
 
-/// A failure that a new task repeats and the old one did not log. A database also logs the mistakes of its clients, so it is left out.
+/// A failure that the service repeats, and did not log before the release. A database also logs the mistakes of its clients, so it is left out.
 pub(super) fn new_error<'a>(
     service: &Service,
     deployed: &[&Service],
@@ -238,11 +241,11 @@ pub(super) fn is_routed(url: &Url, deployed: &[&Service], ctx: &CheckContext<'_>
 
 /// The commands that bring each service back that the release has changed. A job would only run again.
 pub(super) fn way_back(deployed: &[&Service], ctx: &CheckContext<'_>) -> Vec<String> {
-    // A new secret value is not among the differences, but it replaces the tasks.
+    // After a second deploy of the same file, the previous specification is the broken one too.
     let is_changed = |service: &&&Service| {
         let was_rolled_back = ctx.state_of(service).version == Version::RolledBack;
-        let has_previous = service.previous_image.is_some() && !was_rolled_back && !service.job;
-        has_previous && (!service.last_update.is_empty() || has_new_task(service, ctx))
+        let differs = !service.last_update.is_empty() || service.hidden.secret_changed;
+        differs && !was_rolled_back && !service.job
     };
     let changed = deployed.iter().filter(is_changed);
     let mut commands = Vec::from_iter(

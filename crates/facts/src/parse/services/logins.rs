@@ -3,7 +3,7 @@
 use super::convert_service;
 use super::wire::ServiceAnswer;
 use crate::cluster::hidden::{Hidden, password_in};
-use crate::workload::Part;
+use crate::workload::{Part, show};
 use std::collections::BTreeMap;
 
 /// Records what checks need to know about the secret values of each service, without the values themselves. `list` is the unredacted
@@ -34,6 +34,10 @@ fn note_passwords(answer: ServiceAnswer, password_ids: &mut BTreeMap<String, usi
         let [old, new] = [&difference.old, &difference.new]
             .map(|value| Some(password_in(difference.name(), value.as_str()?)));
         difference.part == Part::Variable && old.is_some() && new.flatten().is_some() && old != new
+    });
+    hidden.secret_changed = service.last_update.iter().any(|difference| {
+        let entry = format!("{}={}", difference.name(), show(&difference.new, " "));
+        swarm_redaction::redact(&entry) != entry
     });
     hidden
 }
