@@ -1,7 +1,10 @@
 use super::{constraints_of, file_and_line, parsed_compose, quote_stack_line, subject_of};
-use swarm_facts::Sourced;
+use std::collections::BTreeSet;
+use swarm_facts::plan::{Action, Tasks};
 use swarm_facts::stack::{Compose, Stack, StackService, WithLine};
-use swarm_facts::swarm::Node;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::workload::Part;
+use swarm_facts::{Availability, Sourced};
 use swarm_model::phrase::joined;
 use swarm_model::placement::{Constraint, accepts_tasks, closed_because, satisfies_constraints};
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings};
@@ -40,16 +43,40 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let nodes = ctx.snapshot.nodes.get()?;
+    let untouched = services_without_new_tasks(stack);
     for service in &compose.services {
         let is_reported = service
             .constraints
             .iter()
             .any(|text| has_unknown_key(text) || is_refused(text, compose));
         if !is_reported {
-            check_placement(service, nodes, stack, out);
+            let keeps_tasks = untouched.contains(service.name.value.as_str());
+            check_placement(service, keeps_tasks, nodes, stack, out);
         }
     }
     Ok(())
+}
+
+/// The keys of the deployed services for which the release starts no task.
+fn services_without_new_tasks(stack: &Stack) -> BTreeSet<&str> {
+    let Some(plan) = &stack.plan else {
+        return BTreeSet::new();
+    };
+    plan.services
+        .iter()
+        .filter(|it| it.action != Action::Create && it.tasks == Tasks::Stay)
+        .filter(|it| {
+            it.changes
+                .iter()
+                .all(|change| change.part != Part::Replicas)
+        })
+        .map(|it| plan.key_of(&it.name))
+        .collect()
+}
+
+/// Whether the node takes no new tasks, but goes on running those that it has.
+fn is_paused(node: &Node) -> bool {
+    node.availability == Availability::Pause && node.state == NodeState::Ready
 }
 
 fn has_unknown_key(constraint: &WithLine<String>) -> bool {
@@ -92,6 +119,7 @@ fn check_constraint_keys(service: &StackService, stack: &Sourced<Stack>, out: &m
 
 fn check_placement(
     service: &StackService,
+    keeps_tasks: bool,
     nodes: &Sourced<Vec<Node>>,
     stack: &Sourced<Stack>,
     out: &mut Findings<'_>,
@@ -104,7 +132,7 @@ fn check_placement(
     let available: Vec<&Node> = matching
         .iter()
         .copied()
-        .filter(|node| accepts_tasks(node))
+        .filter(|node| accepts_tasks(node) || (keeps_tasks && is_paused(node)))
         .collect();
     let name = &service.name.value;
     let obstacle = find_unmet_constraint(service, nodes, &matching, &available)
