@@ -155,6 +155,10 @@ impl Login {
         let Some(arguments) = ssh.and_then(|ssh| ssh.login_arguments(&self.target)) else {
             return false;
         };
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "the engine's address names ssh as the way to it"
+        )]
         let mut command = tokio::process::Command::new("ssh");
         command
             .args(arguments)
