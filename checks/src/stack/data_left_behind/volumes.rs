@@ -4,7 +4,7 @@ use super::super::{Updated, constraints_of, image_of, quote_stack_line, subject_
 use super::{disposable_label, mark_as_disposable};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::Sourced;
-use swarm_facts::plan::{Action, Plan};
+use swarm_facts::plan::{Action, Plan, PlannedChange, ServicePlan};
 use swarm_facts::service::{Mount, Service, base_name};
 use swarm_facts::stack::{Compose, Kind, Stack, StackResource, StackService};
 use swarm_facts::workload::Part;
@@ -67,15 +67,8 @@ pub(super) fn report_dropped<'a>(
             } else {
                 release.report_mount(running, mount, in_file, ctx, out);
             }
-            // Any of these may tell the program of a new path.
-            let may_follow = |part| {
-                matches!(
-                    part,
-                    Part::Image | Part::Command | Part::Variable | Part::Config
-                )
-            };
-            if !change.undoes_update && !plan.changes.iter().any(|it| may_follow(it.part)) {
-                release.report_other_path(running, mount, in_file, out);
+            if !change.undoes_update {
+                release.report_other_path(plan, running, mount, in_file, out);
             }
         }
     }
@@ -115,14 +108,17 @@ impl<'a> Release<'a> {
             && !mount.read_only
             && LocalData::behind(mount).is_some()
             && !is_disposable(label, target);
-        let is_dropped = holds_data(mount, label) && !self.mounted.contains(source);
+        let successor = in_file.mounts.iter().find(|it| it.value.target == *target);
+        let volume = successor.and_then(|it| self.volumes.get(it.value.source.as_str()));
+        // Another service may take the volume over, but no other volume may take its place.
+        let is_replaced = volume.is_some_and(|it| it.full_name(self.name) != *source);
+        let is_dropped =
+            holds_data(mount, label) && (is_replaced || !self.mounted.contains(source));
         if !(is_folder || is_dropped) || !may_have_run(running, ctx) {
             return;
         }
 
-        let successor = in_file.mounts.iter().find(|it| it.value.target == *target);
         let line = successor.map_or(in_file.name.line, |it| it.line);
-        let volume = successor.and_then(|it| self.volumes.get(it.value.source.as_str()));
         let name = &running.name;
         let summary = match volume.map(|it| it.full_name(self.name)) {
             Some(new) => {
@@ -181,6 +177,7 @@ impl<'a> Release<'a> {
 
     fn report_other_path(
         &self,
+        plan: &ServicePlan,
         running: &Service,
         mount: &Mount,
         in_file: &StackService,
@@ -204,6 +201,22 @@ impl<'a> Release<'a> {
                 .all(|it| it.target != moved.value.target)
             && holds_data(mount, disposable_label(in_file))
         {
+            let names_path = |it: &PlannedChange| {
+                let is_setting = matches!(it.part, Part::Command | Part::Variable);
+                is_setting
+                    && it
+                        .new
+                        .as_ref()
+                        .is_some_and(|new| new.contains(&moved.value.target))
+            };
+            if plan.changes.iter().any(names_path) {
+                return;
+            }
+            // A new image or config may know the new path.
+            let may_follow = plan
+                .changes
+                .iter()
+                .any(|it| matches!(it.part, Part::Image | Part::Config));
             let summary = format!(
                 "{} would find {target} empty, because {source} moves to {}",
                 running.name, moved.value.target
@@ -220,6 +233,11 @@ impl<'a> Release<'a> {
                 summary,
                 quote_stack_line(self.stack, moved.line),
             )
+            .severity(if may_follow {
+                Severity::Warning
+            } else {
+                Severity::Error
+            })
             .remedy(remedy.then([mark_as_disposable(in_file, target)]));
         }
     }

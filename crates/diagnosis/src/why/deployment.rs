@@ -31,8 +31,8 @@ use swarm_model::{CheckContext, Condition, Finding, Subject};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
-/// A service that was last changed this long before the others is no longer in the stack file.
-const MIN_LEFT_OVER_AGE: SignedDuration = SignedDuration::from_mins(15);
+/// A deploy updates each service of its file, one after the other. One that was changed before such a pause is no longer in that file.
+const MAX_PAUSE_IN_DEPLOY: SignedDuration = SignedDuration::from_mins(2);
 
 /// The services that were just deployed.
 pub struct Deployment {
@@ -102,11 +102,20 @@ impl Deployment {
             )));
         };
 
-        let is_left_over = |service: &&Service| {
-            newest
-                .zip(service.updated)
-                .is_some_and(|(newest, updated)| newest.duration_since(updated) > MIN_LEFT_OVER_AGE)
-        };
+        let times =
+            BTreeSet::from_iter(named_services.iter().filter_map(|service| service.updated));
+        let began = newest.map(|newest| {
+            times.into_iter().rev().fold(newest, |began, earlier| {
+                let is_of_deploy = began.duration_since(earlier) <= MAX_PAUSE_IN_DEPLOY;
+                if is_of_deploy {
+                    began.min(earlier)
+                } else {
+                    began
+                }
+            })
+        });
+        let is_left_over =
+            |service: &&Service| service.updated.is_some() && service.updated < began;
         let (left_over, deployed): (Vec<&Service>, Vec<&Service>) =
             named_services.into_iter().partition(is_left_over);
         Ok(Self {

@@ -51,8 +51,52 @@ impl NewFailure {
 fn failure_shape(line: Line<'_>) -> Option<String> {
     match access::failed_route(line.text) {
         Some(route) => Some(route),
-        None => (is_program_error(line) || line.is_failure()).then(|| error_shape(line.text)),
+        None => is_plain_error(line).then(|| error_shape(line.text)),
     }
+}
+
+/// A release fails for these lines, so they are chosen more strictly than those that only help to explain a failure.
+fn is_plain_error(line: Line<'_>) -> bool {
+    const LOW_LEVELS: [&str; 6] = ["trace", "debug", "info", "notice", "warn", "warning"];
+    const NOTHING: [&str; 5] = ["0", "no", "null", "nil", "false"];
+    /// The level stands at the start of a line, after its time.
+    const WORDS_BEFORE_MESSAGE: usize = 12;
+
+    let is_among = |list: &[&str], word: &str| list.iter().any(|it| it.eq_ignore_ascii_case(word));
+    let without_paths = line
+        .text
+        .split_whitespace()
+        .filter(|word| !word.starts_with('/'));
+    let words = without_paths
+        .flat_map(|word| word.split(|char: char| !char.is_alphanumeric() && char != '\''));
+    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+    if words
+        .iter()
+        .take(WORDS_BEFORE_MESSAGE)
+        .any(|word| is_among(&LOW_LEVELS, word))
+    {
+        return false;
+    }
+
+    // `0 failed` and `errors=0` count nothing. `ERROR no template` does.
+    let counts_nothing = |index: usize| {
+        let before = index.checked_sub(1).map(|before| words[before]);
+        let after = words.get(index + 1).filter(|word| **word != "no");
+        let is_level = words[index].chars().all(char::is_uppercase);
+        !is_level
+            && before
+                .iter()
+                .chain(after)
+                .any(|word| is_among(&NOTHING, word))
+    };
+    let kept = (0..words.len()).filter(|index| !counts_nothing(*index));
+    let rest = Vec::from_iter(kept.map(|index| words[index])).join(" ");
+    line.is_failure()
+        || (is_program_error(line)
+            && is_program_error(Line {
+                at: None,
+                text: &rest,
+            }))
 }
 
 #[cfg(test)]
@@ -78,5 +122,14 @@ mod tests {
         assert!(is_new(&request("/cart", 200), &request("/cart", 500)));
         assert!(!is_new(&request("/cart", 502), &request("/cart", 500)));
         assert!(!is_new("", &request("/cart", 404)));
+        for harmless in [
+            "INFO retrying after an error",
+            "12 sent, 0 failed",
+            "served /api/errors",
+            "done errors=0",
+        ] {
+            assert!(!is_new("", harmless), "{harmless}");
+        }
+        assert!(is_new("", "ERROR no template") && is_new("", "NOAUTH Authentication required."));
     }
 }

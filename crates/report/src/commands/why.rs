@@ -57,7 +57,10 @@ pub fn text_in_detail(
     if !answer.way_back.is_empty() {
         writer.flow(
             Indent(0, 2),
-            &[Span::new(Style::Bold, "To bring the whole release back:")],
+            &[Span::new(
+                Style::Bold,
+                "To bring the whole release back, run these once, in place of any rollback above:",
+            )],
         )?;
     }
     for command in &answer.way_back {

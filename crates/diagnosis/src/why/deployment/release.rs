@@ -28,7 +28,11 @@ pub(super) fn lost_volume(service: &Service, ctx: &CheckContext<'_>) -> Option<S
     let mut mounts = service.previous_mounts.iter();
     let old = mounts.find(|old| {
         let mut others = ctx.known_services().iter().flat_map(|other| &other.mounts);
-        holds_data(old, label) && !others.any(|mount| mount.source == old.source)
+        let is_replaced = service
+            .mounts
+            .iter()
+            .any(|new| new.target == old.target && new.source != old.source);
+        holds_data(old, label) && (is_replaced || !others.any(|mount| mount.source == old.source))
     })?;
 
     let Some(new) = service.mounts.iter().find(|new| new.target == old.target) else {
