@@ -5,10 +5,14 @@ use std::time::Duration;
 /// The long live tests, by the start of their names, with the seconds that each takes beside the others.
 ///
 /// They need only what each run installs. `cargo xtask test` prints the real times.
-pub(crate) const LIVE: [(&str, u64); 17] = [
+pub(crate) const LIVE: [(&str, u64); 30] = [
+    ("all_nodes::the_swarm_itself_examines_every_node", 80),
+    ("all_nodes::under_sudo_one_connection", 70),
     ("blind::a_broken_server_never_passes", 240),
     ("container::a_container_sees_its_host", 80),
     ("crash::a_killed_creation_of_the_ingress_network", 360),
+    ("daemon_json::a_generated_file_is_refused", 100),
+    ("daemon_json::the_installed_dockerd_decides", 150),
     ("deployment::only_the_last_deployment_counts", 80),
     ("deployment::waiting_does_not_end_between_two_crashes", 80),
     ("engine_down::a_stopped_and_a_killed_engine", 80),
@@ -17,16 +21,25 @@ pub(crate) const LIVE: [(&str, u64); 17] = [
         "faults::the_printed_remedy_connects_a_cluster_of_real_nifi",
         1200,
     ),
+    ("force_new_cluster::an_engine_whose_gossip_is_dead", 130),
     ("healthy::managers_of_newer_engines", 160),
     ("members::a_manager_that_moved_is_demoted_by_another", 360),
     ("merged::three_bundles_give_the_root_cause", 160),
+    ("moved::a_manager_that_was_initialised_again", 100),
+    ("moved::a_second_manager_with_the_address", 80),
+    ("moved::one_of_two_managers_leaves", 140),
+    ("moved::the_only_manager_gets_its_old_address_back", 70),
+    ("moved::the_only_manager_moves", 100),
     ("moved::two_managers_swap_their_addresses", 360),
     ("notify::each_change_arrives_once", 120),
     ("pipeline::a_release_is_judged", 200),
     ("request::one_failing_replica_fails_the_request", 80),
     ("request::the_answer_agrees_with_curl", 360),
+    ("terminal::a_hopeless_update", 80),
+    ("terminal::a_missing_value_is_asked_for", 70),
     ("vantages::an_engine_with_its_own_mounts", 360),
     ("vantages::each_way_names_the_fault", 360),
+    ("vantages::the_pipeline_of_the_manual", 390),
 ];
 
 /// On two cores, so many live tests run at the same time. Stories run one after another.

@@ -115,6 +115,7 @@ impl Test {
             } else {
                 Breadth::Full
             },
+            commit,
         };
         let has_labs = self.selects(Stage::Live) || self.selects(Stage::Guest);
         let long_tests = has_labs.then(|| Self::choose_turn(steps, commit));
@@ -171,11 +172,14 @@ impl Test {
         if self.selects(Stage::Offline) {
             steps.run("build of the offline tests", offline::build);
             steps.run("scenarios and sweeps", || offline.sweeps());
-            // A sample draws other random inputs, and a plain `cargo test` has to pass too.
-            let sampled = Offline {
-                breadth: Breadth::Sample,
-            };
-            steps.run("sampled sweeps", || sampled.sweeps());
+            if self.all {
+                // A sample draws other random inputs, and a plain `cargo test` has to pass too.
+                let sampled = Offline {
+                    breadth: Breadth::Sample,
+                    commit: None,
+                };
+                steps.run("sampled sweeps", || sampled.sweeps());
+            }
             steps.run("cargo scenarios", || cargo(&["scenarios", "swarm/"]));
             steps.run("packager", || {
                 cargo(&["test", "--package", "xtask-release"])

@@ -5,15 +5,13 @@ use anyhow::{Context, Result};
 use std::path::Path;
 use std::time::Duration;
 use std::{env, fmt};
+use swarm_harness::sweep::TURN;
 
-/// What the long tests may add to a run. The rest of it takes about 45 minutes on two cores.
+/// What the long tests may add to a run. The rest of it takes 45 to 53 minutes on two cores.
 const BUDGET: Duration = Duration::from_secs(9 * 60);
 
 /// The part of it that live tests may take. They start too early for a slow host to leave them out, as it does with stories.
 const LIVE_BUDGET: Duration = Duration::from_secs(5 * 60);
-
-/// The variable that selects the turn of another commit.
-const TURN: &str = "SWARM_DOCTOR_TURN";
 
 /// Only so many digits of an id count, so that its short form gives the same turn.
 const DIGITS: usize = 7;

@@ -5,10 +5,14 @@ use std::env;
 
 /// The variable that chooses the [`Breadth`] by its name.
 pub const BREADTH: &str = "SWARM_DOCTOR_SWEEP";
+/// The variable with the first digits of the commit whose turn a run takes.
+pub const TURN: &str = "SWARM_DOCTOR_TURN";
 const SEED: &str = "SWARM_DOCTOR_SEED";
 const DEFAULT_SEED: u64 = 49;
 /// A sample has one in this many inputs.
 const STRIDE: usize = 16;
+/// So many commits share the inputs of a slow sweep.
+const TURNS: usize = 4;
 
 /// How many of its inputs a sweep takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +74,21 @@ pub fn seed() -> u64 {
 /// The inputs that a sweep takes in this run. A sample has at least one.
 pub fn select<T>(inputs: impl IntoIterator<Item = T>) -> Vec<T> {
     Breadth::current().select(inputs.into_iter().collect(), seed())
+}
+
+/// The part of its inputs that a slow sweep takes on this commit. Without a commit, and in a sample, it takes all that it is given.
+pub fn in_turn<T>(inputs: impl IntoIterator<Item = T>) -> Vec<T> {
+    let commit = env::var(TURN)
+        .ok()
+        .filter(|_| Breadth::current() == Breadth::Full);
+    match commit.and_then(|id| usize::from_str_radix(&id, 16).ok()) {
+        Some(commit) => inputs
+            .into_iter()
+            .skip(commit % TURNS)
+            .step_by(TURNS)
+            .collect(),
+        None => inputs.into_iter().collect(),
+    }
 }
 
 /// How many random inputs to generate in this run.

@@ -2,9 +2,10 @@
 //! come to depend on the network of its host.
 
 use crate::skips;
+use crate::turn::Commit;
 use anyhow::Result;
 use std::process::Command;
-use swarm_harness::sweep::{BREADTH, Breadth};
+use swarm_harness::sweep::{BREADTH, Breadth, TURN};
 
 /// The tests that go through the fixtures. They run in one process, which judges each fixture once.
 const SWEEPS: [&str; 13] = [
@@ -35,6 +36,8 @@ pub(super) fn build() -> Result<()> {
 /// The two parts of `cargo test` in all packages.
 pub(super) struct Offline {
     pub(super) breadth: Breadth,
+    /// The commit whose turn the slow sweeps take.
+    pub(super) commit: Option<Commit>,
 }
 
 impl Offline {
@@ -59,6 +62,7 @@ impl Offline {
             .args(arguments);
         cargo.env(swarm_harness::SKIPS, skips::file());
         cargo.env(BREADTH, self.breadth.name());
+        cargo.envs(self.commit.map(|commit| (TURN, commit.to_string())));
         xtask::run(&mut cargo)
     }
 }

@@ -48,7 +48,7 @@ const EXEMPTIONS: [(&str, &str); 2] = [
 fn a_topic_fails_if_the_plain_run_has_its_trouble_as_an_error() {
     let mut judged = 0;
     let mut violations = Vec::new();
-    for case in Case::swept() {
+    for case in swarm_harness::sweep::in_turn(Case::swept()) {
         for (topic, checks) in TROUBLES {
             let mut errors = case
                 .diagnosis

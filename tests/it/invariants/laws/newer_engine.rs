@@ -59,7 +59,7 @@ const EXEMPTIONS: [(&str, &str, &str); 6] = [
 fn an_error_stays_an_error_on_a_newer_engine() {
     let mut judged = 0;
     let mut violations = Vec::new();
-    for case in Case::swept() {
+    for case in swarm_harness::sweep::in_turn(Case::swept()) {
         if case.diagnosis.worst_severity() != Some(Severity::Error) {
             continue;
         }

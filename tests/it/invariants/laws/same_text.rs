@@ -50,7 +50,7 @@ fn verdict(folder: &Path, command: &[&str]) -> (i32, Option<[String; 3]>) {
 fn each_command_gives_each_form_of_a_file_the_same_verdict() {
     let scratch = tempfile::tempdir().unwrap();
     let scratch = scratch.path();
-    for (name, code, _) in sweep::select(CASES) {
+    for (name, code, _) in sweep::in_turn(sweep::select(CASES)) {
         let text = fs::read_to_string(folder().join(name)).unwrap();
         let mut cause_of_plain = None;
         for (form, content) in as_people_bring_it(&text) {
@@ -134,8 +134,8 @@ fn each_known_message_and_each_log_has_one_cause_and_one_severity() {
     // Most scenarios share the log of their base.
     let texts =
         std::collections::BTreeMap::from_iter(samples.chain(logs).map(|(name, text)| (text, name)));
-    let differences = texts
-        .iter()
+    let differences = sweep::in_turn(&texts)
+        .into_iter()
         .filter_map(|(text, name)| Some(format!("{name}: {}", find_difference(text)?)));
     let differences = Vec::from_iter(differences);
     assert!(differences.is_empty(), "{}", differences.join("\n"));

@@ -43,12 +43,14 @@ fn every_report_follows_the_schema() {
 
 #[test]
 fn the_report_of_every_fixture_follows_the_schema() {
-    let of_scenarios = sweep::select(scenarios()).into_iter();
+    let of_scenarios = sweep::in_turn(sweep::select(scenarios())).into_iter();
     let of_scenarios = of_scenarios.map(|scenario| as_json(scenario.diagnosis()));
-    let of_recordings = sweep::select(recordings()).into_iter().map(|path| {
-        let (_, diagnosis) = swarm_diagnosis::offline(&[path], &Policy::default()).unwrap();
-        as_json(&diagnosis)
-    });
+    let of_recordings = sweep::in_turn(sweep::select(recordings()))
+        .into_iter()
+        .map(|path| {
+            let (_, diagnosis) = swarm_diagnosis::offline(&[path], &Policy::default()).unwrap();
+            as_json(&diagnosis)
+        });
 
     // The validator is slow, and most entries of these lists are the same in all reports.
     let mut seen = HashSet::new();
