@@ -1,5 +1,6 @@
 //! A broken vital shows up as one error: that which explains it, or else the first that restates it.
 
+use super::is_shown;
 use crate::policy::Selection;
 use std::collections::BTreeSet;
 use swarm_model::vitals::{Component, Vitals};
@@ -18,10 +19,7 @@ pub(super) fn reported_once<'c>(
     vitals: &Vitals,
     selection: &Selection,
 ) -> Vec<Findings<'c>> {
-    // A check that only runs as a possible cause is not shown by itself, so its findings cannot replace others.
-    // But if the user has named a topic, the finding of any check may be shown.
-    let is_shown = |out: &Findings<'_>| selection.asks(out.meta) || !selection.topics().is_empty();
-    let shown = results.iter().filter(|out| is_shown(out));
+    let shown = results.iter().filter(|out| is_shown(out, selection));
     let Explanations { explained, raised } =
         Explanations::of(&Vec::from_iter(shown.flat_map(|out| &out.found)), vitals);
 
@@ -41,7 +39,7 @@ pub(super) fn reported_once<'c>(
         })
     };
     let results = results.into_iter().map(|out| {
-        if !is_shown(&out) {
+        if !is_shown(&out, selection) {
             return out;
         }
         let found = out.found.into_iter().filter_map(&mut judged).collect();

@@ -8,6 +8,7 @@ mod too_early;
 use super::Case;
 use crate::judge::map::HostMeasurements;
 use crate::judge::runner::TimedFindings;
+use crate::policy::Selection;
 use std::time::Duration;
 use swarm_facts::Gap;
 use swarm_model::conditions::Observation;
@@ -45,7 +46,7 @@ pub(super) fn assess<'c>(
     let vitals = Vitals::new(ctx, measured.links);
 
     let (results, times): (Vec<_>, Vec<_>) = results.into_iter().unzip();
-    let results = unless_docker_is_missing(results, ctx).into_iter();
+    let results = unless_docker_is_missing(results, ctx, &policy.selection).into_iter();
     let results = Vec::from_iter(results.map(|out| by_vitals::weighed(out, &vitals, ctx)));
     let results = broken_vitals::reported_once(results, &vitals, &policy.selection);
     let results = too_early::with_starting_services(results, &vitals, &policy.selection);
@@ -81,10 +82,17 @@ pub(super) fn assess<'c>(
     }
 }
 
+/// A check that only runs as a possible cause is not shown by itself, so its findings cannot replace others.
+/// But if the user has named a topic, the finding of any check may be shown.
+fn is_shown(out: &Findings<'_>, selection: &Selection) -> bool {
+    selection.asks(out.meta) || !selection.topics().is_empty()
+}
+
 /// On a host without Docker, that is the whole answer. A join or a stack is another question, which such a host may well ask.
 fn unless_docker_is_missing<'c>(
     results: Vec<Findings<'c>>,
     ctx: &CheckContext<'_>,
+    selection: &Selection,
 ) -> Vec<Findings<'c>> {
     let snapshot = ctx.snapshot;
     let [host] = snapshot.hosts.as_slice() else {
@@ -92,7 +100,9 @@ fn unless_docker_is_missing<'c>(
     };
     let asks_more = host.join.peek().is_some() || snapshot.stack.peek().is_some();
     let is_about_engine = |out: &Findings<'_>| {
-        out.meta.links.shows.contains(&Condition::Engine) && !out.found.is_empty()
+        out.meta.links.shows.contains(&Condition::Engine)
+            && !out.found.is_empty()
+            && is_shown(out, selection)
     };
     let Ok(engine) = host.engine.get() else {
         return results;
