@@ -26,7 +26,7 @@ check! {
     /// Source: swarmkit `manager/constraint/constraint.go`, `manager/scheduler/filter.go`.
     "stack/unplaceable": Error, "no node can run the tasks of a service";
     healthy "the swarm has a node for every task of the stack";
-    needs Stack, Nodes;
+    needs Stack, Nodes, Services, Networks;
     it predicts;
     for each Cluster: run
 }
@@ -43,6 +43,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     }
 
     let nodes = ctx.snapshot.nodes.get()?;
+    // A paused node is an obstacle only for new tasks, which the plan finds by these lists.
+    if nodes.iter().any(is_paused) {
+        ctx.snapshot.services.get()?;
+        for host in &ctx.snapshot.hosts {
+            host.networks.get()?;
+        }
+    }
     let untouched = services_without_new_tasks(stack);
     for service in &compose.services {
         let is_reported = service
