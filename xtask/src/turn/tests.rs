@@ -28,7 +28,7 @@ fn stories() -> Vec<String> {
 fn turns() -> Vec<Turn> {
     let (stories, mut random) = (stories(), fastrand::Rng::with_seed(1));
     let turn = |_| Turn::of_commit(Commit(random.u64(..1 << 28)), &stories);
-    (0..2000).map(turn).collect()
+    (0..6000).map(turn).collect()
 }
 
 #[test]
