@@ -150,7 +150,11 @@ fn report_local_data<'a>(
         .iter()
         .filter(|it| !it.read_only && !is_disposable(label, &it.target));
     let data = mounts.filter_map(|mount| Some((LocalData::behind(mount)?, &mount.target)));
-    let Some((data, path)) = data.max() else {
+    let volumes = BTreeSet::from_iter(data.clone().filter_map(|(data, _)| match data {
+        LocalData::Volume(volume) => Some(volume),
+        LocalData::Path(_) => None,
+    }));
+    let Some((data, path)) = data.clone().max() else {
         return;
     };
 
@@ -165,13 +169,20 @@ fn report_local_data<'a>(
         ),
         _ => remedy!("stack/keep-nodes-of-data", Target::AnyManager, name),
     };
-    let copy = match (data, &holders[..]) {
-        (LocalData::Volume(volume), [holder]) => Some(step!(
-            "stack/copy-to-node",
-            &holder.name,
-            service = running.name,
-            volume
-        )),
+    let copy = match holders[..] {
+        [holder] if !volumes.is_empty() => {
+            let names = join_names(&Vec::from_iter(&volumes));
+            let step = step!(
+                "stack/copy-to-node",
+                &holder.name,
+                service = running.name,
+                names
+            );
+            let copies = volumes
+                .iter()
+                .flat_map(|volume| step!("stack/copy-one-volume", &holder.name, volume).commands());
+            Some(step.with_commands(copies))
+        }
         _ => None,
     };
 

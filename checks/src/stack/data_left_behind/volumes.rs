@@ -212,11 +212,11 @@ impl<'a> Release<'a> {
             if plan.changes.iter().any(names_path) {
                 return;
             }
-            // A new image or config may know the new path.
+            // A new config may name the new path. A return to the earlier path is the repair of such a move.
             let may_follow = plan
                 .changes
                 .iter()
-                .any(|it| matches!(it.part, Part::Image | Part::Config));
+                .any(|it| it.part == Part::Config || (it.part == Part::Mount && it.undoes_update));
             let summary = format!(
                 "{} would find {target} empty, because {source} moves to {}",
                 running.name, moved.value.target

@@ -86,7 +86,7 @@ impl Workload {
         let stack = take(&mut mount, &format!("VolumeOptions/Labels/{STACK_LABEL}"));
         let is_named_volume = kind == "volume" && !source.is_empty();
         set_option(
-            "made_outside_stack",
+            "external",
             (is_of_stack && is_named_volume && stack.is_null()).into(),
         );
         if !matches!(kind, "volume" | "bind" | "tmpfs") {
