@@ -24,7 +24,11 @@ fn plan_from_lists(stack: &Stack, file: RawArtifact<'_>) -> Option<Plan> {
         .filter(|known| !known.offline && stack.parsed.is_ok())?;
     let deployed = Deployed {
         services: file.beside::<artifact::Services>().json().into_value()?,
-        networks: file.beside::<artifact::Networks>().json().into_value()?,
+        networks: file
+            .beside::<artifact::Networks>()
+            .json()
+            .into_value()
+            .unwrap_or_default(),
         ..Deployed::default()
     };
     let shell = Shell {
