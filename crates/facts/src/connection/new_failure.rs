@@ -4,9 +4,11 @@ use super::access;
 use super::errors::{error_shape, is_program_error};
 use super::output::Line;
 use crate::Timestamp;
+use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 /// So many lines show that a failure is repeated.
 const KEPT_TIMES: usize = 3;
@@ -18,12 +20,17 @@ pub struct NewFailure {
     pub line: String,
     /// The times of its last three lines, the newest first.
     pub times: Vec<Timestamp>,
+    /// Whether no log of a version that worked was left, so that the failure may be an old one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_old: bool,
 }
 
 impl NewFailure {
     /// Of several, this is the most frequent one among those that have come last. Each line of both outputs begins with its time.
-    pub fn find(old_output: &str, new_output: &str) -> Option<Self> {
-        let known = BTreeSet::from_iter(Line::all(old_output).filter_map(failure_shape));
+    pub fn find(old_output: Option<&str>, new_output: &str) -> Option<Self> {
+        let known = BTreeSet::from_iter(
+            Line::all(old_output.unwrap_or_default()).filter_map(failure_shape),
+        );
         let mut found = BTreeMap::<String, Self>::new();
         for line in Line::all(new_output).rev() {
             if let Some((shape, at)) = failure_shape(line).zip(line.at)
@@ -32,6 +39,7 @@ impl NewFailure {
                 let failure = found.entry(shape).or_insert_with(|| Self {
                     line: line.kept(),
                     times: Vec::new(),
+                    may_be_old: old_output.is_none(),
                 });
                 if failure.times.len() < KEPT_TIMES {
                     failure.times.push(at);
@@ -58,45 +66,27 @@ fn failure_shape(line: Line<'_>) -> Option<String> {
 /// A release fails for these lines, so they are chosen more strictly than those that only help to explain a failure.
 fn is_plain_error(line: Line<'_>) -> bool {
     const LOW_LEVELS: [&str; 6] = ["trace", "debug", "info", "notice", "warn", "warning"];
-    const NOTHING: [&str; 5] = ["0", "no", "null", "nil", "false"];
+    const HIGH_LEVELS: [&str; 5] = ["error", "fatal", "critical", "severe", "panic"];
     /// The level stands at the start of a line, after its time.
     const WORDS_BEFORE_MESSAGE: usize = 12;
+    /// A path, and a count or a field that says that nothing has failed.
+    static NO_ERROR: LazyLock<Regex> = LazyLock::new(|| {
+        let path = r"(^|\s)/\S*";
+        let count = r"\b(0|[Nn]o) (error|fail)[a-z]*";
+        let field = r#"([Ee]rror|[Ff]ail)[A-Za-z_]*"? ?[=:] ?(\[\]|\{\}|""|null|<?nil>?|[Nn]one|[Ff]alse|0(\.0+)?%?)([ ,;}]|$)"#;
+        Regex::new(&[path, count, field].join("|")).expect("the pattern is valid")
+    });
 
+    let rest = NO_ERROR.replace_all(line.text, " ");
     let is_among = |list: &[&str], word: &str| list.iter().any(|it| it.eq_ignore_ascii_case(word));
-    let without_paths = line
-        .text
-        .split_whitespace()
-        .filter(|word| !word.starts_with('/'));
-    let words = without_paths
-        .flat_map(|word| word.split(|char: char| !char.is_alphanumeric() && char != '\''));
-    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
-    if words
-        .iter()
-        .take(WORDS_BEFORE_MESSAGE)
-        .any(|word| is_among(&LOW_LEVELS, word))
-    {
-        return false;
-    }
-
-    // `0 failed` and `errors=0` count nothing. `ERROR no template` does.
-    let counts_nothing = |index: usize| {
-        let before = index.checked_sub(1).map(|before| words[before]);
-        let after = words.get(index + 1).filter(|word| **word != "no");
-        let is_level = words[index].chars().all(char::is_uppercase);
-        !is_level
-            && before
-                .iter()
-                .chain(after)
-                .any(|word| is_among(&NOTHING, word))
-    };
-    let kept = (0..words.len()).filter(|index| !counts_nothing(*index));
-    let rest = Vec::from_iter(kept.map(|index| words[index])).join(" ");
-    line.is_failure()
-        || (is_program_error(line)
-            && is_program_error(Line {
-                at: None,
-                text: &rest,
-            }))
+    let words = rest.split(|char: char| !char.is_alphanumeric());
+    let mut start = words
+        .filter(|word| !word.is_empty())
+        .take(WORDS_BEFORE_MESSAGE);
+    let level = start.find(|word| is_among(&LOW_LEVELS, word) || is_among(&HIGH_LEVELS, word));
+    let is_error = |text| is_program_error(Line { at: None, text });
+    !level.is_some_and(|word| is_among(&LOW_LEVELS, word))
+        && (line.is_failure() || (is_error(line.text) && is_error(&rest)))
 }
 
 #[cfg(test)]
@@ -112,7 +102,8 @@ mod tests {
         let request = |path: &str, status: u16| {
             format!(r#"10.0.0.2 - - [01/Jan/2026:00:00:01 +0000] "GET {path} HTTP/1.1" {status} 5"#)
         };
-        let is_new = |old: &str, new: &str| NewFailure::find(&thrice(old), &thrice(new)).is_some();
+        let is_new =
+            |old: &str, new: &str| NewFailure::find(Some(&thrice(old)), &thrice(new)).is_some();
 
         assert!(is_new("job 1 done", "ERROR job 2 has no template"));
         assert!(!is_new(
@@ -127,9 +118,12 @@ mod tests {
             "12 sent, 0 failed",
             "served /api/errors",
             "done errors=0",
+            "stats jobs=17 error_rate=0.00",
+            r#"{"event": "sync_finished", "errors": []}"#,
         ] {
             assert!(!is_new("", harmless), "{harmless}");
         }
+        assert!(is_new("", "ERROR: could not load user info for job 17"));
         assert!(is_new("", "ERROR no template") && is_new("", "NOAUTH Authentication required."));
     }
 }

@@ -1,7 +1,9 @@
 //! Holds what a task writes after a release against what its service wrote before.
 
 use super::directory::Directory;
-use crate::Session;
+use crate::{Session, join_all};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 use swarm_facts::connection::{Client, Line, NewFailure};
@@ -11,8 +13,11 @@ use swarm_facts::{SignedDuration, TaskState, Timestamp, artifact};
 const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_mins(15);
 /// How long clients may go on failing after a broken version has ended.
 const RECOVERY_TIME: SignedDuration = SignedDuration::from_secs(20);
+/// A version that has run for longer was accepted, with its errors.
+const MAX_TRY_TIME: SignedDuration = SignedDuration::from_hours(1);
 /// More of the old output is read than of the new, so that a rare error does not look new.
 const OLD_LINES: u32 = 2000;
+const MAX_VERSIONS: usize = 3;
 const NEW_LINES: u32 = 200;
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
@@ -30,8 +35,15 @@ pub(super) async fn find_new_failure(
             .iter()
             .any(|server| server.failure.is_some());
     let service = directory.service(&client.service).filter(|_| has_failure)?;
+    let tasks = session.fact::<artifact::Tasks>().await.items().iter();
+    let tasks = tasks.filter(|task| task.container.is_some() && task.state != TaskState::Rejected);
+    let tasks_of =
+        |service: &Service| Vec::from_iter(tasks.clone().filter(|task| task.service == service.id));
     let update_of = |service: &Service| {
-        let began = service.update.as_ref()?.started?;
+        let began = match &service.update {
+            Some(update) => update.started?,
+            None => start_of_version(service.template, &tasks_of(service))?,
+        };
         (session.taken.duration_since(began) <= MAX_UPDATE_AGE).then_some(began)
     };
     let of_stack = directory
@@ -40,13 +52,9 @@ pub(super) async fn find_new_failure(
         .filter(|it| it.stack().is_some() && it.stack() == service.stack());
     let began = update_of(service).or_else(|| of_stack.clone().filter_map(update_of).min())?;
 
-    let tasks = session.fact::<artifact::Tasks>().await.items().iter();
-    let tasks = tasks.filter(|task| task.container.is_some());
     let earlier_of = |service: &Service| {
-        let own = tasks.clone().filter(|task| task.service == service.id);
-        Vec::from_iter(
-            own.filter(|task| task.created < Some(began) && task.state != TaskState::Rejected),
-        )
+        let own = tasks_of(service).into_iter();
+        Vec::from_iter(own.filter(|task| task.created < Some(began)))
     };
     let present = tasks
         .clone()
@@ -72,28 +80,62 @@ pub(super) async fn find_new_failure(
             time_of(line).is_none_or(|at| !tries.iter().any(|span| span.contains(&at)))
         });
         let has_scrolled = old.is_empty() && lines.count() >= OLD_LINES as usize;
-        return NewFailure::find(&old.concat(), &new.concat()).filter(|_| !has_scrolled);
+        return NewFailure::find(Some(&old.concat()), &new.concat()).filter(|_| !has_scrolled);
     }
 
-    // A return is held against its own version, because the broken one may not have got as far as the usual errors.
-    let earlier = earlier_of(service);
-    let is_retry = is_retry(present.template, &earlier);
-    let old = earlier.into_iter().max_by_key(|task| {
-        let is_same = task.template == present.template;
-        (is_same != is_retry, task.slot == present.slot, task.created)
-    })?;
-    let (old_output, new_output) = tokio::join!(read(old, OLD_LINES), read(present, NEW_LINES));
-    NewFailure::find(&old_output?, &new_output?)
+    let earlier = Some(earlier_of(service)).filter(|tasks| !tasks.is_empty())?;
+    let old = tasks_to_compare(present, &earlier).into_iter();
+    let (old, new) = tokio::join!(
+        join_all(old.map(|task| read(task, OLD_LINES))),
+        read(present, NEW_LINES)
+    );
+    let old = old
+        .into_iter()
+        .flatten()
+        .reduce(|all, log| all + "\n" + &log);
+    NewFailure::find(old.as_deref(), &new?)
 }
 
-/// Whether this version was tried and taken back. The one that it replaces has then run both before and after it.
-fn is_retry(version: Option<u64>, earlier: &[&Task]) -> bool {
-    let first_run = |version| {
-        let tasks = earlier.iter().filter(|task| task.template == version);
-        tasks.filter_map(|task| task.created).min()
+/// When this version replaced another. A second deploy of the same file erases the engine's own record of that.
+fn start_of_version(version: Option<u64>, tasks: &[&Task]) -> Option<Timestamp> {
+    let others = tasks.iter().filter(|task| task.template != version);
+    let replaced = others.filter_map(|task| task.created).max()?;
+    let times = tasks.iter().filter_map(|task| task.created);
+    times.filter(|created| *created > replaced).min()
+}
+
+/// One task of each of the last versions. A version that kept crashing never got as far as the usual errors.
+fn tasks_to_compare<'a>(present: &Task, earlier: &[&'a Task]) -> Vec<&'a Task> {
+    let has_crashed = |version| {
+        let own = earlier.iter().filter(|task| task.template == version);
+        own.filter(|task| task.state == TaskState::Failed).count() > 1
     };
-    let last = earlier.iter().max_by_key(|task| task.created);
-    last.is_some_and(|last| first_run(last.template) < first_run(version))
+    let is_retry = is_retry(present.template, earlier);
+    let mut tasks = earlier.to_vec();
+    tasks.sort_by_key(|task| Reverse((task.slot == present.slot, task.created)));
+    let mut seen = BTreeSet::from_iter(is_retry.then_some(present.template));
+    tasks.retain(|task| seen.insert(task.template) && !has_crashed(task.template));
+    tasks.truncate(MAX_VERSIONS);
+    tasks
+}
+
+/// Whether this version was tried and taken back: the one before it has come back, or a later one has soon replaced it.
+fn is_retry(version: Option<u64>, earlier: &[&Task]) -> bool {
+    let own = earlier.iter().filter(|task| task.template == version);
+    let Some(tried) = own.filter_map(|task| task.created).min() else {
+        return false;
+    };
+    let others = earlier.iter().filter(|task| task.template != version);
+    let (before, after): (Vec<&Task>, Vec<&Task>) =
+        others.partition(|task| task.created < Some(tried));
+    after.iter().any(|later| {
+        let is_soon = later
+            .created
+            .is_some_and(|at| at.duration_since(tried) < MAX_TRY_TIME);
+        before
+            .iter()
+            .any(|task| is_soon || task.template == later.template)
+    })
 }
 
 /// When this version was tried. What its clients logged then is no excuse now.
@@ -110,18 +152,26 @@ fn earlier_tries(version: Option<u64>, earlier: &[&Task]) -> Vec<Range<Timestamp
 mod tests {
     use super::*;
 
+    /// Each of these versions has run for a minute. Version 0 has crashed.
+    fn history(versions: &[u64]) -> Vec<Task> {
+        let minute = |number: i64| Timestamp::from_second(60 * number).ok();
+        Vec::from_iter(versions.iter().zip(0..).map(|(version, start)| Task {
+            template: Some(*version),
+            state: if *version == 0 {
+                TaskState::Failed
+            } else {
+                TaskState::Shutdown
+            },
+            created: minute(start),
+            since: minute(start + 1),
+            ..Task::default()
+        }))
+    }
+
     #[test]
     fn only_a_version_that_was_taken_back_has_earlier_tries() {
-        let minute = |number: i64| Timestamp::from_second(60 * number).ok();
-        // Each of these versions has run for a minute.
-        let tries = |history: &[u64], version| {
-            let tasks = Vec::from_iter(history.iter().zip(0..).map(|(version, start)| Task {
-                template: Some(*version),
-                created: minute(start),
-                since: minute(start + 1),
-                ..Task::default()
-            }));
-            let spans = earlier_tries(Some(version), &Vec::from_iter(&tasks));
+        let tries = |versions: &[u64], version| {
+            let spans = earlier_tries(Some(version), &Vec::from_iter(&history(versions)));
             Vec::from_iter(
                 spans
                     .iter()
@@ -131,8 +181,38 @@ mod tests {
 
         assert_eq!(tries(&[1, 2, 1], 2), [(60, 140)]);
         assert_eq!(tries(&[1], 2), [], "a new version");
-        assert_eq!(tries(&[1, 2], 1), [], "a rollback");
         assert_eq!(tries(&[1, 2, 1, 2], 1), [], "a second rollback");
         assert_eq!(tries(&[1, 2, 2], 2), [], "a restart");
+    }
+
+    #[test]
+    fn a_release_is_compared_with_the_versions_that_worked() {
+        let compared = |versions: &[u64]| {
+            let tasks = history(versions);
+            let (present, earlier) = tasks.split_last().unwrap();
+            let old = tasks_to_compare(present, &Vec::from_iter(earlier));
+            Vec::from_iter(old.iter().filter_map(|task| task.template))
+        };
+
+        assert_eq!(compared(&[1, 2, 1]), [2, 1], "a rollback");
+        assert_eq!(compared(&[1, 2, 1, 3, 2]), [3, 1], "a second try");
+        assert_eq!(compared(&[1, 2, 3, 2]), [3, 1], "a try after a fix");
+        let long_run = [&[1][..], &[2; 60], &[3, 2]].concat();
+        assert_eq!(
+            compared(&long_run),
+            [3, 2, 1],
+            "a return to an accepted version"
+        );
+        assert_eq!(compared(&[1, 0, 0, 2]), [1], "a fix after crashes");
+    }
+
+    #[test]
+    fn a_version_starts_with_its_first_task_after_another() {
+        let start = |versions: &[u64]| {
+            start_of_version(Some(2), &Vec::from_iter(&history(versions))).map(Timestamp::as_second)
+        };
+
+        assert_eq!(start(&[2, 1, 2, 2]), Some(120));
+        assert_eq!(start(&[2, 2]), None);
     }
 }

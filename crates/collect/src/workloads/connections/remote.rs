@@ -82,6 +82,13 @@ pub(super) async fn read_clients(
 
     let mut candidates = relevant_tasks(tasks, nodes, session.taken);
     candidates.retain(|task| services.contains_key(&task.service));
+    // A crash from before the last update says nothing about the version that has replaced it.
+    candidates.sort_by_key(|task| {
+        let service = services[&task.service];
+        let began = service.update.as_ref().and_then(|update| update.started);
+        let is_replaced = task.template != service.template && task.created < began;
+        (&service.id, task.state == TaskState::Failed && is_replaced)
+    });
 
     let this_node = (!session.is_api_only()).then_some(&info.swarm.node_id);
     let mut best_tasks = Vec::new();

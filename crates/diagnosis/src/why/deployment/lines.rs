@@ -69,6 +69,12 @@ impl<'a> AnswerBuilder<'a, '_> {
                         format!("it keeps logging what it did not before this release: {line}");
                     (harmful(what), !patience.is_unfinished)
                 }
+                NewError::MayBeOld(line) => {
+                    let what = format!(
+                        "no log of a working version is left to show whether this error is new: {line}"
+                    );
+                    (self.open_hop(name, what), !patience.is_unfinished)
+                }
                 NewError::Recent(line) => (
                     self.open_hop(name, format!("a new error may go on: {line}")),
                     false,

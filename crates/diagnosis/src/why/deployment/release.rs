@@ -94,6 +94,8 @@ pub(super) fn is_return(service: &Service, ctx: &CheckContext<'_>) -> bool {
 pub(super) enum NewError<'a> {
     /// It has gone on after the release has had the time to settle.
     Lasting(&'a str),
+    /// Likewise, but nothing shows whether it is new.
+    MayBeOld(&'a str),
     /// It may still end by itself.
     Recent(&'a str),
 }
@@ -135,7 +137,12 @@ pub(super) fn new_error<'a>(
     let settled = deployed.iter().filter_map(settled_at).max()?;
 
     if failure.lasts(start, settled) {
-        return Some(NewError::Lasting(&failure.line));
+        let kind = if failure.may_be_old {
+            NewError::MayBeOld
+        } else {
+            NewError::Lasting
+        };
+        return Some(kind(&failure.line));
     }
     let may_go_on = ctx.age_of(failure.times.first().copied()) < SWITCH_GRACE
         && ctx.age_of(Some(settled)) < SWITCH_GRACE;
