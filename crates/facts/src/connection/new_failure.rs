@@ -70,6 +70,10 @@ fn is_plain_error(line: Line<'_>) -> bool {
     /// The level stands at the start of a line, after its time.
     const WORDS_BEFORE_MESSAGE: usize = 12;
     /// A path, and a count or a field that says that nothing has failed.
+    #[expect(
+        clippy::expect_used,
+        reason = "the pattern is fixed, and a test uses it"
+    )]
     static NO_ERROR: LazyLock<Regex> = LazyLock::new(|| {
         let path = r"(^|\s)/\S*";
         let count = r"\b(0|[Nn]o) (error|fail)[a-z]*";
