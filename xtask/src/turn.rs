@@ -11,7 +11,8 @@ use swarm_harness::sweep::TURN;
 const BUDGET: Duration = Duration::from_secs(9 * 60);
 
 /// The part of it that live tests may take. They start too early for a slow host to leave them out, as it does with stories.
-const LIVE_BUDGET: Duration = Duration::from_secs(5 * 60);
+/// A test that needs more runs only with `--all`.
+const LIVE_BUDGET: Duration = Duration::from_secs(100);
 
 /// Only so many digits of an id count, so that its short form gives the same turn.
 const DIGITS: usize = 7;

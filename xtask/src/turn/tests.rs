@@ -36,6 +36,10 @@ fn each_long_test_and_story_runs_on_at_least_one_commit_in_a_hundred() {
     let turns = turns();
     for test in long_tests::all(&stories()) {
         let count = turns.iter().filter(|it| it.chosen.contains(&test)).count();
+        if test.name.ends_with("a_cluster_of_real_nifi") {
+            assert_eq!(count, 0, "it is too long for a turn");
+            continue;
+        }
         assert!(count >= turns.len() / 100, "{test:?} has {count} turns");
     }
 }

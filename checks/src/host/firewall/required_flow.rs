@@ -142,6 +142,15 @@ pub(in crate::host) fn required_flows(
     }
 
     let overlays = host.overlays.items();
+    // An overlay that leads to an address of no known node may have a data path of its own, which only the saved state shows.
+    let is_node = |addr| {
+        peers
+            .iter()
+            .any(|peer| peer.addr == addr && peer.node_id.is_some())
+    };
+    if data_planes(overlays).any(|(_, plane)| plane.peers.iter().any(|peer| !is_node(peer.node))) {
+        host.swarm_state.get()?;
+    }
     // With a separate data-path address, only the overlays know the data-path addresses of the peers.
     let separate_data_addr = state
         .and_then(|state| saved_ip(&state.data_path_addr))
